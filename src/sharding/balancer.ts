@@ -1,8 +1,9 @@
 /**
- * On the meta shard: brings topics, keys and ordered maps, then points, to the shards that the plan
- * names. It stores only the plan and the maps, and goes on from them after a restart. For keys:
+ * The balancer runs on the meta shard and moves data to the shards that the plan assigns: first
+ * topics and buckets, then keys and ordered maps, then points. It stores only the plan and the slot
+ * maps, and resumes from them after a restart. Keys move in these steps:
  *
- *   hold commands ─▶ store the map that moves ─▶ drain its sources ─▶ store the settled map
+ *   hold commands ─▶ store the transitional map ─▶ drain its sources ─▶ store the settled map
  */
 import { toCronosError } from "../base/errors.ts";
 import type { Service } from "../cluster/links.ts";
@@ -20,7 +21,7 @@ import { planIn } from "./placement/plan.ts";
 import type { Plan } from "./placement/plan.ts";
 import { hasReached, mapKey, planKey, reachedKey } from "../engine/layout/rows.ts";
 
-/** Tries after which the log says why slots do not move. */
+/** The number of failed attempts between two warnings that slots cannot move. */
 const QUIET_TRIES = 80;
 
 interface Calls {
@@ -39,9 +40,9 @@ interface Movers {
 export class Balancer {
   /** Called when the plan has changed, and when it is reached. */
   onChange: () => void = () => {};
-  /** Why slots do not move now, if so. */
+  /** The error message of the last failed attempt, while slots cannot move. */
   problem: string | undefined;
-  /** Tries that have failed since the plan was last reached. */
+  /** The number of failed attempts since the plan was last reached. */
   failures = 0;
   readonly #own: OwnShard;
   readonly #keys: Mover;
@@ -60,7 +61,8 @@ export class Balancer {
     this.#topics = topics;
     this.#buckets = buckets;
     this.#service = own.links.offer<Calls>("balancer", {
-      // A shard that is in the map must know after a crash whose it is.
+      // A shard's identity must be on disk before the slot map refers to the shard, so that it
+      // survives a crash.
       ready: () => own.shard.tipDurable(),
       hold: () => own.routes.hold(),
     });
@@ -70,7 +72,7 @@ export class Balancer {
     return planIn(this.#own.shard.durable);
   }
 
-  /** The shards that have slots, and are to keep some. */
+  /** The shards that own slots both now and in the plan. */
   get owners(): readonly number[] {
     const now = this.#own.routes.map.owners;
     return this.plan.map.owners.filter((shard) => now.includes(shard));
@@ -93,21 +95,24 @@ export class Balancer {
     this.resume();
   }
 
-  /** Reports the plan and works towards it, unless the shard was closed meanwhile. */
+  /** Calls `onChange` and starts working towards the plan, unless the shard has been closed. */
   resume(): void {
     if (this.#own.links.isClosed) return;
     this.onChange();
     void this.reached();
   }
 
-  /** Resolves when all is where it belongs, or the shard is closed. */
+  /** Resolves when all data is where the plan assigns it, or when the shard is closed. */
   async reached(): Promise<void> {
     while (!this.#own.links.isClosed && this.isMoving) await (this.#working ??= this.#work());
-    // Without the row, old reads only go to the leaders; the next start tries again.
+    // A failure is harmless: stale reads go to the leaders, and the next start writes the row.
     await this.#noteReached().catch(() => {});
   }
 
-  /** Each shard copies the row, so a follower that has it has all that was moved there before. */
+  /**
+   * Stores the version of the slot map whose moves are complete. Every shard copies this row, so a
+   * follower that has the row also has all data that was moved to its shard.
+   */
   async #noteReached(): Promise<void> {
     const { shard, routes, links } = this.#own;
     if (links.isClosed || hasReached(shard.tip, routes.map.version)) return;
@@ -134,7 +139,8 @@ export class Balancer {
   async #move(wanted: SlotMap): Promise<void> {
     const { routes, links } = this.#own;
     await this.#settle();
-    // First, so that topics and buckets are only on shards that the stored map has.
+    // Topics and buckets move first, so that they are never on a shard that is missing from the
+    // stored slot map.
     await this.#topics?.gatherOn(this.owners);
     await this.#buckets?.gather();
     const next = routes.map.towards(wanted);
@@ -166,7 +172,7 @@ export class Balancer {
     await this.#store(map.settled());
   }
 
-  /** All processes adopt it with the record: see meta-copy.ts. */
+  /** Stores the slot map. All processes adopt it when the record commits (see meta-copy.ts). */
   #store(map: SlotMap): Promise<void> {
     return this.#own.shard.execute((tx) => {
       tx.useReserve();

@@ -66,7 +66,10 @@ async function fill(path: string): Promise<void> {
   });
 }
 
-/** Takes events until it has seen these ids; it acknowledges those that are done. */
+/**
+ * Takes events until it has seen all given ids, and acknowledges the events that are marked as
+ * done.
+ */
 async function take(
   { events }: Pick<Database, "events">,
   topic: string,
@@ -99,11 +102,11 @@ async function checkAll(path: string, warn = quiet.warn): Promise<void> {
   }
 }
 
-test("open() makes one shard of several with all their data, and says so once", async () => {
+test("open() consolidates several shards with all their data, and warns once", async () => {
   const path = copy();
   const said: string[] = [];
   await checkAll(path, (message) => void said.push(message));
-  // What a kill leaves while the last directory is removed.
+  // Recreate the state after a kill during the removal of the last directory.
   mkdirSync(join(path, "shards/2.drained/store"), { recursive: true });
   await (await open(path, { warn: (message) => void said.push(message) })).close();
   assert.ok(!existsSync(join(path, "shards")));
@@ -111,7 +114,7 @@ test("open() makes one shard of several with all their data, and says so once", 
   assert.match(must(said[0]), /has 3 shards.*`cronosdb serve --processes 3` spreads it again/);
 });
 
-test("open() goes on after kills, and keeps its process alive until it is done", async () => {
+test("open() resumes after kills, and keeps its process alive until it is done", async () => {
   const path = copy();
   const program = `
     const { open } = await import(${JSON.stringify(import.meta.resolve("../../lib/index.js"))});

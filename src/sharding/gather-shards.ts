@@ -1,10 +1,12 @@
 /**
- * Makes one shard of several, as `serve --processes 1` does, but with all of them in this process.
+ * Consolidates several shards into one, as `serve --processes 1` does, but with all shards open in
+ * this process.
  *
  *   open all ──> link them ──> move everything to shard 0 ──> remove the others ──> close
  *
- * The move is the stored plan (balancer.ts), so whoever opens the directory after a kill goes on. A
- * server would wait for a shard that cannot go on; here nobody could help, so that is an error.
+ * The move follows the stored plan (balancer.ts), so after a kill the next open resumes it. A
+ * server would wait for a shard that is stuck. Here no operator can intervene, so a stuck shard is
+ * an error.
  */
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
@@ -28,11 +30,20 @@ import { spreadOver, withoutCluster } from "./placement/plan.ts";
 import { checkWhole, preparedKind, rowsOf, storedShards } from "../engine/layout/rows.ts";
 import { Shards } from "./shards.ts";
 
-/** Looks are counted instead of time: a process that was suspended has not waited in vain. */
+/**
+ * The polling interval. Timeouts count polls instead of elapsed time, so that suspending the
+ * process does not trigger them.
+ */
 const LOOK_MS = 50;
-/** Two seconds: a flush may make room on a disk that was full. */
+/**
+ * The number of polls (two seconds) for which shard 0 may be unwritable. A flush may free space on
+ * a full disk.
+ */
 const UNWRITABLE_LOOKS_MAX = 40;
-/** A minute in which no shard writes a record. */
+/**
+ * The number of polls (one minute) without a write on any shard after which the move counts as
+ * stalled.
+ */
 const IDLE_LOOKS_MAX = 1_200;
 const FAILURES_MAX = 20;
 
@@ -50,9 +61,11 @@ export async function gatherShards(
   const disk = new RealDisk();
   if ((await furtherShards(disk, dataDir)).length > 0) await checkMetaThere(disk, dataDir);
   else if (!(await hasDrained(disk, dataDir))) return;
-  // Whatever the caller risks for its own writes: these replace the only other copy.
+  // Always sync, whatever fsync mode the caller chose, because the only other copy of the moved
+  // data is deleted.
   const settings = { ...options.settings, fsyncMode: "batch" } as const;
-  // What keeps it from its end is thrown, and the open() behind it tells the rest.
+  // The shards log nothing: fatal problems are thrown, and the open() that follows reports the
+  // rest.
   const { warn } = reporting(options);
   const quiet = { info: () => {}, warn: () => {} };
   const ofShard = { settings, clock: "real", isShard: true, ignoresQuotas: true } as const;
@@ -64,7 +77,8 @@ export async function gatherShards(
     engines.set(META, meta);
     const { shard: metaShard } = meta.shardParts;
     await checkShardsThere(disk, dataDir, storedShards(metaShard.tip));
-    // Only now, under the lock, nobody adds or removes one.
+    // List the shards again, because only the directory lock keeps others from adding or removing a
+    // shard.
     const further = await furtherShards(disk, dataDir);
     for (const shard of further) {
       engines.set(shard, await openShard(shardDirectory(dataDir, shard), own));
@@ -106,7 +120,8 @@ class Gathering {
 
   async run(warn: (message: string) => void): Promise<void> {
     const { length } = this.#all;
-    // An older copy may be noticed by any other shard, and must be before anything moves.
+    // Link all shards before anything moves, because any shard may detect that another is an
+    // outdated copy.
     const isLinked = () => this.#all.every(({ links }) => links.others.length === length - 1);
     await this.#watch(Promise.all(this.#all.map((shards) => shards.start())));
     while (!isLinked()) await this.#look(new Promise(() => {}));
@@ -127,7 +142,10 @@ class Gathering {
     });
   }
 
-  /** A move would report the duplicates of only one bucket, and after other data has moved. */
+  /**
+   * Checks for duplicate _ids in advance. A move would report the duplicates of only one bucket,
+   * and only after other data has moved.
+   */
   #refuseDuplicateIds(): void {
     const viewOf = (shard: number) => must(this.#engines.get(shard)).shardParts.shard.tip;
     const duplicates = findSettledDuplicates(viewOf);
@@ -141,7 +159,10 @@ class Gathering {
     while (!(await this.#look(done)));
   }
 
-  /** Waits a moment for the work, and tells whether it is done. Throws if it cannot be. */
+  /**
+   * Waits up to one polling interval, and returns whether the work is done. Throws if it cannot
+   * finish.
+   */
   async #look(done: Promise<boolean>): Promise<boolean> {
     if (await within(this.#meta.shardParts.clock, LOOK_MS, done)) return true;
     const problem = this.#problem();
@@ -157,7 +178,7 @@ class Gathering {
   #problem(): CronosError | undefined {
     const shards = Array.from(this.#engines.values(), ({ shardParts }) => shardParts.shard);
     const { balancer } = must(this.#all[META]);
-    // The others only lose rows, which they can on a full disk.
+    // Only shard 0 must be writable. The other shards only delete rows, which works on a full disk.
     const { cause } = this.#meta.shardParts.shard;
     this.#unwritableLooks = cause === undefined ? 0 : this.#unwritableLooks + 1;
     if (this.#unwritableLooks > UNWRITABLE_LOOKS_MAX) return cause;

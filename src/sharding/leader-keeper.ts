@@ -1,4 +1,7 @@
-/** On the meta shard of a cluster: hands shards over to other nodes, one at a time, by the plan. */
+/**
+ * Transfers the leadership of shards between cluster nodes, one shard at a time, until it matches
+ * the plan. Runs on the meta shard.
+ */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { handOvers } from "../cluster/hand-overs.ts";
 import type { HandOver } from "../cluster/hand-overs.ts";
@@ -11,21 +14,24 @@ import { sleep } from "../ports/sleep.ts";
 import type { Shards } from "./shards.ts";
 
 const LOOK_MS = 250;
-/** How long the next leader is waited for, and how long one that has failed is left alone. */
+/** How long a handover waits for the new leader. A failed handover is retried after `REST_MS`. */
 const TAKE_OVER_MS_MAX = 30_000;
 const REST_MS = 10_000;
 
 export class LeaderKeeper {
-  /** Why a shard could not be handed over, if so. */
+  /** The reason why the last handover failed, if it did. */
   problem: string | undefined;
   readonly #shards: Shards;
   readonly #process: ReplicaProcess;
   readonly #clock: Clock;
-  /** Monotonic ms, by shard and node. */
+  /**
+   * The monotonic time in ms before which a failed handover is not retried, by shard and target
+   * node.
+   */
   readonly #restsUntil = new Map<string, number>();
   #isHandingOver = false;
 
-  /** It works until the shards are closed. */
+  /** Starts a background loop that runs until `shards` is closed. */
   constructor(shards: Shards, process: ReplicaProcess, clock: Clock) {
     this.#shards = shards;
     this.#process = process;

@@ -4,7 +4,7 @@ import { CopiedNode } from "../../../test/support/copied-node.ts";
 import { createMaps, mapNamespaces } from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
-test("keys and ordered maps are read from the copies, and not written", async (t) => {
+test("local replicas serve reads of keys and ordered maps, and refuse writes", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const keys = all.keys();
   const leader = all.engine(0);

@@ -1,4 +1,6 @@
-/** Old reads of keys and ordered maps, each from the copy that this node has of their shard. */
+/**
+ * Serves stale reads of keys and ordered maps from this node's replica of the shard that owns them.
+ */
 import { keySlot } from "../../base/crc16.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
@@ -45,7 +47,7 @@ export class CopiedKeys implements KeyCalls {
     });
   }
 
-  /** As the copy of this process has it. */
+  /** The slot map that is stored in this process's replica. */
   get map(): Placement {
     const row = this.#parts.shard.durable.get(mapKey);
     if (row !== undefined && Buffer.compare(row, this.#known.row) !== 0) {
@@ -78,8 +80,8 @@ export class CopiedKeys implements KeyCalls {
   }
 
   /**
-   * Lets a session read the copy of this process, for somebody who goes by that version of the map.
-   * That needs no lease, and takes no locks.
+   * Runs `read` on this process's replica, without a lease or locks. Throws if slots are moving, or
+   * if the caller routed the read with another `version` of the slot map.
    */
   readOwn<T>(session: Session, version: number, read: () => T): T {
     const { shard } = this.#parts;

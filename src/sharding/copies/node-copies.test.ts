@@ -14,7 +14,7 @@ async function count(all: SimulatedShards, engine: Engine): Promise<unknown> {
   return Number(rows[0]?.rows[0]?.["count"]);
 }
 
-test("a query reads the copies of all shards, be they old or leading", async (t) => {
+test("a query reads the local replicas of all shards, whether they are followers or leaders", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   await all.until(all.engine(0).series("db").query("CREATE DATABASE db"));
   await write(all, 1);
@@ -38,13 +38,13 @@ test("a query reads the copies of all shards, be they old or leading", async (t)
   assert.equal(await count(all, all.engine(0)), 60);
 });
 
-test("the copies answer nothing unless each has what was moved to its shard", async (t) => {
+test("replicas serve no reads until each has the data that was moved to its shard", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, spread: 2 });
   await all.until(all.engine(0).series("db").query("CREATE DATABASE db"));
   await write(all, 1);
   await all.time.advance(100);
   const node = await CopiedNode.start(t, all);
-  // Keys move first: the copy of shard 2 gets their last map, and none of the points.
+  // Keys move first, so the replica of shard 2 gets the final slot map for keys, but no points.
   const { spread } = all.engine(0).seriesModels;
   const reach = spread.reach.bind(spread);
   t.mock.method(spread, "reach", async (shards?: number[]) => {

@@ -1,10 +1,11 @@
 /**
- * Old reads in a cluster of several shards. Each replica of a node has a process of its own, which
- * leads or follows. These have links among themselves, which need no NATS and carry only reads.
+ * Serves stale reads in a cluster of several shards. Each replica on a node runs in its own
+ * process, as a leader or a follower. These processes have direct links to each other, which need
+ * no NATS and carry only reads.
  *
- * Each copy is of another moment. That is harmless unless data has moved between them, so each says
- * whether it has what the one who asks expects. If not, or if the node does not store a shard,
- * the leaders answer.
+ * The replicas lag by different amounts. That is harmless unless data has moved between their
+ * shards, so each replica first confirms that it has the data that the reader expects. If it does
+ * not, or if the node has no replica of a shard, the read goes to the leaders.
  */
 import { defaultDeadlines } from "../../cluster/deadlines.ts";
 import { Links } from "../../cluster/links.ts";
@@ -30,7 +31,10 @@ const reads = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
 export type CopiesOptions = Pick<LinksParts, "own" | "network" | "addressOf" | "onFault">;
 
 interface Calls {
-  /** Shows the newest state that it has, and says whether that fits. */
+  /**
+   * Refreshes the replica, and returns whether it has the data for this slot map version and these
+   * topics.
+   */
   show(version: number, topics: readonly TopicShare[]): boolean;
 }
 
@@ -42,16 +46,16 @@ export class NodeCopies {
   readonly #topics: CopiedTopics;
   readonly #service: Service<Calls>;
 
-  /** Others are not reached before start(): services can be offered until then. */
+  /** The links are not opened until start(), so callers can still register services on them. */
   constructor(engine: Engine, options: CopiesOptions) {
     const { series, topics, ...own } = engine.shardParts;
     const refusal: LinksParts["refusal"] = (name, args) => {
       const isRead = isReadOfTopics(name, args) || isReadOfDocuments(name, args);
       return isRead || reads.test(name) ? undefined : followsError();
     };
-    // Nothing is written because of what they hear.
+    // These links never cause writes, so they need not exchange the shards' times.
     const time = { now: 0, notBefore: () => {} };
-    // The timers of a follower's other clock never fire.
+    // A follower's main clock never fires timers, so the links use the query clock.
     const clock = own.queryClock;
     const links = new Links({ ...options, clock, time, refusal, mayBeAbsent: true });
     this.#engine = engine;
@@ -79,8 +83,9 @@ export class NodeCopies {
   }
 
   /**
-   * On the meta shard, before its database is read. False: the copies cannot answer now, or have
-   * not answered within twice the timeout, and the leaders are asked instead.
+   * Refreshes all replicas on this node. The meta shard calls this before a stale read. Returns
+   * false if the read must go to the leaders, because a replica lacks data or has not replied
+   * within twice the timeout.
    */
   async show(timeoutMs = defaultDeadlines.timeoutMs): Promise<boolean> {
     this.#engine.refresh();

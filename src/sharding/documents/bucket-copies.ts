@@ -1,7 +1,8 @@
 /**
- * The sources and targets of a bucket's move. Each target pulls its documents from each source
- * (moves/row-mover.ts), and writes them under the ids of the copy, with new index entries. Receipts
- * come along, so that a write which is retried after the move is still done once.
+ * Implements the source and target sides of a bucket move. Each target pulls its documents from
+ * each source (moves/row-mover.ts), and writes them under the ids of the bucket's new copy, with
+ * new index entries. Receipts are copied too, so that a write that is retried after the move is
+ * still applied only once.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { assert, must } from "../../base/assert.ts";
@@ -23,20 +24,26 @@ import { CopyWriter } from "./copy-writer.ts";
 import type { CopiedDocument } from "./copy-writer.ts";
 import type { PartsHost } from "./part-server.ts";
 
-/** A target indexes a piece in one operation, while its other clients wait. */
+/**
+ * The number of rows per pull. A target indexes them in one operation, which blocks its other
+ * clients.
+ */
 const PIECE_ROWS = 1_000;
 
 export interface MoveName extends Pick<Bucket, "namespaceId" | "name"> {
-  /** Of the copy. */
+  /** The bucket id of the new copy. */
   readonly id: number;
 }
 
 export interface CopyCalls {
-  /** Ends when this shard has stored the phase, and the writes that began before it are done. */
+  /** Waits until this shard has stored the move's phase and all earlier writes have finished. */
   reach(move: MoveName, phase: MovePhase): void;
   begin(move: MoveName, source: number): void;
   pull(source: number, isFinal: boolean): CopyProgress;
-  /** Syncs the copy, and returns its definition with the arrays that its indexes have met. */
+  /**
+   * Syncs the copy to disk and returns its definition, which records the indexed fields that
+   * contain arrays.
+   */
   finish(move: MoveName): Buffer;
   end(): void;
 }
@@ -44,7 +51,7 @@ export interface CopyCalls {
 export class BucketCopies {
   readonly service: Service<CopyCalls>;
   readonly #host: PartsHost;
-  /** Set while this shard is a target. */
+  /** The writer of the new copy, while this shard is the target of a move. */
   #writer: CopyWriter | undefined;
 
   constructor(host: PartsHost, outbox: ChangeOutbox) {
@@ -71,7 +78,7 @@ export class BucketCopies {
       begin: async (_from, move, source) => {
         const namespace = host.namespaces.pathOf(move.namespaceId) ?? String(move.namespaceId);
         this.#writer = new CopyWriter(namespace, this.#find(move));
-        // Each attempt has new ids, so there is nothing to clear.
+        // Each attempt uses new ids, so there are no leftover rows to clear.
         await rows.begin(source, move, async () => {});
       },
       pull: (_from, source, isFinal) => {
@@ -97,7 +104,7 @@ export class BucketCopies {
     await (phase === "held" ? traffic.writesDone(move.name) : shard.tipDurable());
   }
 
-  /** Throws if the move was cancelled. */
+  /** Returns the bucket that is being moved. Throws if the move was cancelled. */
   #find({ namespaceId, name, id }: MoveName): Bucket {
     const bucket = this.#host.parts.buckets.catalog.find(this.#host.shard.tip, namespaceId, name);
     if (bucket === undefined || movedBucket(bucket)?.id !== id) throw moveInterrupted();

@@ -4,7 +4,9 @@ import type { TestContext } from "node:test";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
 import { ROUND_MS } from "../placement/load-balancer.ts";
 
-/** Shard 1 has the buckets a and b, with 700 and 500 calls per second, before a round ends. */
+/**
+ * Puts buckets a and b on shard 1, with 700 and 500 calls per second in the current balancer round.
+ */
 async function overloaded(t: TestContext) {
   const db = await BucketShards.start(t, { delayMsMax: 2 });
   const engine = db.all.engine(1);
@@ -41,7 +43,7 @@ test("the balancer moves a busy bucket, and no call fails", async (t) => {
   assert.deepEqual(await db.find("a", { limit: 1 }), [{ _id: 0, k: added }]);
 });
 
-test("the balancer leaves a bucket that transactions use, and takes the next one", async (t) => {
+test("the balancer skips a bucket that transactions use, and moves the next busiest", async (t) => {
   const { db, shards } = await overloaded(t);
   const client = db.all.connect(2);
   await db.all.until(client.pipeline("BEGIN", "BUCKET.INSERT a DOCS {}"));

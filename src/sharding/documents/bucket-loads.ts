@@ -1,4 +1,4 @@
-/** Buckets as units of the balancer: their loads, and which of them it may move. */
+/** Reports the load of each bucket to the load balancer, and decides which buckets it may move. */
 import type { Service } from "../../cluster/links.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
@@ -9,15 +9,27 @@ import type { Unit } from "../placement/next-move.ts";
 import type { BucketPlacer } from "./bucket-placer.ts";
 import type { PartsHost } from "./part-server.ts";
 
-/** A move needs disk space for a second copy, and the balancer waits for its end. */
+/**
+ * The size of the largest bucket that is moved automatically. A move needs disk space for a second
+ * copy, and blocks the balancer until it ends.
+ */
 const MOVED_BYTES_MAX = 1024 ** 3;
-/** A move makes open transactions fail, so a bucket stays for so long after one has used it. */
+/**
+ * A bucket is not moved for this long after a transaction used it, because a move aborts open
+ * transactions.
+ */
 const TRANSACTION_MS = 10 * 60_000;
-/** With more buckets, they are counted once in a round, and not for each new one. */
+/**
+ * Above this many buckets, the counts per shard are computed once per balancer round instead of for
+ * each new bucket.
+ */
 const RECOUNTED_MAX = 500;
 
 interface Calls {
-  /** Of the buckets that were used since the last call, by id. */
+  /**
+   * Returns the call count and size of each bucket that was used since the last take(), by bucket
+   * id.
+   */
   take(): Map<number, { readonly calls: number; readonly bytes: number }>;
 }
 
@@ -25,12 +37,14 @@ export class BucketLoads implements UnitKind {
   readonly #host: PartsHost;
   readonly #placer: () => BucketPlacer;
   readonly #service: Service<Calls>;
-  /** When transactions have last used each bucket, by id. Monotonic ms. */
+  /** The monotonic time in ms at which a transaction last used each bucket, by bucket id. */
   readonly #transacted = new Map<number, number>();
-  /** By shard. */
+  /** The cached number of buckets on each shard. */
   #counts: number[] | undefined;
 
-  /** Only the meta shard has a placer, and calls the methods. */
+  /**
+   * `placer` exists only on the meta shard. Other shards only reply to requests for their loads.
+   */
   constructor(host: PartsHost, placer: () => BucketPlacer) {
     this.#host = host;
     this.#placer = placer;

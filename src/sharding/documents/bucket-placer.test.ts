@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
 
-test("buckets leave a drained shard, and a divided one spreads to a new shard", async (t) => {
+test("buckets leave a drained shard, and a divided bucket extends to a new shard", async (t) => {
   const db = await BucketShards.divided(t, 90);
   await db.run({ insert: "whole", documents: numbered(10) });
   await db.move("whole", 2);

@@ -1,6 +1,7 @@
 /**
- * On the meta shard: decides where buckets go, and moves one at a time. A divided bucket is on all
- * shards that have slots, and follows when shards are added or drained.
+ * Runs on the meta shard, decides which shards store each bucket, and moves one bucket at a time. A
+ * divided bucket is on all shards that own slots, and is redistributed when shards are added or
+ * drained.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
@@ -20,17 +21,20 @@ const PAUSE_MS = 500;
 const WAITING_MAX = 1_000;
 
 export interface PlacerParts {
-  /** The shards that have slots, and are to keep some. */
+  /** Returns the shards that own slots both now and in the plan. */
   readonly owners: () => readonly number[];
   readonly loadBalancer: LoadBalancer;
 }
 
 type BucketName = Pick<Bucket, "namespaceId" | "name">;
-/** Called when the move has its turn. Undefined: the bucket can stay. */
+/**
+ * Chooses the target layout when a queued move starts. Returns undefined if the bucket need not
+ * move.
+ */
 type ChooseLayout = (now: Layout) => Layout | undefined;
 
 export class BucketPlacer {
-  /** Why the last bucket that was to move did not. */
+  /** The reason why the last move failed, if it did. */
   problem: string | undefined;
   readonly #host: MovesHost & PlacerParts;
   #last: Promise<unknown>;
@@ -53,7 +57,7 @@ export class BucketPlacer {
     return [...this.#host.parts.buckets.catalog.list(this.#host.shard.tip)];
   }
 
-  /** Makes a bucket whole on a shard. Throws at once if that is impossible. */
+  /** Moves the whole bucket to one shard. Throws synchronously if the request is invalid. */
   place(name: BucketName, shard: number): Promise<void> {
     return this.#request(name, () => {
       const shards = [...new Set([META, ...this.#owners])];
@@ -63,19 +67,22 @@ export class BucketPlacer {
     });
   }
 
-  /** The same for all shards. */
+  /**
+   * Divides the bucket over all shards by the shard key. Throws synchronously if the request is
+   * invalid.
+   */
   divide(name: BucketName, key: BsonDocument): Promise<void> {
     return this.#request(name, () => ({ key, shards: this.#owners }));
   }
 
-  /** Moves all buckets off the shards that are drained. */
+  /** Moves all buckets off the shards that are being drained. */
   async gather(): Promise<void> {
     const choose: ChooseLayout = ({ key, shards }) => {
       const owners = this.#owners;
       if (shards.every((shard) => shard === META || owners.includes(shard))) return undefined;
       return { key, shards: key ? owners : [this.#host.loadBalancer.leastLoadedOf(owners)] };
     };
-    // A move that began under the former plan may still end on such a shard.
+    // A move that began under the previous plan may still put a bucket on a drained shard.
     await this.#last;
     for (;;) {
       const bucket = this.buckets.find((each) => choose(placementOf(each)) !== undefined);
@@ -100,7 +107,10 @@ export class BucketPlacer {
     return this.#move(name, choose);
   }
 
-  /** The progress of a copy is lost with the process, but its goal is in the definition. */
+  /**
+   * Restarts an interrupted move. Its progress was lost with the process, but the bucket's
+   * definition has the target layout.
+   */
   #restart(bucket: Bucket): void {
     const { key, shards } = must(bucket.placement?.move);
     const choose: ChooseLayout = () => {

@@ -1,6 +1,7 @@
 /**
- * Finds the shards of a call's bucket, and waits while the bucket is held for a move. A call that a
- * shard has refused is routed again; in a transaction the refusal is a conflict.
+ * Routes a call to the shards of its bucket, and waits while the bucket is held for a move. If a
+ * shard refuses the call, it is routed again, except in a transaction, where the refusal is a
+ * conflict.
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
@@ -31,10 +32,13 @@ import { currentBucket, PartServer, unseenEvents } from "./part-server.ts";
 import type { AddressedCall, PartsHost } from "./part-server.ts";
 
 const AGAIN_MS = 5;
-/** A transaction waits so long before its conflict: its retries would be used up otherwise. */
+/**
+ * The longest time that a transaction waits for a move before it reports the conflict. Without the
+ * wait, it would use up its retries during the move.
+ */
 const CONFLICT_MS_MAX = 250;
 
-/** A bucket as it was when a call was routed. */
+/** A call's context, with the bucket's definition at the time the call was routed. */
 export interface Target {
   readonly context: CallContext;
   readonly namespace: string;
@@ -44,7 +48,7 @@ export interface Target {
 export class BucketRoutes {
   readonly host: PartsHost;
   readonly #server: PartServer;
-  /** How many writes each transaction has done on parts. */
+  /** The number of writes to bucket parts that each transaction has completed. */
   readonly #writes = new WeakMap<object, number>();
 
   constructor(host: PartsHost) {
@@ -52,7 +56,9 @@ export class BucketRoutes {
     this.#server = new PartServer(host);
   }
 
-  /** Runs a call on the shard of a whole bucket, or else as `divided` says. */
+  /**
+   * Runs a call on the bucket's shard, or passes it to `divided` if the bucket has several shards.
+   */
   route<Name extends CallName>(
     context: CallContext,
     call: PartCall<Name>,
@@ -73,7 +79,10 @@ export class BucketRoutes {
     });
   }
 
-  /** Undefined: there is none, or only the meta shard knows it. Throws bucketAway(). */
+  /**
+   * Looks up the bucket. Returns undefined if it does not exist or only the meta shard knows it.
+   * Throws bucketAway() if the call cannot be routed now.
+   */
   find(context: CallContext, name: string): Target | undefined {
     if (!this.host.catalog.isCurrent) throw bucketAway(name);
     const bucket = currentBucket(this.host, context, name);
@@ -109,7 +118,10 @@ export class BucketRoutes {
     return this.#server.call(META, { ...call, namespace: context.namespaceName }, context);
   }
 
-  /** As send(), in the turn in which the target was found: an own part needs no promise then. */
+  /**
+   * Like send(), but runs the call synchronously if the part is local. Must be called in the same
+   * tick as the find() that returned `target`.
+   */
   on<Name extends CallName>(
     target: Target,
     shard: number,
@@ -164,7 +176,10 @@ export class BucketRoutes {
     }
   }
 
-  /** The results of writes on several parts. After a failure, some of them may be done. */
+  /**
+   * Runs writes on several parts and returns their results. If one fails, the others may still have
+   * been applied.
+   */
   async together<T>({ context }: Target, writes: () => Promise<T>[]): Promise<T[]> {
     if (context.transaction !== undefined) return this.orEnd(context, () => allEnded(writes()));
     return allApplied(writes()).catch((error: unknown) => {
@@ -172,7 +187,10 @@ export class BucketRoutes {
     });
   }
 
-  /** Ends the call's transaction if the work fails when a part of it is done. */
+  /**
+   * Runs `work`, and aborts the call's transaction if `work` fails after some of its writes
+   * succeeded.
+   */
   async orEnd<T>(context: CallContext, work: () => MaybePromise<T>): Promise<T> {
     const transaction = must(context.transaction);
     const before = this.#writes.get(transaction);
@@ -192,7 +210,7 @@ export class BucketRoutes {
     const { branches, parts } = this.host;
     const own = must(context.transaction);
     const address = branches.addressOf(context);
-    // It began when all buckets were on the meta shard.
+    // The transaction has no coordinator, because it began when all buckets were on the meta shard.
     if (address === undefined) throw bucketAway(call.request.bucket);
     const isWrite = isWriteCall(call.name) && call.mode !== "trial" && call.mode !== "receipt";
     try {
@@ -204,7 +222,8 @@ export class BucketRoutes {
       if (isWrite) this.#writes.set(own, (this.#writes.get(own) ?? 0) + 1);
       return result;
     } catch (thrown) {
-      // The coordinator may still reach the shard, and would commit the rest of the transaction.
+      // Abort explicitly: the coordinator may still reach the shard, and would commit the
+      // transaction without this call.
       const isDown = this.host.links.to(shard) === undefined;
       const error = isDown ? voided(`shard ${shard} was not running`) : notDone(thrown);
       if (isCronosError(error, "CONFLICT")) own.end(error);

@@ -1,13 +1,22 @@
-/** The writes in progress in this process, for moves, and the load of its buckets. */
+/**
+ * Tracks this process's document writes in progress, which moves wait for, and counts the calls per
+ * bucket for the load balancer.
+ */
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 
-/** Buckets whose calls are counted until the balancer asks. */
+/** The maximum number of buckets that are tracked between two polls by the balancer. */
 const COUNTED_MAX = 10_000;
 
 export class BucketTraffic {
-  /** Set while change streams may have shown writes that this shard's readers do not see yet. */
+  /**
+   * Resolves when this shard's readers see all writes that change streams may already have
+   * reported. It is undefined if they already do.
+   */
   announced: Promise<void> | undefined;
-  /** By the name alone: a move may wait for a bucket of another namespace, which is harmless. */
+  /**
+   * The bucket name of each write in progress. Namespaces are ignored, so a move may also wait for
+   * a bucket of the same name elsewhere, which is harmless.
+   */
   readonly #writes = new Map<Promise<unknown>, string>();
   #counts = new Map<number, number>();
   #transacted = new Set<number>();
@@ -40,14 +49,14 @@ export class BucketTraffic {
     if (this.#transacted.size < COUNTED_MAX) this.#transacted.add(bucketId);
   }
 
-  /** The buckets that transactions have used since the last time. */
+  /** Returns and resets the ids of the buckets that transactions have used. */
   takeTransacted(): Set<number> {
     const ids = this.#transacted;
     this.#transacted = new Set();
     return ids;
   }
 
-  /** Calls by bucket id since the last time. */
+  /** Returns and resets the call counts, by bucket id. */
   takeCounts(): Map<number, number> {
     const counts = this.#counts;
     this.#counts = new Map();

@@ -16,7 +16,7 @@ test("a definition applies on all shards when it is acknowledged", async (t) => 
   assert.deepEqual(db.stored(), [0, 0, 0]);
 });
 
-test("a shard that was down drops its part of a bucket that is gone", async (t) => {
+test("a shard that was down drops its part of a bucket that was dropped meanwhile", async (t) => {
   const db = await BucketShards.divided(t, 30);
   db.all.kill(2);
   await db.run({ drop: "b" });
@@ -34,7 +34,7 @@ test("a TTL index deletes on all shards", async (t) => {
   assert.deepEqual(db.stored(), [0, 0, 0]);
 });
 
-test("the first array in the part on shard 0 changes no definition elsewhere", async (t) => {
+test("indexing the first array on shard 0 does not change the definition on other shards", async (t) => {
   const db = await BucketShards.divided(t, 0);
   await db.run({ createIndexes: "b", indexes: [{ key: { k: 1 }, name: "k" }] });
   const layout = { shards: [0, 1, 2], key: hashedKey(["_id"]) };

@@ -1,9 +1,10 @@
 /**
  * Copies the definitions of buckets that have a placement, and the watched scopes, from the meta
- * shard to all others. A change is acknowledged when all linked processes have received it.
+ * shard to all other shards. A change is acknowledged when all linked processes have received it.
  *
- * Unlike the rows of meta-copy.ts, a definition can be held by a prepared transaction that waits
- * for the meta shard. So a process answers before it has stored it, and holds its calls until then.
+ * Unlike the rows of meta-copy.ts, a definition can be locked by a prepared transaction that is
+ * waiting for the meta shard. So a process replies before it has stored the definition, and delays
+ * its document calls until it has.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
@@ -25,7 +26,10 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas, withoutQuotas } from "../links/own-shard.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
-/** How long the meta shard waits for a process, and with it all its writes. */
+/**
+ * The time that the meta shard waits for a process to confirm an update. All its writes wait
+ * meanwhile.
+ */
 const COPY_MS_MAX = 10_000;
 const AGAIN_MS = 5;
 
@@ -34,7 +38,7 @@ type Rows = Map<Key, Uint8Array | undefined>;
 interface Update {
   readonly rows: Rows;
   readonly scopes: readonly WatchedScope[];
-  /** Definitions that it does not have are gone. */
+  /** Whether `rows` is the full catalog, so that the receiver deletes all other definitions. */
   readonly isAll: boolean;
 }
 
@@ -46,11 +50,17 @@ interface Calls {
 const definitions = bucketsOf();
 
 export class CatalogCopy {
-  /** On the meta shard: whether a bucket has had a placement since this process began. */
+  /**
+   * Whether any bucket has had a placement since this process started. Only the meta shard sets
+   * this.
+   */
   wasSent = false;
   readonly #host: DocumentsHost;
   readonly #service: Service<Calls>;
-  /** On the meta shard: what the others have. On those: what they have not stored yet. */
+  /**
+   * The definitions that the meta shard has sent or, on another shard, that were received but are
+   * not stored yet.
+   */
   readonly #rows: Rows = new Map();
   #scopes: readonly WatchedScope[] = [];
   #hasAll = false;
@@ -83,12 +93,12 @@ export class CatalogCopy {
     });
   }
 
-  /** Whether the definitions on this shard are those that the meta shard has acknowledged. */
+  /** Whether this shard has stored all definitions that the meta shard has acknowledged. */
   get isCurrent(): boolean {
     return this.#host.links.own === META || (this.#hasAll && !this.#isStoring);
   }
 
-  /** Rejects with UNAVAILABLE if that takes too long. */
+  /** Waits until `isCurrent` is true. Rejects with UNAVAILABLE on timeout. */
   async whenCurrent(): Promise<void> {
     const { clock, links } = this.#host;
     for (let ms = 0; !this.isCurrent; ms += AGAIN_MS) {
@@ -108,7 +118,10 @@ export class CatalogCopy {
     return false;
   }
 
-  /** On the meta shard: see Spread.copying(). */
+  /**
+   * Returns a function that sends the operation's catalog changes to the other shards, if it has
+   * any. Runs on the meta shard; see Spread.copying().
+   */
   copying(operation: Operation): (() => Promise<void>) | undefined {
     let rows: Rows | undefined;
     const note = (key: Key): void => {
@@ -117,7 +130,8 @@ export class CatalogCopy {
       const old = this.#host.shard.tip.get(key);
       const row = operation.get(key);
       const placed = row !== undefined && isPlaced(row) ? Buffer.from(row) : undefined;
-      // The arrays in this shard's part are no reason to disturb the transactions of others.
+      // A change that only records arrays in this shard's part is not sent, because it would make
+      // transactions on other shards conflict.
       if ((!placed && !isPlaced(old)) || isSameDefinition(old, row)) return;
       (rows ??= new Map()).set(key, placed);
     };
@@ -149,7 +163,7 @@ export class CatalogCopy {
       const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
       await this.#service.call(other, "update", update).finally(() => timer.cancel());
     });
-    // A process that has missed it gets everything with its next link.
+    // A process that misses the update receives the full catalog when it reconnects.
     await Promise.allSettled(calls);
   }
 
@@ -197,7 +211,7 @@ export class CatalogCopy {
     parts.changes.follow(tx, this.#scopes);
     tx.useReserve();
     tx.onApplied(() => {
-      // Quotas have not seen these rows, and measure again.
+      // These rows bypassed the quotas, so usage must be measured again.
       if (this.#rows.size > 0) namespaces.touch();
       this.#rows.clear();
       this.#isStoring = false;
@@ -218,7 +232,10 @@ function isPlaced(row: Uint8Array | undefined): boolean {
   return row !== undefined && readField(asBuffer(row), "placement") !== undefined;
 }
 
-/** Each part knows how far its own indexes are built, and which arrays they have met. */
+/**
+ * Merges a received definition with the state that each shard keeps for itself: the progress of
+ * index builds, and which indexed fields contain arrays.
+ */
 function withOwnState(bucket: Bucket, own: Bucket): Bucket {
   const indexes = bucket.indexes.map((index) => {
     const known = own.indexes.find(({ id }) => id === index.id);

@@ -9,7 +9,7 @@ import {
 import type { Plain } from "../../../test/support/spread-buckets.ts";
 import { changeKey } from "../../models/documents/rows.ts";
 
-test("a change stream has one order and one token over moves and restarts", async (t) => {
+test("a change stream keeps its order and its resume tokens across moves and restarts", async (t) => {
   const db = await BucketShards.start(t);
   const open = (options: Plain) => {
     return db.run({ aggregate: "b", pipeline: [{ $changeStream: options }], cursor: {} }, 1);
@@ -28,7 +28,7 @@ test("a change stream has one order and one token over moves and restarts", asyn
   assert.deepEqual(db.stored(changeKey(0)).slice(1), [0, 0]);
 });
 
-test("a read finds the change that a stream has shown", async (t) => {
+test("a read sees a change that a change stream has already reported", async (t) => {
   const db = await BucketShards.divided(t, 0);
   await db.move("b", 1);
   const stream = await db.run({ aggregate: "b", pipeline: [{ $changeStream: {} }], cursor: {} });

@@ -1,9 +1,9 @@
 /**
- * Brings the watched changes of all shards into the change log of the meta shard, so that a change
+ * Sends the watched changes of all shards to the change log of the meta shard, so that a change
  * stream has one order and one resume token, wherever its documents are.
  *
- * The change log of another shard is only an outbox. Its writes are acknowledged when the meta
- * shard has their changes, so the stream keeps the order of a client's writes to several shards.
+ * The change log of any other shard is only an outbox. That shard acknowledges a write when the
+ * meta shard has its changes, so the stream keeps the order of a client's writes to several shards.
  */
 import { assert, must } from "../../base/assert.ts";
 import { keyFromBytes, keyToBytes, keyU48 } from "../../base/key.ts";
@@ -19,7 +19,10 @@ import type { BucketTraffic } from "./bucket-traffic.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
 const BATCH_BYTES = 1024 * 1024;
-/** After this time a write is acknowledged anyway, and its changes follow later. */
+/**
+ * The longest time that a write waits for the meta shard. It is then acknowledged anyway, and its
+ * changes are sent later.
+ */
 const WAIT_MS_MAX = 2_000;
 
 type Host = DocumentsHost & { readonly traffic: BucketTraffic };
@@ -34,12 +37,15 @@ export class ChangeOutbox {
   isBeginning = false;
   readonly #host: Host;
   readonly #service: Service<Calls>;
-  /** The changes before these numbers are in this shard's log, and on the meta shard. */
+  /**
+   * Changes numbered below `#logged` are in this shard's log. Changes below `#sent` are also on the
+   * meta shard.
+   */
   #logged: number;
   #sent = 0;
   #sending: Promise<void> | undefined;
   #isRetrying = false;
-  /** On the meta shard: what arriving changes wait for. */
+  /** The work that the meta shard must finish before it stores incoming changes. */
   readonly #earlier = new Set<Promise<unknown>>();
 
   constructor(host: Host) {
@@ -51,7 +57,10 @@ export class ChangeOutbox {
     host.links.onUp((other) => void (other === META && this.#sendOrRetry()));
   }
 
-  /** On the other shards: see Spread.copying(). */
+  /**
+   * Returns a function that sends the operation's changes to the meta shard, if it has any. See
+   * Spread.copying().
+   */
   copying(operation: Operation): (() => Promise<void>) | undefined {
     const { parts, shard, clock, traffic } = this.#host;
     if (!parts.changes.isKeeping && !this.isBeginning) return undefined;
@@ -67,14 +76,17 @@ export class ChangeOutbox {
   /** Resolves when the meta shard has all changes that are in the log now. */
   async send(): Promise<void> {
     if (this.#host.links.own === META) return;
-    // The other operations of the same record join the batch.
+    // Yield first, so that the other operations of the same record are sent in the same batch.
     await Promise.resolve();
     for (const end = this.#logged; this.#sent < end;) {
       await (this.#sending ??= this.#sendBatch().finally(() => (this.#sending = undefined)));
     }
   }
 
-  /** What to wait for if writes were acknowledged although the meta shard lacks their changes. */
+  /**
+   * Sends the changes of acknowledged writes that the meta shard still lacks. Returns undefined if
+   * there are none.
+   */
   catchUp(): Promise<void> | undefined {
     const { links, parts, shard } = this.#host;
     if (links.own === META || !parts.changes.isKeeping) return undefined;
@@ -83,7 +95,7 @@ export class ChangeOutbox {
     return starting?.then(() => this.send()) ?? this.send();
   }
 
-  /** On the meta shard: changes that arrive from now on are stored after this work. */
+  /** Makes the meta shard delay incoming changes until `work` has finished. */
   after<T>(work: Promise<T>): Promise<T> {
     this.#earlier.add(work);
     return work.finally(() => this.#earlier.delete(work));
@@ -116,14 +128,18 @@ export class ChangeOutbox {
       const remove = (tx: Transaction): void => {
         for (const [number] of batch) tx.delete(changeKey(number));
       };
-      // Rows that stay are sent again after a restart, and ignored.
+      // If the deletion fails, the rows are sent again after a restart, and the meta shard ignores
+      // them.
       shard.execute(remove).catch(() => {});
     }
     assert(end > this.#sent, "Each batch must advance the outbox");
     this.#sent = end;
   }
 
-  /** It does not wait for room: an exclusive transaction here may be waiting for the sender. */
+  /**
+   * Stores another shard's changes on the meta shard. It bypasses backpressure, because an
+   * exclusive transaction here may be waiting for the sender.
+   */
   async #collect(from: number, batch: readonly Change[]): Promise<void> {
     assert(this.#host.links.own === META, "Only the meta shard may collect changes");
     if (this.#earlier.size > 0) await Promise.allSettled(this.#earlier);
@@ -143,7 +159,10 @@ export class ChangeOutbox {
   }
 }
 
-/** The time comes first, because a shard that is removed and added again counts from 1. */
+/**
+ * Returns a key that orders the changes of one shard. The time comes first, because a shard that is
+ * removed and added again numbers its changes from 1.
+ */
 function positionOf([number, row]: Change): Key {
   return keyU48(timeOf(row)) + keyU48(number);
 }

@@ -4,7 +4,7 @@ import { CopiedNode } from "../../../test/support/copied-node.ts";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
 import { CronosError } from "../../base/errors.ts";
 
-test("a follower reads documents from the copies of its node, and writes none", async (t) => {
+test("a follower reads documents from the replicas on its node, and refuses writes", async (t) => {
   const db = await BucketShards.divided(t, 12);
   const node = await CopiedNode.start(t, db.all, 1);
   const bucket = node.engine.bucket("b");

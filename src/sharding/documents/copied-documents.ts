@@ -1,7 +1,7 @@
 /**
- * Stale reads of documents, from the copies that one node has of the shards (copies/). They take
- * the same routes as between the leaders. A copy that has another version of a bucket than the meta
- * shard's copy refuses the call, which is repeated until both agree.
+ * Serves stale reads of documents from one node's replicas of the shards (see copies/). Calls are
+ * routed in the same way as between the leaders. A replica whose version of a bucket differs from
+ * that of the meta shard's replica refuses the call, which is retried until both agree.
  */
 import type { Links } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -19,7 +19,7 @@ import type { PartsHost } from "./part-server.ts";
 import { routedCalls } from "./routed-calls.ts";
 import { WriteBatches } from "./write-batches.ts";
 
-/** Whether the links between copies carry this call. */
+/** Returns whether a call only reads documents, and so is allowed on the links between replicas. */
 export function isReadOfDocuments(name: string, args: readonly unknown[]): boolean {
   if (name !== "documents.run") return name.startsWith("documents.");
   const call = args[1] as PartCall;
@@ -34,7 +34,8 @@ export class CopiedDocuments {
     const clock = shardParts.queryClock;
     const catalog = {
       hasAway: true,
-      // Each call asks this, at both of its ends.
+      // Both the sender and the receiver of every call check this, so it is where the replica is
+      // refreshed.
       get isCurrent(): boolean {
         engine.refresh("keys");
         return true;
@@ -42,14 +43,18 @@ export class CopiedDocuments {
     };
     const idle = { clock, held: new HeldRows(clock), traffic: new BucketTraffic() };
     const own = { ...shardParts, ...documents.shardParts, ...idle, documents, links, catalog };
-    // Copies have no transactions, which are all that the other parts of a host are for.
+    // The fields that the cast leaves out are needed only by transactions, which stale reads do not
+    // use.
     const host = own as unknown as PartsHost;
     this.#host = { ...host, batches: new WriteBatches(host) };
     const routes = new BucketRoutes(this.#host);
     if (links.own === META && engine.follows) documents.readThrough(routedCalls(routes, refuse));
   }
 
-  /** On the meta shard: whether the node stores the shards of this bucket, or of all buckets. */
+  /**
+   * Returns whether this node has replicas of all shards of the bucket, or of all buckets if `name`
+   * is not an ordinary bucket. Runs on the meta shard.
+   */
   has(context: CallContext, name: string | undefined): boolean {
     const { documents, parts, shard, links } = this.#host;
     const found = name === undefined ? undefined : documents.findBucket(context, name);

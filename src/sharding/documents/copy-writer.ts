@@ -19,15 +19,17 @@ import { duplicateIdsError } from "./settled-duplicates.ts";
 
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 
-/** A document of undefined means that the source no longer has it. */
+/** A document received from a source. `document` is undefined if the source has deleted it. */
 export type CopiedDocument = readonly [idKey: Key, document: Buffer | undefined];
 
 export class CopyWriter {
-  /** The definition of the copy, with the arrays that its indexes have met. */
+  /** The definition of the new copy, which records the indexed fields that contain arrays. */
   copy: Bucket;
   readonly #namespace: string;
   readonly #sources: Layout;
-  /** By id key and source. */
+  /**
+   * The documents whose _id is taken by a document from another source, by id key and source shard.
+   */
   readonly #waiting = new Map<Key, Map<number, Buffer>>();
   #waitingBytes = 0;
 
@@ -77,7 +79,10 @@ export class CopyWriter {
     return document;
   }
 
-  /** The operation is undone and repeated if a prepared transaction holds one of its rows. */
+  /**
+   * Updates `#waiting` reversibly, because the operation is undone and retried if a prepared
+   * transaction holds one of its rows.
+   */
   #changeWaiting(tx: Transaction, source: number, [idKey, document]: CopiedDocument): void {
     const before = this.#waiting.get(idKey)?.get(source);
     tx.onUndone(() => this.#setWaiting(idKey, source, before));
@@ -93,7 +98,10 @@ export class CopyWriter {
   }
 }
 
-/** Documents arrive in any order, so two can have the same unique key for a moment. */
+/**
+ * Disables the bucket's unique constraints. Documents arrive in any order, so two can briefly have
+ * the same unique key.
+ */
 function withoutRules(bucket: Bucket): Bucket {
   const relaxed = { isUnique: false, preparesUnique: false };
   return { ...bucket, indexes: bucket.indexes.map((index) => ({ ...index, ...relaxed })) };

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { BucketShards, numbered, retryable } from "../../../test/support/spread-buckets.ts";
 import type { Plain } from "../../../test/support/spread-buckets.ts";
 
-test("an ordered insert stores nothing behind a duplicate", async (t) => {
+test("an ordered insert stores nothing after a duplicate", async (t) => {
   const db = await BucketShards.divided(t, 1);
   const documents = [...numbered(10, 1), { _id: 0 }, ...numbered(10, 11)];
   const { n, writeErrors } = await db.ask({ insert: "b", documents }, 1);
@@ -12,7 +12,7 @@ test("an ordered insert stores nothing behind a duplicate", async (t) => {
   assert.deepEqual(await db.find("b"), numbered(11));
 });
 
-test("a retried insert is done once, whatever layout its bucket has by then", async (t) => {
+test("a retried insert is applied once, even if the bucket's layout has changed", async (t) => {
   const db = await BucketShards.start(t);
   for (const [round, to] of ["_id", "k", 1, "_id"].entries()) {
     const documents = numbered(20, 20 * round);
@@ -25,7 +25,7 @@ test("a retried insert is done once, whatever layout its bucket has by then", as
   assert.deepEqual(await db.find("b"), numbered(80));
 });
 
-test("documents without an _id are found by the one that they get", async (t) => {
+test("documents inserted without an _id are found by their generated _id", async (t) => {
   const db = await BucketShards.divided(t, 0);
   const bucket = db.all.engine(0).bucket("b");
   await db.run({ insert: "b", documents: Array.from({ length: 9 }, () => ({})) });

@@ -1,7 +1,7 @@
 /**
- * An insert into a divided bucket. An unordered one runs on its shards independently. An ordered or
- * atomic one that needs several shards is a transaction, so that no document is stored behind one
- * that has failed.
+ * Inserts documents into a divided bucket. An unordered insert runs on each shard independently. An
+ * ordered or atomic insert that needs several shards uses a transaction, so that no document after
+ * a failed document is stored.
  */
 import { assert, must } from "../../base/assert.ts";
 import { crc16, SLOTS } from "../../base/crc16.ts";
@@ -34,7 +34,10 @@ import type { BucketRoutes, Target } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";
 import { transact } from "./document-transactions.ts";
 
-/** Of one transaction of an ordered insert. It holds rows exactly up to about this number. */
+/**
+ * The maximum number of documents in one transaction of an ordered insert. Up to about this size, a
+ * prepared transaction holds individual rows instead of ranges.
+ */
 const STEP_DOCUMENTS = 1_000;
 const STEP_BYTES = 4 * 1024 * 1024;
 
@@ -69,13 +72,17 @@ export function insertDivided(
   }
   const repeats = hasScatteredIds(target.bucket) ? repeatedIds(documents) : new Map();
   if (request.isOrdered !== false || request.isAtomic === true) {
-    // A repeated _id ends such an insert, and the shard of the earlier document reports it.
+    // A repeated _id stops an ordered or atomic insert. It goes to the shard of the earlier
+    // document, which reports the duplicate.
     for (const [at, earlier] of repeats) owners[at] = must(owners[earlier]);
   }
   return new DividedInsert(routes, target, { request, owners }).run(repeats);
 }
 
-/** Maps the position of a document to that of the previous one with the same _id, if any. */
+/**
+ * Maps the position of each document with a repeated _id to the position of the previous document
+ * with that _id.
+ */
 function repeatedIds(documents: readonly Buffer[]): Map<number, number> {
   const last = new Map<Key, number>();
   const repeats = new Map<number, number>();
@@ -89,7 +96,10 @@ function repeatedIds(documents: readonly Buffer[]): Map<number, number> {
   return repeats;
 }
 
-/** Undefined: any shard will do, because it makes the _id that is the key, or refuses the key. */
+/**
+ * Returns the shard for a new document. Returns undefined if any shard can handle it, because the
+ * shard key is invalid or includes an _id that the shard will generate.
+ */
 export function ownerOfNew(layout: Layout, document: Buffer): number | undefined {
   if (layout.key?.has("_id") && findElement(document, 0, idName) === undefined) return undefined;
   try {
@@ -129,12 +139,16 @@ class DividedInsert {
     if (isAtomic && target.context.transaction === undefined) {
       return joined(await this.#transact(groups));
     }
-    // The client's transaction continues after a duplicate, so that must leave nothing behind.
+    // A client's transaction continues after a duplicate key error, so a trial run finds duplicates
+    // before anything is written.
     if (isAtomic) await allEnded(this.#send(target, groups, "trial"));
     return joined(await this.#routes.together(target, () => this.#send(target, groups)));
   }
 
-  /** Of the documents with the same _id, the first valid one is stored, as on one shard. */
+  /**
+   * Sends documents with the same _id in successive rounds, so that the first valid document is
+   * stored, as on a single shard.
+   */
   async #inRounds(repeats: ReadonlyMap<number, number>): Promise<Outcome[]> {
     const rounds: Map<number, number[]>[] = [];
     const roundOf: number[] = [];
@@ -181,8 +195,9 @@ class DividedInsert {
   }
 
   /**
-   * A step has only one shard in the client's transaction, which cannot undo it, and in a watched
-   * bucket, whose change streams would show the documents of a step shard by shard.
+   * Returns the position at which the next step of an ordered insert ends. A step is limited to one
+   * shard in a client's transaction, which cannot undo a step, and in a watched bucket, whose
+   * change streams would report the step's documents shard by shard.
    */
   #stepEnd(start: number, limit: number): number {
     const owners = this.#owners;
@@ -223,7 +238,7 @@ class DividedInsert {
   }
 }
 
-/** The results of the parts, in the order of the request. */
+/** Merges the results of the shards, in the order of the request. */
 function joined(outcomes: readonly Outcome[]): InsertResult {
   const ids: (BsonValue | undefined)[] = [];
   const failed: FailedStatement[] = [];

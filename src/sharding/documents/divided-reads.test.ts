@@ -17,7 +17,7 @@ test("a query that names the shard key needs only its shard", async (t) => {
   assert.match(String(errmsg), /Shard 2 is not running/);
 });
 
-test("text, geo and vector searches have the same results after a division", async (t) => {
+test("text, geo and vector searches have the same results after the bucket is divided", async (t) => {
   const db = await BucketShards.start(t);
   const documents = Array.from({ length: 40 }, (_, _id) => {
     return { _id, text: `${"red ".repeat(_id % 7)}fox`, at: [_id, 1], v: [1, _id / 9] };
@@ -53,7 +53,7 @@ test("text, geo and vector searches have the same results after a division", asy
   assert.deepEqual(await search(), whole);
 });
 
-test("a collation finds keys that are equal to it on all shards", async (t) => {
+test("a query with a collation finds equivalent shard keys on all shards", async (t) => {
   const db = await BucketShards.divided(t, 0, "k");
   await db.run({ insert: "b", documents: ["ab", "Ab", "aB", "AB", "áb"].map((k) => ({ k })) });
   const collation = { locale: "en", strength: 1 };

@@ -1,4 +1,7 @@
-/** Reads of a divided bucket: on the shards that the filter allows, with the results merged. */
+/**
+ * Runs reads of a divided bucket on the shards that can have matching documents, and merges the
+ * results.
+ */
 import { must } from "../../base/assert.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
@@ -47,7 +50,10 @@ export class DividedReads {
     this.#routes = routes;
   }
 
-  /** The shards that can have matching documents; at least one, which also checks the request. */
+  /**
+   * Returns the shards that can have matching documents. There is always at least one, so that the
+   * request is validated.
+   */
   shardsOf({ bucket }: Target, request: FindRequest & Partial<ScanRequest>): readonly number[] {
     const layout = placementOf(bucket);
     const { filter } = request;
@@ -122,7 +128,10 @@ export class DividedReads {
     return (await this.#read(target, "check", request)).reduce(added);
   }
 
-  /** As in MongoDB, the plan lists the shards that the query runs on, each with its own plan. */
+  /**
+   * Explains a query. As in MongoDB, the result lists the shards that the query runs on, each with
+   * its own plan.
+   */
   async explain(target: Target, request: ExplainRequest): Promise<Explanation> {
     const environment = queryContext(this.#routes.host.parts, target.bucket, request);
     const split = "pipeline" in request ? splitPipeline(request.pipeline, environment) : undefined;
@@ -146,7 +155,8 @@ export class DividedReads {
     const routes = this.#routes;
     const read = { shards: this.shardsOf(target, call.request), call };
     if (needsSnapshots(routes, target) && !merging.skip && this.isById(target, call.request)) {
-      // A key change can hide or double the document, so a single result needs no snapshots.
+      // A concurrent shard key change can make the document appear twice or not at all. Exactly one
+      // result is correct without snapshots.
       const cursor = await this.#merged(target, await readEach(routes, target, read), merging);
       const found = await cursor.next(2, Number.POSITIVE_INFINITY);
       cursor.close();
@@ -171,7 +181,10 @@ export function sumOf<T>(items: readonly T[], numberOf: (item: T) => number): nu
   return items.reduce((sum, item) => sum + numberOf(item), 0);
 }
 
-/** The figures of two parts: numbers are summed at any depth, other values are the first's. */
+/**
+ * Merges the statistics of two parts. Numbers are summed at any depth, and other values are taken
+ * from `a`.
+ */
 export function added<T>(a: T, b: T): T {
   if (typeof a === "number" && typeof b === "number") return (a + b) as T;
   if (typeof a !== "object" || a === null || !b) return a;

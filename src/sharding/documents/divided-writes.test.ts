@@ -19,21 +19,21 @@ test("a retried delete without the key deletes one document, also after a move",
   assert.deepEqual(await db.find("b"), numbered(19, 1));
 });
 
-test("equal upserts without the key insert one document", async (t) => {
+test("identical upserts without the shard key insert one document", async (t) => {
   const db = await BucketShards.divided(t, 0);
   const updates = [{ q: { k: 1 }, u: { $inc: { n: 1 } }, upsert: true }];
   await db.all.until(Promise.all([0, 1, 2].map((at) => db.send({ update: "b", updates }, at))));
   assert.deepEqual(await db.find("b", { projection: { _id: 0 } }), [{ k: 1, n: 3 }]);
 });
 
-test("competing sorted writes take the first documents of all shards", async (t) => {
+test("concurrent sorted writes take documents in sort order across all shards", async (t) => {
   const db = await BucketShards.divided(t, 90);
   const take = { findAndModify: "b", query: {}, sort: { _id: -1 }, remove: true };
   await db.all.until(Promise.all(Array.from({ length: 60 }, (_, at) => db.send(take, at % 3))));
   assert.deepEqual(await db.find("b"), numbered(30));
 });
 
-test("a sorted write does not take a document that another has moved in the order", async (t) => {
+test("a sorted write skips a document whose sort key another client has changed", async (t) => {
   const db = await BucketShards.divided(t, 9);
   const take = { findAndModify: "b", query: {}, sort: { k: 1, none: 1 } };
   const takes = numbered(9).map((_, n) => db.send({ ...take, update: { $inc: { k: 10 } } }, n % 3));

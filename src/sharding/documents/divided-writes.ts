@@ -1,4 +1,4 @@
-/** Updates and deletes in a divided bucket. */
+/** Routes updates, deletes and findAndModify to the shards of a divided bucket. */
 import { assert } from "../../base/assert.ts";
 import { crc16 } from "../../base/crc16.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -29,7 +29,10 @@ import { ListedWrite } from "./listed-writes.ts";
 import type { PartCall } from "./part-call.ts";
 import { needsSnapshots } from "./snapshot-reads.ts";
 
-/** How often a single document is looked for again that others have changed meanwhile. */
+/**
+ * The maximum number of attempts at a single-document write whose match other clients keep
+ * changing.
+ */
 const TRIES_MAX = 1_000;
 
 type ManyName = "update" | "delete";
@@ -39,7 +42,7 @@ type Single = Omit<ModifyRequest, "isMulti">;
 export class DividedWrites {
   readonly #routes: BucketRoutes;
   readonly #reads: DividedReads;
-  /** The last of the sorted writes that wait to try again, by bucket id. */
+  /** The tail of the queue of sorted writes that are waiting to retry, by bucket id. */
   readonly #lastTurns = new Map<number, Promise<unknown>>();
 
   constructor(routes: BucketRoutes, reads: DividedReads) {
@@ -69,7 +72,10 @@ export class DividedWrites {
     return { deletedIds: all.flatMap((each) => each.deletedIds) };
   }
 
-  /** Without the shard key, it finds the first match on all shards, and then writes on that one. */
+  /**
+   * Writes one document. If the filter allows several shards, it finds the first match among them,
+   * and then writes on the shard of that match.
+   */
   async one<Name extends SingleName>(
     target: Target,
     call: PartCall<Name>,
@@ -94,7 +100,8 @@ export class DividedWrites {
     const attempt = async (tries: number): Promise<ResultOf<Name>> => {
       const cursor = this.#reads.find(target, { ...options, ...selected(request) });
       const found = await firstDocument(cursor);
-      // This follows the search, because an earlier attempt may still be moving the document.
+      // Receipts are checked after the search, because an earlier attempt may still be moving the
+      // document.
       const done = await this.#doneOn(target, shards, call);
       if (done !== undefined) return routes.send(target, done, call);
       checkInterrupt();
@@ -103,7 +110,8 @@ export class DividedWrites {
       }
       if (found === undefined) return this.#upsert(target, shards, call);
       const owner = shardOfDocument(placementOf(target.bucket), found);
-      // If another client takes this document, the next in the order may be on another shard.
+      // Restrict the write to this document: if another client takes it, the next match in sort
+      // order may be on another shard.
       const only = isSorted && { ids: [idOf(found)], filter: stillSorted(request, found) };
       const narrowed = { ...call, request: { ...call.request, ...only } };
       const result = await this.#send(target, owner, withoutUpsert(narrowed));
@@ -116,9 +124,12 @@ export class DividedWrites {
     return isContended ? this.#inTurn(target, () => attempt(2)) : attempt(1);
   }
 
-  /** Writes that compete for the first document would take quadratic work if they ran together. */
+  /**
+   * Runs the bucket's contended sorted writes one at a time. Concurrently, they would all compete
+   * for the first document, which takes quadratic work.
+   */
   #inTurn<T>({ bucket: { id }, context }: Target, write: () => Promise<T>): Promise<T> {
-    // An earlier write may be waiting for this transaction's locks.
+    // A transaction skips the queue, because a queued write may be waiting for its locks.
     if (context.transaction !== undefined) return write();
     const turn = this.#lastTurns.get(id)?.then(write, write) ?? write();
     this.#lastTurns.set(id, turn);
@@ -133,8 +144,9 @@ export class DividedWrites {
   }
 
   /**
-   * Two upserts that have found nothing could insert documents with different shard keys. If their
-   * filter has the _id, the second one meets the first. Otherwise only a transaction notices it.
+   * Returns whether an upsert without a match must be repeated in a transaction. Two concurrent
+   * upserts could insert documents with different shard keys. If their filter has the _id, the
+   * uniqueness check catches that; otherwise only a transaction does.
    */
   #upsertNeedsTransaction(target: Target, request: Single): boolean {
     if (request.isUpsert !== true || !needsSnapshots(this.#routes, target)) return false;
@@ -145,7 +157,10 @@ export class DividedWrites {
     return transact(this.#routes.host, target.context, (context) => write({ ...target, context }));
   }
 
-  /** Equal filters begin on the same shard, so two such upserts cannot both insert there. */
+  /**
+   * Sends a write to one shard, and follows the redirects of an upsert. Upserts with equal filters
+   * start on the same shard, so that they cannot both insert.
+   */
   async #upsert<Name extends SingleName>(
     target: Target,
     shards: readonly number[],
@@ -159,7 +174,8 @@ export class DividedWrites {
         return await this.#send(target, shard, call);
       } catch (error) {
         if (!isUpsert || !isCronosError(error)) throw error;
-        // The new document belongs on `owner`. `holder` has its _id, in a document that may match.
+        // `owner` is the shard on which the new document belongs. `holder` is a shard that already
+        // has a document with this _id, which may match the filter.
         const { owner, holder } = error.details;
         const next = owner ?? shards.find((each) => each === holder);
         if (typeof next !== "number") throw error;
@@ -170,7 +186,10 @@ export class DividedWrites {
     throw keptChanging(bucket);
   }
 
-  /** An update of one document that changes its shard key is repeated as a transaction. */
+  /**
+   * Sends a write to a shard. If it would change a single document's shard key, it is repeated in a
+   * transaction that moves the document.
+   */
   async #send<Name extends SingleName>(target: Target, shard: number, call: PartCall<Name>) {
     const routes = this.#routes;
     const { context, bucket } = target;
@@ -213,7 +232,10 @@ function selected({ filter, ids }: Single): { readonly filter: BsonDocument } {
   return { filter: ids === undefined ? filter : withIds(filter, ids) };
 }
 
-/** The filter, for as long as the document keeps the values that it was sorted by. */
+/**
+ * Returns the filter with an added condition: the sort fields still have the values that they have
+ * in `document`.
+ */
 function stillSorted({ filter, sort }: Single, document: Buffer): BsonDocument {
   const paths = [...(sort?.keys() ?? [])].filter((path) => !path.startsWith("$"));
   const fields = paths.flatMap((path) => path.split(".", 1));

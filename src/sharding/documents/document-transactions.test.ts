@@ -6,7 +6,9 @@ import { testSeed } from "../../../test/support/torture.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 import { sleep } from "../../ports/sleep.ts";
 
-/** Clients that increment one counter on shard 2, and retry after conflicts as drivers do. */
+/**
+ * Creates clients that increment one counter on shard 2, and retry after conflicts as drivers do.
+ */
 async function start(t: TestContext) {
   const db = await BucketShards.start(t, { seed: testSeed, delayMsMax: 2, balancer: "off" });
   await db.run({ insert: "b", documents: [{ _id: 0, n: 0 }] });
@@ -34,7 +36,7 @@ test("transactions that conflict on another shard succeed at their second try", 
   assert.deepEqual(await db.find("b"), [{ _id: 0, n: 8 }]);
 });
 
-test("short transactions do not starve a long one on another shard", async (t) => {
+test("short transactions do not starve a long transaction on another shard", async (t) => {
   const { db, increment } = await start(t);
   const short = async () => {
     for (let n = 0; n < 30; n++) await increment(1, 0);

@@ -1,4 +1,7 @@
-/** Transactions over shards for sessions that use only documents, and so have no coordinator. */
+/**
+ * Provides cross-shard transactions for sessions that use only documents, and so have no
+ * coordinator of their own.
+ */
 import { isCronosError } from "../../base/errors.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
@@ -9,14 +12,20 @@ import { notRun, processGone, voided } from "../links/own-shard.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
-/** Each try fails only because another client has succeeded, or a bucket has moved. */
+/**
+ * The maximum number of attempts. An attempt fails only if another client has committed or a bucket
+ * has moved.
+ */
 const TRIES_MAX = 100;
-/** How long the shards remember a conflict, so that the client's retry gets a turn. */
+/** How long the shards remember a conflict in order to give the client's retry priority. */
 const RETRY_MS_MAX = 5_000;
 
 const awaitingRetry = new WeakMap<Session, { coordinator: Coordinator; timer: Timer }>();
 
-/** For one transaction of a client of the meta shard. */
+/**
+ * Returns the begin, commit and rollback calls for one cross-shard transaction of a session on the
+ * meta shard.
+ */
 export function coordinatedTransaction(host: DocumentsHost, session: Session): Transactions {
   const kept = awaitingRetry.get(session);
   kept?.timer.cancel();
@@ -26,7 +35,8 @@ export function coordinatedTransaction(host: DocumentsHost, session: Session): T
     async begin(isExclusive) {
       try {
         await coordinator.begin(isExclusive, true);
-        // Snapshot isolation would not notice that it reads half of another transaction.
+        // Without a consistent snapshot of all shards, snapshot isolation could read half of
+        // another transaction unnoticed.
         if (isExclusive !== true && !coordinator.isAligned) throw voided(processGone);
         coordinator.use(META, false);
       } catch (error) {
@@ -66,7 +76,7 @@ function keepForRetry({ clock }: DocumentsHost, session: Session, coordinator: C
   awaitingRetry.set(session, kept);
 }
 
-/** Runs work as a transaction of its own, again after conflicts. */
+/** Runs `work` in a new transaction, and retries it after conflicts. */
 export async function transact<T>(
   host: DocumentsHost,
   outer: CallContext,

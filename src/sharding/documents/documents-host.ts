@@ -1,4 +1,7 @@
-/** What the parts of this folder know of their process. */
+/**
+ * The services of the local process that document routing depends on, and helpers for making
+ * document calls by name.
+ */
 import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
@@ -7,7 +10,7 @@ import type { CoordinatorHost } from "../transactions/coordinator.ts";
 
 export interface DocumentsHost extends CoordinatorHost {
   readonly documents: Documents;
-  /** The document services of this shard alone. */
+  /** The local document services, which do not route to other shards. */
   readonly parts: Documents["shardParts"]["parts"];
   readonly calls: DocumentCalls;
 }

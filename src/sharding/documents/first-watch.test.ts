@@ -30,7 +30,7 @@ test("a stream can start before the first watch, with the changes of all shards"
   assert.deepEqual(await eventsOf(db, await db.all.until(opened)), numbered(16, 2));
 });
 
-test("a new stream has the writes in progress, as has one from the time of a read", async (t) => {
+test("a stream that starts now or at the time of a read includes the writes in progress", async (t) => {
   const db = await BucketShards.divided(t, 1);
   await db.move("b", 1);
   const release = db.holdSyncs(1);

@@ -1,9 +1,10 @@
 /**
- * Begins to watch a scope with the recent changes of all shards, which only their memories have.
+ * Starts the change history of a scope that is watched for the first time. Its recent changes exist
+ * only in each shard's memory, and are collected in three steps:
  *
- *   1. Each other shard hands them over, and sends later changes through its outbox.
- *   2. The meta shard stores them in the order of their times. Outboxes wait until then.
- *   3. Each shard confirms that step 1 is durable. Otherwise the history begins only now.
+ *   1. The other shards send their recent changes, and use their outboxes for later changes.
+ *   2. The meta shard stores the recent changes in time order. Outboxes wait until then.
+ *   3. Each shard confirms that step 1 is durable. If one does not, the history is discarded.
  */
 import { shardDown } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
@@ -19,7 +20,9 @@ import { withoutQuotas } from "../links/own-shard.ts";
 import type { ChangeOutbox } from "./change-outbox.ts";
 import type { PartsHost } from "./part-server.ts";
 
-/** Of all shards together, because one operation stores them. */
+/**
+ * The size limit for the recent changes of all shards together, which are stored in one operation.
+ */
 const BYTES_MAX = 16 * 1024 * 1024;
 const ANSWER_MS_MAX = 10_000;
 
@@ -32,9 +35,9 @@ export class FirstWatch {
   readonly #host: PartsHost;
   readonly #outbox: ChangeOutbox;
   readonly #service: Service<Calls>;
-  /** On the meta shard, until the end of step 3. */
+  /** The scopes whose history the meta shard is still collecting. */
   readonly #begun = new Map<WatchedScope, Promise<number>>();
-  /** On the others: the sync of step 1. */
+  /** For each scope, resolves when this shard's handover of its recent changes is durable. */
   readonly #handed = new Map<WatchedScope, Promise<void>>();
 
   constructor(host: PartsHost, outbox: ChangeOutbox) {
@@ -50,7 +53,7 @@ export class FirstWatch {
     });
   }
 
-  /** On the meta shard: see DocumentRouter.beginWatch(). */
+  /** Implements DocumentRouter.beginWatch() on the meta shard. */
   begin(scope: WatchedScope): Promise<number> | undefined {
     const { parts, catalog, shard } = this.#host;
     const [other, earlier] = [...this.#begun].find(([each]) => overlaps(scope, each)) ?? [];
@@ -80,7 +83,7 @@ export class FirstWatch {
   async #store(scope: WatchedScope, shards: readonly number[]): Promise<number> {
     const { shard, parts } = this.#host;
     const bytesMax = BYTES_MAX / shards.length;
-    // Writes that are in progress, or that follow while the shards answer, count as new.
+    // Writes that are in progress, or that arrive before the shards reply, count as new changes.
     const { pendingSince = shard.now + 1 } = parts.changes;
     shard.notBefore(pendingSince);
     const handed = shards.map((each) => this.#service.call(each, "handOver", scope, bytesMax));
@@ -108,7 +111,7 @@ export class FirstWatch {
     }
   }
 
-  /** Undefined: a shard has failed, or does not answer. */
+  /** Returns all replies, or undefined if a call fails or times out. */
   #answers<T>(calls: readonly Promise<T>[]): Promise<T[] | undefined> {
     return within(
       this.#host.clock,

@@ -31,7 +31,7 @@ test("an insert waits until another shard's insert or delete of the _id is durab
   }
 });
 
-test("a transaction's events of one _id keep their order over all shards", async (t) => {
+test("a transaction's change events for one _id keep their order across shards", async (t) => {
   const db = await BucketShards.divided(t, 0, "k");
   const stream = await db.run({ aggregate: "b", pipeline: [{ $changeStream: {} }], cursor: {} });
   const transaction = db.transaction(1);

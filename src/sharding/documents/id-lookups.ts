@@ -1,4 +1,7 @@
-/** Answers the other shards' questions about the _ids that they insert. See unique-ids.ts. */
+/**
+ * Checks whether this shard has the _ids that another shard wants to insert. See unique-ids.ts for
+ * the protocol.
+ */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -27,7 +30,10 @@ export interface TransactionLookup {
 
 export interface TransactionAnswer {
   readonly taken: readonly Key[];
-  /** The transaction's changes of the other rows, which the asking shard now has to report. */
+  /**
+   * The transaction's changes to the rows that are absent here. The requesting shard takes over
+   * reporting them to change streams.
+   */
   readonly changes: readonly WrittenDocument[];
 }
 
@@ -37,12 +43,15 @@ export class IdLookups {
   readonly #host: Host;
   readonly #outbox: ChangeOutbox;
   readonly #autocommit = new IdReservations();
-  /** The statements of one transaction can run at the same time, and compete in the same way. */
+  /**
+   * The reservations of each transaction, whose statements can run concurrently and compete for an
+   * _id.
+   */
   readonly #byTransaction = new WeakMap<InteractiveTransaction, IdReservations>();
   /** The ids that this shard has generated for open transactions. */
   readonly #generated = new IdReservations();
   readonly #generatedFor = new WeakMap<InteractiveTransaction, Reservation>();
-  /** The deleted rows that no other shard may insert before their promise has resolved. */
+  /** Recently deleted rows. No other shard may insert such a row until its promise resolves. */
   readonly #deleted = new Map<Key, Promise<void>>();
 
   constructor(host: Host, outbox: ChangeOutbox) {
@@ -56,8 +65,9 @@ export class IdLookups {
   }
 
   /**
-   * No shard has an id that was just generated. But its client learns it before the commit, and
-   * could have it inserted elsewhere. The transaction then fails.
+   * Returns the reservation for the ids that were generated in a transaction. Such ids need no
+   * lookup. But the client learns them before the commit and could insert one on another shard,
+   * which makes the commit fail.
    */
   generatedFor(transaction: InteractiveTransaction): Reservation {
     return getOrCreate(this.#generatedFor, transaction, () => {
@@ -73,8 +83,9 @@ export class IdLookups {
   }
 
   /**
-   * A crash could undo a deletion that is not durable. A read that is still taking its snapshots
-   * could see both the deleted document and its successor on another shard.
+   * Keeps other shards from reusing deleted ids too early. A crash could undo a deletion that is
+   * not durable, and a read that is still taking its snapshots could see both the deleted document
+   * and its successor on another shard.
    */
   noteDeleted(rows: readonly Key[]): void {
     const { shard, partSnapshots } = this.#host;
@@ -86,7 +97,9 @@ export class IdLookups {
     for (const row of rows) this.#deleted.set(row, settled);
   }
 
-  /** Returns the rows that this shard has. `from` may insert the others. */
+  /**
+   * Returns the subset of `rows` that exist on this shard. Shard `from` may then insert the rest.
+   */
   find(from: number, rows: readonly Key[], hasYielded = false): MaybePromise<readonly Key[]> {
     const { shard, held } = this.#host;
     const again = () => this.find(from, rows, hasYielded);
@@ -133,7 +146,10 @@ export class IdLookups {
     this.#host.branches.find(process, client)?.hold(arrivalName(bucketId, id));
   }
 
-  /** The lower shard goes first, so that two shards cannot revoke each other's ids for ever. */
+  /**
+   * Waits for local reservations of the rows if this shard's number is lower than `from`. Giving
+   * the lower shard priority keeps two shards from revoking each other's reservations forever.
+   */
   #rivals(from: number, reservations: IdReservations, rows: readonly Key[]) {
     if (from < this.#host.links.own) return undefined;
     const rivals = reservations.holding(rows);

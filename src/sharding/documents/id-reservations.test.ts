@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { IdReservations } from "./id-reservations.ts";
 
-test("an id that is revoked before or after its answer is undecided, unless it is taken", () => {
+test("an id that is revoked before or after the reply is undecided, unless it is taken", () => {
   const all = new IdReservations();
   const reservation = all.open();
   const rows = ["early", "late", "kept", "taken"];

@@ -1,6 +1,7 @@
 /**
- * The _ids that running calls want to insert on this shard, and what the other shards have answered
- * about them. An id is named by the row of its document. See unique-ids.ts for the protocol.
+ * Tracks the _ids that running calls want to insert on this shard, and what the other shards have
+ * replied about them. An _id is identified by its document's row key. See unique-ids.ts for the
+ * protocol.
  *
  *   undecided ── ask() ──▶ asking ── answer() ──▶ free, or taken by another shard
  *       ▲────── revoke() ────┴──────────────────────┘ (only if it is free)
@@ -9,7 +10,9 @@ import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
 
-/** A number is the shard that has a document with the id. */
+/**
+ * The state of a reserved _id. A number means that the shard with that number already has the _id.
+ */
 export type IdState = "undecided" | "asking" | "free" | number;
 
 type ByRow = Map<Key, Reservation[]>;
@@ -21,7 +24,7 @@ export class IdReservations {
     return new Reservation(this.#byRow);
   }
 
-  /** The reservations that may still insert one of these rows without asking again. */
+  /** Returns the reservations that may still insert one of these rows without another lookup. */
   holding(rows: readonly Key[]): Set<Reservation> {
     const found = new Set<Reservation>();
     if (this.#byRow.size === 0) return found;
@@ -31,7 +34,7 @@ export class IdReservations {
     return found;
   }
 
-  /** Makes all calls ask again before they insert these rows. */
+  /** Forces every call to look these rows up on the other shards again before it inserts them. */
   revoke(rows: readonly Key[]): void {
     if (this.#byRow.size === 0) return;
     for (const row of rows) for (const each of this.#byRow.get(row) ?? []) each.revoke(row);
@@ -73,7 +76,9 @@ export class Reservation {
     for (const row of rows) this.#states.set(row, "asking");
   }
 
-  /** `holders` has the rows that other shards have. */
+  /**
+   * Records the result of a lookup. `holders` maps each row that is taken to the shard that has it.
+   */
   answer(rows: readonly Key[], holders: ReadonlyMap<Key, number>): void {
     for (const row of rows) if (this.#states.get(row) === "asking") this.#states.set(row, "free");
     for (const [row, shard] of holders) this.#states.set(row, shard);

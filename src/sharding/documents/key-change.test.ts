@@ -31,7 +31,7 @@ test("an update of one document changes its shard key once, and is one event", a
   );
 });
 
-test("a duplicate, a rollback and an update of many leave the shard key as it was", async (t) => {
+test("a duplicate, a rollback and a multi-document update leave the shard key unchanged", async (t) => {
   const db = await BucketShards.divided(t, 6, "k");
   await db.run({ createIndexes: "b", indexes: [{ key: { k: 1 }, name: "k", unique: true }] });
   const set = (k: number, multi = false) => {

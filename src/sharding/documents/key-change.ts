@@ -1,8 +1,8 @@
 /**
- * An update that changes a document's shard key, on the two shards of its transaction. The old
- * shard updates the document as usual, so that change streams and retries see an update. The
- * document then leaves that shard and arrives on the new one, which may be the same. The arrival
- * is checked like an insert (unique-ids.ts), which also brings the change event along.
+ * Implements both sides of an update that changes a document's shard key, within one transaction.
+ * The old shard updates the document as usual, so that change streams and retries see an update.
+ * The document is then deleted there and inserted on the new shard, which may be the same shard.
+ * The insert checks the _id (unique-ids.ts), and that check also transfers the change event.
  */
 import { assert, must } from "../../base/assert.ts";
 import type {
@@ -18,7 +18,7 @@ import type { DocumentsHost } from "./documents-host.ts";
 
 export interface Left<Result> {
   readonly result: Result;
-  /** Undefined: no document was changed. */
+  /** The updated document to insert on its new shard, or undefined if no shard key changed. */
   readonly document?: Buffer | undefined;
 }
 

@@ -11,7 +11,7 @@ import { mongoCodes } from "../../mql/mql-error.ts";
 
 const multi = { multi: true };
 
-test("a write of many follows a document that changes its shard while it waits", async (t) => {
+test("a multi-document write follows a document that changes its shard while the write waits", async (t) => {
   const db = await BucketShards.start(t, { isolation: "snapshot" });
   await db.divide("b", "k");
   await db.run({ insert: "b", documents: numbered(9) });
@@ -31,7 +31,7 @@ test("a write of many follows a document that changes its shard while it waits",
   assert.deepEqual(db.stored(), [0, 0, 0]);
 });
 
-test("a write of many sees the earlier statements of its batch, with any _id", async (t) => {
+test("a multi-document write sees the earlier statements of its batch, with any _id", async (t) => {
   const db = await BucketShards.divided(t, 0, "k");
   const ids = ["a", "A", "x".repeat(2_000), { a: [1] }, null, 1.5];
   const upserts = ids.map((_id, k) => ({ q: { _id, k }, u: { $set: { n: 0 } }, upsert: true }));

@@ -1,8 +1,8 @@
 /**
- * An update or delete of many documents that can change their shard meanwhile. Like a long write on
- * one shard, it lists the matches in a snapshot, and checks the filter again when it writes them.
- * Each id goes to one shard at a time, so no document is written twice. The ids that a shard no
- * longer has are looked for again, so no document is missed.
+ * Runs a multi-document update or delete on a bucket whose documents can change shards meanwhile.
+ * Like a long write on one shard, it lists the matching ids in a snapshot, and checks the filter
+ * again when it writes. Each id is sent to one shard at a time, so no document is written twice.
+ * Ids that a shard no longer has are looked up again, so no document is missed.
  */
 import { assert, must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -21,10 +21,13 @@ import type { ResultOf } from "./documents-host.ts";
 import { readParts } from "./snapshot-reads.ts";
 import type { PartsRead } from "./snapshot-reads.ts";
 
-/** The limits of the ids in one call. */
+/** The maximum number and total size of the ids in one call. */
 const LIST_IDS = 5_000;
 const LIST_BYTES = 1024 * 1024;
-/** Each round is needed only because another client has moved one of the documents. */
+/**
+ * The maximum number of rounds. Another round is needed only if another client has moved one of the
+ * documents.
+ */
 const ROUNDS_MAX = 1_000;
 
 const onlyId = documentOf({ _id: 1 });
@@ -47,7 +50,10 @@ export class ListedWrite<Name extends "update" | "delete"> {
     this.#startedAt = routes.host.clock.monotonic();
   }
 
-  /** Returns the results of all calls on the parts. After a failure, some of them may be done. */
+  /**
+   * Returns the results of all calls to the shards. If it rejects, some of the writes may have been
+   * applied.
+   */
   run(): Promise<ResultOf<Name>[]> {
     return this.#target.context.interruptions.during(async (checkInterrupt) => {
       this.#checkInterrupt = checkInterrupt;
@@ -89,7 +95,7 @@ export class ListedWrite<Name extends "update" | "delete"> {
     }
   }
 
-  /** Returns the ids that the shard no longer has. */
+  /** Writes the listed documents on one shard, and returns the ids that the shard no longer has. */
   async #writeOn(shard: number, ids: IdList): Promise<IdList> {
     const { call } = this.#write;
     const request = { ...call.request, ids, isListed: true, maxTimeMs: this.#timeLeft() };
@@ -98,7 +104,7 @@ export class ListedWrite<Name extends "update" | "delete"> {
     return result.missingIds ?? [];
   }
 
-  /** Throws if the write was interrupted, or its time is over. */
+  /** Returns the rest of `maxTimeMs`. Throws if the write was interrupted or has timed out. */
   #timeLeft(): number | undefined {
     this.#checkInterrupt();
     const { maxTimeMs } = this.#write.call.request;

@@ -1,6 +1,7 @@
 /**
- * One move of a bucket to another layout, on the meta shard. Moving, dividing and gathering are the
- * same steps. Each phase is stored in the bucket's definition, which all shards have:
+ * Moves a bucket to another layout, under the control of the meta shard. Moving, dividing and
+ * consolidating a bucket use the same steps. The current phase is stored in the bucket's
+ * definition, which all shards have:
  *
  *   copying ⇄ held ─▶ fenced ─▶ the copy replaces the bucket, and each shard drops its old rows
  */
@@ -27,11 +28,14 @@ import type { CopyCalls, MoveName } from "./bucket-copies.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import type { PartsHost } from "./part-server.ts";
 
-/** How long calls are held for a long write to end, and how long they run before the next try. */
+/**
+ * How long new calls are held while a long write finishes. After that, calls resume for
+ * `DRAIN_PAUSE_MS` before the next attempt.
+ */
 const DRAIN_MS_MAX = 500;
 const DRAIN_PAUSE_MS = 2_000;
 const DRAINS_MAX = 30;
-/** Calls that outpace the copy are held for so long at a time. */
+/** The longest time for which calls are held at once when writes outpace the copy. */
 const BRAKE_MS_MAX = 100;
 
 export interface MovesHost extends PartsHost {
@@ -45,7 +49,7 @@ export async function moveBucket(host: MovesHost, bucket: Bucket, layout: Layout
   if (!steps.isDone) throw moveInterrupted();
 }
 
-/** Drops the copies of all moves that are stored, and lets their calls continue. */
+/** Cancels all unfinished bucket moves, drops their copies, and lets held calls continue. */
 export function cancelMoves(host: DocumentsHost): Promise<void> {
   const {
     shard,
@@ -189,6 +193,6 @@ function replace({ parts, namespaces }: DocumentsHost, tx: Transaction, bucket: 
   dropUnused(tx, [must(catalog.find(tx, bucket.namespaceId, bucket.name))], [bucket]);
   catalog.save(tx, bucket);
   tx.useReserve();
-  // Quotas have not seen these rows, and measure again.
+  // The moved rows bypassed the quotas, so usage must be measured again.
   if (bucket.placement?.move === undefined) tx.onApplied(() => namespaces.touch());
 }

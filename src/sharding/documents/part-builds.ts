@@ -18,7 +18,9 @@ interface Calls {
 }
 
 export class PartBuilds {
-  /** By index: see DocumentRouter.progressOf(). */
+  /**
+   * The summed build progress of the other shards, by index id. See DocumentRouter.progressOf().
+   */
   readonly progress = new Map<number, number>();
   readonly #host: PartsHost;
   readonly #service: Service<Calls>;
@@ -36,11 +38,11 @@ export class PartBuilds {
     });
   }
 
-  /** For the builder of the meta shard. */
+  /** Builds the index on the other shards. The meta shard's index builder calls this. */
   async build(bucket: Bucket, indexId: number): Promise<void> {
     const { shard, clock, parts } = this.#host;
     const service = this.#service;
-    // Then the other shards have the definition.
+    // Once the index definition is durable here, the other shards have received it.
     await shard.tipDurable();
     const forget = (): void => void this.progress.delete(indexId);
     if (!this.progress.has(indexId)) parts.builder.build(indexId).then(forget, forget);

@@ -1,4 +1,4 @@
-/** One call on this shard's part of a bucket, in each of the modes that the router uses. */
+/** Runs one call on this shard's part of a bucket, in any of the modes that the router uses. */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type {
@@ -21,20 +21,26 @@ export interface PartCall<Name extends CallName = CallName> {
   readonly name: Name;
   readonly request: RequestOf<Name>;
   /**
-   * "trial": the write is undone. "receipt": the result is only whether the write was done before.
-   * "merge": a pipeline that writes to `bucket` and reads nothing.
-   * "leave" and "arrive": see key-change.ts.
-   * "snapshot": only takes the snapshot for a later read.
+   * Changes how the call runs:
+   *
+   *   - "trial": runs the write and undoes it.
+   *   - "receipt": only reports whether the write was applied before.
+   *   - "merge": runs a pipeline that writes to `bucket` and reads nothing.
+   *   - "leave", "arrive": run the two sides of a shard key change (key-change.ts).
+   *   - "snapshot": only takes the snapshot for a later read.
    */
   readonly mode?: "trial" | "receipt" | "merge" | "leave" | "arrive" | "snapshot" | undefined;
-  /** See part-snapshots.ts. */
+  /** The snapshot to take or to read from. See part-snapshots.ts. */
   readonly snapshot?: SnapshotRequest | undefined;
   /**
-   * The call begins a transaction that only changes a key. It reads the newest version of the
-   * document and locks it, because frequent updates would otherwise make every try conflict.
+   * Whether to read and lock the newest version of the document. A transaction that only changes a
+   * shard key sets this on its first call, because frequent updates would otherwise make every
+   * attempt conflict.
    */
   readonly locksNewest?: boolean | undefined;
-  /** The document arrives on the shard that it has just left, so its _id needs no check. */
+  /**
+   * Whether the new shard key maps to the same shard, so that the _id needs no uniqueness check.
+   */
   readonly staysOnShard?: boolean | undefined;
 }
 
@@ -51,7 +57,7 @@ export function runOnPart(
     const request = { ...call.request, newIds };
     const asked = "documents" in request ? newIds.expect(request.documents) : undefined;
     const run = () => runInMode(host, context, { ...call, request });
-    // An exclusive transaction may have begun while the other shards were answering.
+    // Check backpressure again: an exclusive transaction may have begun during the _id lookup.
     return asked instanceof Promise ? asked.then(() => context.room()).then(run) : run();
   });
 }

@@ -1,11 +1,14 @@
-/** A cursor on the part of a bucket that another shard has. */
+/** A cursor that fetches documents in batches from the part of a bucket on another shard. */
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 
 export interface PartBatch {
   readonly documents: readonly Buffer[];
-  /** False: nothing is left, and the cursor is closed. */
+  /** Whether the remote cursor is still open. It closes itself after the last document. */
   readonly isOpen: boolean;
-  /** In the first batch: see unseen-changes.ts. */
+  /**
+   * The time of the oldest change that the read may have missed (see unseen-changes.ts). Only the
+   * first batch has it.
+   */
   readonly unseenSince?: number | undefined;
 }
 

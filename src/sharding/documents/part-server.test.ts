@@ -33,7 +33,7 @@ test("with a batchSize of 0, no shard reads before getMore", async (t) => {
   }
 });
 
-test("a query fails if it is interrupted while its shards answer", async (t) => {
+test("a query fails if it is interrupted while it waits for its shards", async (t) => {
   const db = await BucketShards.divided(t, 9);
   const { documents } = db.all.engine(0);
   const session = db.all.engine(0).openSession();

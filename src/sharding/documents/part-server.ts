@@ -1,6 +1,6 @@
 /**
- * Runs calls on the parts of buckets that this shard has, for any process. A call names the id of
- * the bucket, which each move changes, so one that was routed by an old definition is refused.
+ * Runs calls from any process on this shard's parts of buckets. A call carries the bucket's id,
+ * which changes with every move, so a call that was routed with an outdated definition is refused.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
@@ -45,14 +45,16 @@ const READERS_MAX = 1_000;
 
 export interface AddressedCall<Name extends CallName = CallName> extends PartCall<Name> {
   readonly namespace: string;
-  /** Absent: the meta shard is to route it. */
+  /**
+   * The bucket id with which the call was routed. If it is omitted, the meta shard routes the call.
+   */
   readonly bucketId?: number | undefined;
-  /** See write-batches.ts. */
+  /** The id of the write batch that the call belongs to. See write-batches.ts. */
   readonly batch?: number | undefined;
   readonly transaction?: TransactionAddress | undefined;
 }
 
-/** The caller numbers its calls, and a cursor has the number of the call that has opened it. */
+/** The caller assigns an id to each call. A cursor has the id of the call that opened it. */
 interface Calls {
   run(id: number, call: unknown): unknown;
   more(cursor: number): unknown;
@@ -64,7 +66,7 @@ export interface PartsHost extends DocumentsHost {
   readonly catalog: CatalogCopy;
   readonly traffic: BucketTraffic;
   readonly batches: WriteBatches;
-  /** The copies of shards that serve stale reads have neither of these. */
+  /** `uniqueIds` and `partSnapshots` are absent on replicas that serve stale reads. */
   readonly uniqueIds?: UniqueIds;
   readonly partSnapshots?: PartSnapshots;
 }
@@ -77,9 +79,15 @@ interface OpenCursor {
 export class PartServer {
   readonly #host: PartsHost;
   readonly #service: Service<Calls>;
-  /** By process. It limits and expires them, as it does its own cursors. */
+  /**
+   * The open cursors of each calling process. The caller limits and expires them together with its
+   * local cursors.
+   */
   readonly #cursors = byProcess(() => new Map<number, OpenCursor>());
-  /** By namespace: a new session would wait for all writes in flight when it looks that up. */
+  /**
+   * Returns a cached read context for a namespace. A new session would wait for all writes in
+   * flight when it resolves the namespace.
+   */
   readonly #readerIn: (namespace: string) => CallContext;
   /** The calls in progress, by process. */
   readonly #running = byProcess(() => new Map<number, Interruptions>());
@@ -99,7 +107,10 @@ export class PartServer {
     });
   }
 
-  /** Outside of transactions and batches, it resolves when all that it saw or wrote is durable. */
+  /**
+   * Runs a call on a shard. Outside of transactions and batches, it resolves when everything that
+   * the call read or wrote is durable.
+   */
   async call<Name extends CallName>(
     shard: number,
     call: AddressedCall<Name>,
@@ -133,7 +144,8 @@ export class PartServer {
       close: () => service.tell(shard, "close", id),
     });
     if (!isInterrupted || call.mode !== undefined) return cursor as ResultOf<Name>;
-    // The part had ended before it was interrupted, but the stages behind it may take long.
+    // The shard finished before the interrupt arrived. Fail anyway, because the remaining stages
+    // may take long.
     cursor.close();
     throw mqlError("Interrupted", "operation was interrupted");
   }
@@ -205,7 +217,8 @@ export class PartServer {
     const bucket = currentBucket(this.#host, context, call.request.bucket);
     const isFenced = bucket?.placement?.move?.phase === "fenced";
     if (bucket?.id !== call.bucketId || isFenced) throw bucketAway(call.request.bucket);
-    // An insert waits by itself, and only for the rows that it writes.
+    // Wait for prepared transactions that write to the bucket. An insert skips this, and waits
+    // later for only the rows that it writes.
     const readsNewest = context.transaction === undefined && !context.hasSnapshot;
     if (!held.isEmpty && readsNewest && call.name !== "insert") {
       const rows = new RowFootprint();
@@ -215,7 +228,8 @@ export class PartServer {
     }
     if (call.mode === "snapshot") {
       const take = () => must(this.#host.partSnapshots).take(from, bucket.id, must(call.snapshot));
-      // A snapshot has only durable writes, and must have the earlier ones of its batch.
+      // A snapshot contains only durable writes, so wait until the batch's earlier writes are
+      // durable.
       return context.settled()?.then(take) ?? take();
     }
     this.#host.traffic.count(bucket.id);
@@ -231,7 +245,7 @@ export class PartServer {
       isOpen = !cursor.isExhausted;
       return { documents, isOpen };
     } finally {
-      // A caller that has restarted uses the same numbers again.
+      // Compare the cursor itself, because a caller that has restarted reuses its ids.
       if (!isOpen && this.#cursors[from]?.get(id)?.cursor === cursor) this.#close(from, id);
     }
   }
@@ -244,7 +258,10 @@ export class PartServer {
   }
 }
 
-/** The newest definition, or that of the transaction. The session's reads agree with it. */
+/**
+ * Returns the bucket's newest definition, or the definition that the transaction sees. Makes the
+ * session's later reads consistent with that definition.
+ */
 export function currentBucket(
   { parts: { buckets }, shard }: DocumentsHost,
   context: CallContext,
@@ -259,7 +276,10 @@ export function currentBucket(
   return newest;
 }
 
-/** What a read must wait for: a client that has received a change expects to find it. */
+/**
+ * Returns a promise that a read must await if change streams have reported writes that are not
+ * visible yet. A client that has received a change expects to be able to read it.
+ */
 export function unseenEvents(
   { traffic: { announced }, parts }: PartsHost,
   context: CallContext,

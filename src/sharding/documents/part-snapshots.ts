@@ -1,15 +1,17 @@
 /**
- * This shard's snapshots for reads of a bucket whose documents can change their shard. Together,
+ * Keeps this shard's snapshots for reads of a bucket whose documents can change shards. Together,
  * the snapshots of one read show each document exactly once (snapshot-reads.ts).
  *
- * A transaction that brings an _id to a shard has a branch on all shards of the bucket, and holds a
- * name on each. A read first *pins* its highest shard, by claiming all of these names:
+ * A transaction that brings an _id to a shard has a branch on every shard of the bucket, and holds
+ * a lock named by arrivalName() on each. A read first *pins* its highest shard, by claiming the
+ * whole range of these locks there:
  *
- *   - That shard never decides such a transaction, so none is decided while the pin exists.
- *   - Those that were decided earlier are finished or prepared on the other shards, and a snapshot
- *     waits for prepared transactions.
+ *   - The highest shard is never the commit-point shard, and must prepare first. So no such
+ *     transaction can commit while the pin exists.
+ *   - Transactions that committed earlier are finished or prepared on the other shards, and a
+ *     snapshot waits for prepared transactions.
  *
- * The pin ends when the read itself arrives, so a long query delays no writer.
+ * The pin is released as soon as the read itself arrives, so a long query delays no writer.
  */
 import { assert, must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -27,7 +29,10 @@ import { RowFootprint } from "../transactions/row-footprint.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
 const SERVICE = "part snapshots";
-/** A reader that hangs or has ended delays key changes for at most this time. */
+/**
+ * The lifetime of an unused snapshot. It limits how long a reader that hangs or has failed can
+ * delay shard key changes.
+ */
 const UNUSED_MS_MAX = 2_000;
 
 export interface SnapshotRequest {
@@ -37,7 +42,7 @@ export interface SnapshotRequest {
 
 export interface PartSnapshot extends DurableState {
   readonly view: Snapshot;
-  /** See unseen-changes.ts. */
+  /** The time of the oldest change that the snapshot may lack. See unseen-changes.ts. */
   readonly unseenSince: number | undefined;
 }
 
@@ -91,7 +96,10 @@ export class PartSnapshots {
     }
   }
 
-  /** Ends the pin. The caller must release the view. Throws if the snapshot was dropped. */
+  /**
+   * Returns the snapshot and releases its pin. The caller must release the view. Throws if the
+   * snapshot was dropped.
+   */
   use(id: string): PartSnapshot {
     if (!this.#unused.has(id)) throw snapshotLost();
     const { view, unseenSince, takenAt, index } = this.#remove(id);
@@ -99,14 +107,17 @@ export class PartSnapshots {
     return { view, index, unseenSince: unseenSince ?? (isOutdated ? takenAt : undefined) };
   }
 
-  /** In the reader's process: drops the snapshots of a read that has failed. */
+  /** Asks the shards to drop the snapshots of a failed read. Runs in the reader's process. */
   dropOn(shards: readonly number[], id: string): void {
     for (const shard of shards) {
       if (!this.#host.links.lacks(shard, SERVICE)) this.#service.tell(shard, "drop", id);
     }
   }
 
-  /** Resolves when the reads that have a snapshot here have taken those of their other shards. */
+  /**
+   * Resolves when every read that now has a snapshot here has also taken its snapshots on the other
+   * shards.
+   */
   whenComplete(): Promise<unknown> {
     const ends = Array.from(this.#unused.values(), ({ waiters }) => {
       return new Promise<void>((resolve) => waiters.push(resolve));
@@ -135,7 +146,10 @@ export class PartSnapshots {
   }
 }
 
-/** No row has this name. It differs between transactions, so they do not wait for each other. */
+/**
+ * Returns the name of the lock that a transaction holds while it adds an _id to a bucket. It is not
+ * the key of any row, and includes the transaction id so that transactions do not block each other.
+ */
 export function arrivalName(bucketId: number, transactionId: string): Key {
   return `${documentsPrefix}\xff${keyU32(bucketId)}${transactionId}`;
 }

@@ -1,4 +1,4 @@
-/** The calls on documents, each on the shards that have its bucket. */
+/** Implements the document calls by routing each to the shards that have its bucket. */
 import { META } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
@@ -16,7 +16,10 @@ import type { CallName, RequestOf, ResultOf } from "./documents-host.ts";
 import { ShardInputs } from "./shard-inputs.ts";
 import { routePipeline, usesOtherShards } from "./spread-pipeline.ts";
 
-/** `beforeInsert` can create a bucket that is missing, on another shard. */
+/**
+ * `beforeInsert` runs before each insert or upsert, and can create a missing bucket on another
+ * shard.
+ */
 export function routedCalls(
   routes: BucketRoutes,
   beforeInsert: (context: CallContext, bucket: string) => void,

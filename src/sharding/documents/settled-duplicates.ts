@@ -1,4 +1,4 @@
-/** The duplicate _ids of a database whose shards are all open in this process. */
+/** Finds and reports duplicate _ids in a database whose shards are all open in this process. */
 import { CronosError } from "../../base/errors.ts";
 import { getOrCreate, pushTo } from "../../base/maps.ts";
 import { preparedKind, rowsOf } from "../../engine/layout/rows.ts";
@@ -9,12 +9,13 @@ import { Area } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { preparedHead } from "../transactions/prepared-writes.ts";
 
-/** The message of the error lists so many ids of each bucket. Its details have all of them. */
+/** The maximum number of ids per bucket in the error message. The error's details list all ids. */
 const LISTED_MAX = 1_000;
 
 /**
- * Leaves out documents that a prepared transaction writes. A key change that was interrupted after
- * its decision has the document on both shards, until the old shard finishes it.
+ * Returns the duplicate _ids, except for documents that a prepared transaction writes. A shard key
+ * change that was interrupted after its commit decision leaves the document on both shards until
+ * the old shard finishes it.
  */
 export function findSettledDuplicates(viewOf: (shard: number) => ReadView): DuplicateId[] {
   const prepared = new Map<number, Area[]>();

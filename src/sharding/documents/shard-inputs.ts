@@ -1,10 +1,13 @@
-/** Cursors on shards as the inputs of a synchronous pipeline, which pauses while it waits. */
+/**
+ * Adapts cursors on shards to be the inputs of a synchronous pipeline. The pipeline pauses while a
+ * batch is being fetched.
+ */
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { AwaitedInputs } from "../../engine/documents/step-reader.ts";
 import type { Steps, Working } from "../../mql/steps.ts";
 
-/** The first read is answered by the batch that came with the cursor. */
+/** The size of the first read, which fits in the batch that arrived with the cursor. */
 const FIRST_DOCUMENTS = 100;
 const BATCH_DOCUMENTS = 5_000;
 const BATCH_BYTES = 1024 * 1024;
@@ -14,7 +17,9 @@ export class ShardInputs implements AwaitedInputs {
   readonly #cursors = new Set<DocumentCursor>();
   #isClosed = false;
 
-  /** The documents of each cursor. If one cannot be opened, all are closed. */
+  /**
+   * Returns an iterator over each cursor's documents. If a cursor fails to open, all are closed.
+   */
   async open(cursors: readonly MaybePromise<DocumentCursor>[]): Promise<Steps<Buffer>[]> {
     const opening = cursors.map(async (found) => {
       const cursor = await found;
@@ -28,12 +33,15 @@ export class ShardInputs implements AwaitedInputs {
     });
   }
 
-  /** The documents of a cursor that is opened when the first is needed. */
+  /** Yields the documents of a cursor, which is opened only when the first document is needed. */
   *lazily(open: () => MaybePromise<DocumentCursor>): Steps<Buffer> {
     for (const part of yield* this.wait(async () => this.open([open()]))) yield* part;
   }
 
-  /** The work begins after the running slice, so that readers never run inside of each other. */
+  /**
+   * Pauses the pipeline until `work` has finished. The work starts after the current time slice, so
+   * that readers are never nested.
+   */
   *wait<T>(work: () => MaybePromise<T>): Working<T> {
     const outcomes: PromiseSettledResult<T>[] = [];
     this.awaited = Promise.allSettled([Promise.resolve().then(work)]).then(([outcome]) => {

@@ -10,7 +10,7 @@ import { PartCursor } from "./part-cursor.ts";
 import type { PartCall } from "./part-call.ts";
 import { isSnapshotLost } from "./part-snapshots.ts";
 
-/** A try fails when a shard restarts or hangs. */
+/** The maximum number of attempts. An attempt fails if a shard restarts or hangs. */
 const TRIES_MAX = 10;
 
 export interface PartsRead<Name extends CallName> {
@@ -18,7 +18,10 @@ export interface PartsRead<Name extends CallName> {
   readonly call: PartCall<Name>;
 }
 
-/** A transaction has snapshots of its own, and a document never changes its _id. */
+/**
+ * Returns whether a read needs coordinated snapshots. It does not in a transaction, which already
+ * has snapshots, or if the shard key is _id, which never changes.
+ */
 export function needsSnapshots({ host }: BucketRoutes, { context, bucket }: Target): boolean {
   if (context.transaction !== undefined || !hasScatteredIds(bucket)) return false;
   return host.uniqueIds?.isSupported(bucket) === true;
@@ -32,7 +35,7 @@ export function readParts<Name extends CallName>(
 ): Promise<ResultOf<Name>[]> {
   const { shards, call } = read;
   if (shards.length === 1 || !needsSnapshots(routes, target)) return readEach(routes, target, read);
-  // Whoever can interrupt this call now must also reach the reads that start after a wait.
+  // An interrupt of this call must also reach the reads that start later, after an await.
   const interruptions = new Interruptions();
   const run = async (checkInterrupt: () => void): Promise<ResultOf<Name>[]> => {
     for (let tries = 1; ; tries++) {
@@ -53,7 +56,10 @@ export function readParts<Name extends CallName>(
   return target.context.interruptions.elsewhere(results, () => interruptions.interrupt());
 }
 
-/** Reads each part at its own moment. If one fails, the cursors of the others are closed. */
+/**
+ * Reads each part independently, without coordinated snapshots. If a read fails, the other cursors
+ * are closed.
+ */
 export async function readEach<Name extends CallName>(
   routes: BucketRoutes,
   target: Target,
@@ -70,7 +76,7 @@ export async function readEach<Name extends CallName>(
   }
 }
 
-/** See part-snapshots.ts. */
+/** Pins the highest shard, and then takes the snapshots of the others. See part-snapshots.ts. */
 async function takeSnapshots(
   routes: BucketRoutes,
   target: Target,

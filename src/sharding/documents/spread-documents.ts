@@ -1,4 +1,7 @@
-/** The documents of all shards, as one process uses them. See docs/design/buckets.md. */
+/**
+ * Gives one process access to the documents of all shards, by connecting the components in this
+ * folder. See docs/design/buckets.md.
+ */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -43,10 +46,12 @@ import { routedCalls } from "./routed-calls.ts";
 import { UniqueIds } from "./unique-ids.ts";
 import { WriteBatches } from "./write-batches.ts";
 
-/** A process that does not answer in this time is left out of the metrics. */
+/** A process that does not reply within this time is left out of the metrics. */
 const ANSWER_MS_MAX = 1_000;
 
-/** With a key the bucket is divided among all shards, otherwise it becomes whole on the shard. */
+/**
+ * A request to divide a bucket over all shards by `key`, or to move the whole bucket to `shard`.
+ */
 export type BucketChange = {
   readonly kind: "move bucket";
   readonly namespace: string;
@@ -59,7 +64,7 @@ interface Calls {
 
 export class SpreadDocuments implements DocumentRouter {
   readonly calls: DocumentCalls;
-  /** On the meta shard. */
+  /** Only the meta shard has a placer. */
   readonly placer: BucketPlacer | undefined;
   readonly #host: PartsHost & PlacerParts;
   readonly #routes: BucketRoutes;
@@ -102,13 +107,16 @@ export class SpreadDocuments implements DocumentRouter {
     return this.#host.catalog.hasAway;
   }
 
-  /** On the meta shard: the buckets that have documents on a shard. */
+  /** Returns the number of buckets that have a part on the shard. Runs on the meta shard. */
   countOn(shard: number): number {
     const { buckets } = must(this.placer);
     return buckets.filter((bucket) => placementOf(bucket).shards.includes(shard)).length;
   }
 
-  /** On the meta shard: begins a move. Its failure becomes the placer's problem. */
+  /**
+   * Starts a move in the background. A failure is reported in `placer.problem`. Runs on the meta
+   * shard.
+   */
   move(wanted: BucketChange): void {
     const { namespaces, shard } = this.#host;
     const placer = must(this.placer);
@@ -123,7 +131,10 @@ export class SpreadDocuments implements DocumentRouter {
     return this.#host.traffic.writesDone();
   }
 
-  /** See Spread.copying(). */
+  /**
+   * Returns a function that sends an operation's definitions or change events to other shards. See
+   * Spread.copying().
+   */
   copying(operation: Operation): (() => Promise<void>) | undefined {
     return (this.placer === undefined ? this.#outbox : this.#host.catalog).copying(operation);
   }
@@ -168,7 +179,10 @@ export class SpreadDocuments implements DocumentRouter {
     return result;
   }
 
-  /** For a bucket that is created now. Undefined: the meta shard, which needs no placement. */
+  /**
+   * Chooses the shard for a new bucket. Returns undefined for the meta shard, which needs no
+   * placement.
+   */
   newLayout(): Layout | undefined {
     const shard = this.#host.loadBalancer.leastLoadedShard();
     this.#loads.created(shard);
@@ -203,7 +217,10 @@ export class SpreadDocuments implements DocumentRouter {
     return sumOf(await Promise.all(asked), (count) => count ?? 0);
   }
 
-  /** A bucket that a transaction creates stays here: no other shard knows it before the commit. */
+  /**
+   * Returns whether the bucket is new and should be placed by load. A bucket that a transaction
+   * creates stays on the meta shard, because no other shard knows it before the commit.
+   */
   #placesNew(context: CallContext, name: string): boolean {
     if (!this.placer || !context.isAutocommit) return false;
     return currentBucket(this.#host, context, name) === undefined && !this.#host.loadBalancer.isOff;

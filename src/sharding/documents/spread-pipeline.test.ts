@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
 import type { Plain } from "../../../test/support/spread-buckets.ts";
 
-test("$merge writes to a divided bucket by its key, and $out refuses one", async (t) => {
+test("$merge writes to a divided bucket by its shard key, and $out refuses a divided bucket", async (t) => {
   const db = await BucketShards.divided(t, 0);
   await db.run({ insert: "source", documents: numbered(700) });
   await db.move("source", 2);

@@ -1,7 +1,8 @@
 /**
- * An aggregation that reads or writes buckets of other shards. The shards of its bucket run the
- * first stages (mql/divided/), and this process the others. Stages such as $lookup read through the
- * router. A pipeline that names other buckets runs on the meta shard, which knows them all.
+ * Runs an aggregation that reads or writes buckets on other shards. The shards of its bucket run
+ * the first stages (mql/divided/), and this process runs the rest. Stages such as $lookup read
+ * through the router. A pipeline that refers to other buckets runs on the meta shard, which has all
+ * definitions.
  */
 import { must } from "../../base/assert.ts";
 import { SLOTS } from "../../base/crc16.ts";
@@ -62,7 +63,7 @@ import type { PartCall } from "./part-call.ts";
 import { ShardInputs } from "./shard-inputs.ts";
 import { readParts } from "./snapshot-reads.ts";
 
-/** Of one write of $merge. */
+/** The maximum number of documents in one write of $merge. */
 const MERGE_DOCUMENTS = 500;
 const MERGE_BYTES = 1024 * 1024;
 
@@ -71,11 +72,11 @@ const simple = documentOf({ locale: "simple" });
 export interface PipelineHost {
   readonly routes: BucketRoutes;
   readonly reads: DividedReads;
-  /** The routed ones. */
+  /** The document calls that route to other shards, as opposed to the local calls. */
   readonly calls: DocumentCalls;
 }
 
-/** `depth`: it reads a view for a stage of so many other views. */
+/** `depth` is the number of views within which this pipeline is nested. */
 type Request = AggregateRequest & { readonly depth?: number };
 
 export function routePipeline(
@@ -125,7 +126,10 @@ export function usesOtherShards(
 class SpreadPipeline implements PipelineSources {
   readonly #host: PipelineHost;
   readonly #context: CallContext;
-  /** For other buckets. The client's session may be elsewhere when the cursor is read. */
+  /**
+   * The context for reading other buckets. The client's session may have changed its namespace by
+   * the time the cursor is read.
+   */
   readonly #reader: CallContext;
   readonly #parts;
   readonly #compiled: CompiledAggregate;
@@ -228,7 +232,7 @@ class SpreadPipeline implements PipelineSources {
       await context.settled();
       return results;
     } catch (error) {
-      // It must not be run again from its start.
+      // Some documents may have been merged, so the router must not retry the pipeline.
       throw isBucketAway(error) ? lostAnswer() : error;
     } finally {
       results.close();

@@ -1,14 +1,15 @@
 /**
  * Keeps _id unique in a bucket that is divided by another key. The shard of a new document:
  *
- *   1. reserves the id in its memory (id-reservations.ts);
- *   2. asks the other shards of the bucket. One that lacks the id revokes its own reservations of
- *      it before it answers (id-lookups.ts);
- *   3. inserts the document if its reservation was not revoked, and otherwise asks again.
+ *   1. reserves the id in memory (id-reservations.ts);
+ *   2. looks the id up on the bucket's other shards. A shard that lacks the id revokes its own
+ *      reservations of the id before it replies (id-lookups.ts);
+ *   3. inserts the document if the reservation was not revoked, and otherwise repeats step 2.
  *
- * Of two shards that insert an id, at least one is asked after it has reserved. It then either has
- * the document, or loses its reservation. Nothing is stored, because a reservation and its write
- * are lost together. In a transaction the question is a read, which the commit checks.
+ * If two shards insert the same id, at least one receives the other's lookup after it has reserved
+ * the id. That shard then either has the document, or loses its reservation. Reservations are not
+ * stored, because a crash loses a reservation together with its write. In a transaction, the lookup
+ * is a read that the commit validates.
  */
 import { assert, must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -40,9 +41,12 @@ import { fromWire, toWire } from "./wire.ts";
 
 /** Release 0.2.0 lacks this service, as well as part-snapshots.ts and listed-writes.ts. */
 const SERVICE = "document ids";
-/** The ids in one question. The other shard looks them up without a pause. */
+/** The maximum number of ids in one lookup. The other shard checks them without yielding. */
 const LOOKUP_IDS = 1_000;
-/** Each try fails only because another client wanted the same id, or a link was lost. */
+/**
+ * The maximum number of attempts. An attempt fails only if another client wants the same id or a
+ * link is lost.
+ */
 const TRIES_MAX = 1_000;
 
 interface Calls {
@@ -123,13 +127,14 @@ class IdCheck implements NewIds {
       throw new CronosError(code, message, { details: { ...details, holder: state } });
     }
     assert(state !== "asking", "A call must not write while it waits for the other shards");
-    // Only a trial is atomic here. It cannot wait, and is undone anyway.
+    // An atomic context here is always a trial run. It cannot wait for a lookup, and is undone
+    // anyway.
     if (state === "undecided" && !context.isAtomic) {
       throw new Locked(new RowsLocked((run) => this.#decide().then(run)));
     }
   }
 
-  /** Asks until each id is either free or taken. */
+  /** Repeats the lookup on the other shards until each id is either free or taken. */
   async #decide(): Promise<void> {
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const rows = this.reservation.undecided;
@@ -142,7 +147,10 @@ class IdCheck implements NewIds {
     throw new CronosError("CONFLICT", `${text} ${TRIES_MAX} times`);
   }
 
-  /** A transaction that is already prepared here would not revoke the reservation. */
+  /**
+   * Starts the lookup when no prepared transaction holds the rows, because a transaction that is
+   * already prepared would not revoke the reservation.
+   */
   #askWhenFree(rows: readonly Key[]): Promise<void> {
     const { held } = this.#parts.host;
     if (held.isEmpty || this.#call.address !== undefined) return this.#ask(rows);
@@ -170,7 +178,8 @@ class IdCheck implements NewIds {
   async #find(shard: number, rows: readonly Key[]): Promise<readonly Key[]> {
     const { host, service } = this.#parts;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      // A leader that hands its shard over waits for this write, and answers until then.
+      // Wait only if the link is down. A leader that is handing over its shard waits for this
+      // write, and still replies until then.
       if (host.links.to(shard) === undefined) await host.links.whenUp(shard);
       if (host.links.lacks(shard, SERVICE)) return [];
       try {
@@ -201,7 +210,8 @@ class IdCheck implements NewIds {
       return taken;
     } catch (thrown) {
       if (isBug(thrown) || !isCronosError(thrown)) throw thrown;
-      // The answer may have had changes, without which the transaction must not commit.
+      // Abort, because the lost reply may have carried change events that the transaction must
+      // report.
       const error = thrown.code === "UNAVAILABLE" ? voided(processGone) : thrown;
       must(context.transaction).end(error);
       throw error;

@@ -1,6 +1,6 @@
 /**
- * Requests, results and errors in a form that links can carry, which lose the classes of values.
- * Each array in that form is a tag and a payload.
+ * Encodes requests, results and errors for the links between processes, whose serializer does not
+ * preserve classes. Every array in the encoded form is a [tag, payload] pair.
  */
 import { isError } from "../../base/any-realm.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
@@ -16,7 +16,7 @@ const OBJECT_ID = 3;
 const VALUE = 4;
 const ERROR = 5;
 
-/** A list of buffers must have a document in each. */
+/** Encodes a value for a link. In an array of buffers, each buffer must be a BSON document. */
 export function toWire(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   const bson = value as BsonValue;
@@ -50,7 +50,9 @@ export function fromWire(value: unknown): unknown {
   return new CronosError(code, message, { details });
 }
 
-/** Bytes, vectors and sets of numbers need no other form. */
+/**
+ * Returns whether links carry the value unchanged, as they do bytes, vectors and sets of numbers.
+ */
 function isCarried(value: object): boolean {
   return !Array.isArray(value) && Symbol.iterator in value;
 }
@@ -72,7 +74,10 @@ function split(bytes: Buffer): Buffer[] {
   return documents;
 }
 
-/** An answer that keeps all details of an error, such as the values of a duplicate key. */
+/**
+ * Encodes a result or an error as a reply. This preserves all details of an error, such as the
+ * values of a duplicate key.
+ */
 export function wireAnswer(result: Promise<unknown>): Promise<unknown> {
   return result.then(toWire, toWire);
 }

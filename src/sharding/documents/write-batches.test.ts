@@ -20,7 +20,7 @@ for (const layout of [1, "_id"]) {
   });
 }
 
-test("a batch fails if one of its shards ends before the sync", async (t) => {
+test("a batch fails if one of its shards stops before the sync", async (t) => {
   const db = await BucketShards.divided(t, 12);
   db.holdSyncs(1);
   const answer = db.send({ delete: "b", deletes }, 2);

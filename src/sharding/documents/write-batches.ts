@@ -1,6 +1,7 @@
 /**
- * The statements of one command, such as a bulk update, on other shards. Each shard runs them in
- * one session and answers before they are durable. The batch waits for that once, at its end.
+ * Batches the statements of one command, such as a bulk update, that run on other shards. Each
+ * shard runs them in one session and replies before they are durable. The batch waits for
+ * durability only once, at its end.
  */
 import { must } from "../../base/assert.ts";
 import { getOrCreate } from "../../base/maps.ts";
@@ -17,16 +18,19 @@ import type { DocumentsHost } from "./documents-host.ts";
 type BatchesHost = DocumentsHost & { readonly traffic: BucketTraffic };
 
 interface Calls {
-  /** Ends when the batch's writes on this shard are durable. */
+  /** Waits until the batch's writes on this shard are durable. */
   sync(batch: number, isLast: boolean): void;
 }
 
 export interface Batch {
   readonly id: number;
-  /** The shards that it has used, each with its link at that time. */
+  /** The shards that the batch has used, each with the link on which its statements were sent. */
   readonly links: Map<number, object | undefined>;
   lastShard: number | undefined;
-  /** Of the shards before the last one. It stays rejected when a write was lost. */
+  /**
+   * Resolves when the syncs that were started during the batch have finished. It stays rejected if
+   * a write was lost.
+   */
   synced: Promise<void> | undefined;
 }
 
@@ -34,9 +38,9 @@ export class WriteBatches {
   readonly #host: BatchesHost;
   readonly #service: Service<Calls>;
   readonly #open = new Map<object, Batch>();
-  /** The ends of batches whose clients have not waited for them. */
+  /** The pending syncs of unacknowledged batches, by session. */
   readonly #unsynced = new Map<object, Promise<void>>();
-  /** By process and batch. */
+  /** The contexts of the batches that run on this shard, by calling process and batch id. */
   readonly #served = byProcess(() => new Map<number, CallContext>());
   #lastId = 0;
 
@@ -52,7 +56,7 @@ export class WriteBatches {
     host.links.onDown((other) => this.#served[other]?.clear());
   }
 
-  /** See Documents.batching(). */
+  /** Implements Documents.batching(). */
   run<T>(context: CallContext, { run, isAcknowledged }: BatchWork<T>): MaybePromise<T> {
     const batch = { id: ++this.#lastId, links: new Map(), lastShard: undefined, synced: undefined };
     let result: MaybePromise<T> | undefined;
@@ -75,15 +79,18 @@ export class WriteBatches {
     return this.#open.size === 0 ? undefined : this.#open.get(context.sessionKey);
   }
 
-  /** What a call must wait for to see the session's earlier writes. */
+  /**
+   * Returns the promise, if any, that a call must await to see the session's unacknowledged writes.
+   */
   unsynced(context: CallContext): Promise<void> | undefined {
     if (this.#unsynced.size === 0 || this.#open.has(context.sessionKey)) return undefined;
     return this.#unsynced.get(context.sessionKey);
   }
 
   /**
-   * What a statement must wait for: so that change streams have the order of the batch, and when
-   * its shard is about to get another leader.
+   * Returns the syncs that a statement on `shard` must await. The previous shard is synced if
+   * changes are watched, so that change streams keep the batch's order. `shard` itself is synced if
+   * its leader is about to change.
    */
   turnTo(batch: Batch, shard: number): Promise<void> | undefined {
     const { parts, links } = this.#host;
@@ -98,14 +105,17 @@ export class WriteBatches {
     return batch.synced;
   }
 
-  /** Before a statement is sent. Throws if the shard may have lost earlier ones. */
+  /**
+   * Records that a statement is about to be sent to `shard`. Throws if the link has changed,
+   * because earlier statements may have been lost.
+   */
   use(batch: Batch, shard: number): void {
     const link = this.#host.links.to(shard);
     if (link !== (batch.links.get(shard) ?? link)) throw lostAnswer();
     if (link !== undefined) batch.links.set(shard, link);
   }
 
-  /** On the shard that runs the statements. */
+  /** Returns the context in which this shard runs the statements of a batch. */
   contextOf(from: number, batch: number, namespace: string): CallContext {
     const open = () => this.#host.openSession().context;
     const context = getOrCreate(must(this.#served[from]), batch, open).inNamespace(namespace);

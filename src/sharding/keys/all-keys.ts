@@ -1,4 +1,4 @@
-/** The keys of all shards for operators: what the monitor lists, and its jobs delete. */
+/** Lists and deletes keys across all shards, for the monitor and its bulk jobs. */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { AllKeysApi, KeysPlace } from "../../engine/keys/all-keys-api.ts";

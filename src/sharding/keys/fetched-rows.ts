@@ -1,9 +1,9 @@
 /**
- * The rows of keys that were fetched from their shards, as a view. A read of any other row of a key
- * is a miss, and is noted for the next fetch. get() then returns undefined, so that the reader can
- * go on and show what else it needs; range() throws.
+ * A read view over key rows that were fetched from their shards. Reading a row that has not been
+ * fetched is a *miss*, which is recorded for the next fetch. On a miss, get() returns undefined, so
+ * that the reader continues and reveals which other rows it needs; range() throws.
  *
- * Read-ahead grows with the fetches for a key, and with the length of a scan.
+ * Read-ahead grows with the number of fetches for a key, and with the length of a scan.
  */
 import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -21,7 +21,7 @@ const SCAN_GROWTH = 8;
 const NAMESPACE_END = headerKind.length + 4;
 const missedRange = new Error("The rows of this range are not fetched yet");
 
-/** The rows of a key beside its header. */
+/** The fetched field or element rows of one key, that is, all rows except its header. */
 interface Body {
   readonly prefix: Key;
   readonly shard: number;
@@ -30,7 +30,7 @@ interface Body {
 }
 
 export interface Misses {
-  /** Header rows. */
+  /** The keys of the header rows that were missed. */
   readonly names: readonly Key[];
   readonly others: readonly (readonly [shard: number, request: RowRequest])[];
 }
@@ -45,7 +45,10 @@ export function bodyPrefix(row: Key): Key | undefined {
 export class FetchedRows implements ReadView {
   readonly #local: ReadView;
   readonly #values = new Map<Key, Uint8Array | undefined>();
-  /** By prefix. Headers are read first, so a prefix that is not here has no rows. */
+  /**
+   * The fetched bodies, by row prefix. Headers are read first, so a prefix that is missing here has
+   * no rows.
+   */
   readonly #bodies = new Map<Key, Body>();
   readonly #missedNames = new Set<Key>();
   readonly #missed = new Map<Body, Map<Key, RowRequest>>();
@@ -99,7 +102,7 @@ export class FetchedRows implements ReadView {
     return { names, others };
   }
 
-  /** Throws TOO_LARGE. */
+  /** Adds a shard's reply to the view. Throws TOO_LARGE if the memory limit is exceeded. */
   add(shard: number, request: RowRequest, answer: RowAnswer): void {
     const [value, span] = answer;
     this.count(answerBytes(answer) + (span?.rows.length ?? 0) * ROW_OVERHEAD_BYTES);
@@ -113,7 +116,10 @@ export class FetchedRows implements ReadView {
     for (const [row, bytes] of span.rows) this.#values.set(row, bytes);
   }
 
-  /** Counts memory that is held as long as the rows are. Throws TOO_LARGE. */
+  /**
+   * Counts `bytes` against the memory limit of this view. Throws TOO_LARGE if the limit is
+   * exceeded.
+   */
   count(bytes: number): void {
     this.#bytes += bytes + ROW_OVERHEAD_BYTES;
     if (this.#bytes <= FETCHED_BYTES_MAX) return;
@@ -153,7 +159,7 @@ export class FetchedRows implements ReadView {
     return this.#bodies.get(bodyPrefix(row) ?? "");
   }
 
-  /** Of the ranges of a key, only the first in each direction is kept. */
+  /** Records a miss. For each key, only the first missed range in each direction is kept. */
   #miss(body: Body, request: RowRequest): void {
     const requests = this.#missed.get(body) ?? new Map<Key, RowRequest>();
     const id = typeof request === "string" ? request : `${request.reverse} ${request.isOptional}`;
@@ -166,7 +172,7 @@ function readAhead({ fetches }: Body): number {
   return READ_AHEAD_BYTES * (fetches + 1) ** 2;
 }
 
-/** A span in which a scan can continue from this bound. */
+/** Returns the fetched span in which a scan can continue from `bound`, if any. */
 function spanAt({ spans }: Body, bound: Key, reverse: boolean): Span | undefined {
   return spans.findLast(({ start, end }) => {
     return reverse ? start < bound && bound <= end : start <= bound && bound < end;

@@ -13,20 +13,26 @@ import { readName } from "../transactions/key-rows.ts";
 import type { KeyPlan, TopicNeeds } from "./several-keys.ts";
 
 const NARROW_TRIES = 4;
-/** Even with all locks, each key that has not arrived from its former shard can cause a restart. */
+/**
+ * The maximum number of attempts. Even with all locks held, each key that is still moving from its
+ * former shard can cause a restart.
+ */
 const TRIES_MAX = 1_000;
 
 export class FoundLocks {
-  /** By header row. */
+  /** The keys to lock, by the key of their header row. */
   readonly keys = new Map<Key, Key>();
   /** The namespaces whose ordered maps are used. */
   readonly maps = new Set<number>();
   usesAllKeys = false;
-  /** Documents have no locks, and can conflict at commit. */
+  /**
+   * Whether the transaction uses data on the meta shard, such as documents, that has no locks and
+   * can conflict at commit.
+   */
   usesMeta = false;
-  /** Its documents may be on other shards than the meta shard. */
+  /** Whether the transaction uses documents that may be outside of the meta shard. */
   usesBuckets = false;
-  /** Set if it changes events. */
+  /** The topic locks to wait for, if the transaction changes events. */
   topics: TopicNeeds | undefined;
   #tries = 1;
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
-test("the library's keys are those that RESP has, on whichever shard", async (t) => {
+test("the library and RESP see the same keys, on every shard", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const { keys } = all.engine(0).namespace("global");
   const [a, b, c] = all.keys("é");
@@ -18,7 +18,7 @@ test("the library's keys are those that RESP has, on whichever shard", async (t)
   await assert.rejects(all.engine(0).namespace("none").keys.get(c), { code: "NOT_FOUND" });
 });
 
-test("a transaction of the library has keys of all shards, and ordered maps", async (t) => {
+test("a library transaction can use keys of all shards, and ordered maps", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
   const conversation = all.engine(0).converse();

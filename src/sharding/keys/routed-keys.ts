@@ -1,4 +1,7 @@
-/** The library's keys of a namespace, each call made where its keys are. */
+/**
+ * Implements the library's key API for a namespace by routing each call to the shards that own its
+ * keys.
+ */
 import { assert } from "../../base/assert.ts";
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import { keyToBytes } from "../../base/key.ts";
@@ -19,7 +22,7 @@ import type { KeyCalls } from "./several-keys.ts";
 
 const SLICE_KEYS = 256;
 
-/** Runs work with a coordinator: that of a transaction, or one for this work alone. */
+/** Runs `work` with the coordinator of the current transaction, or with a temporary coordinator. */
 export type WithCoordinator = <T>(work: (coordinator: KeyCalls) => Promise<T>) => Promise<T>;
 
 interface Target extends WaitingTarget {

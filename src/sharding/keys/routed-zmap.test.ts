@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { clientIn, createMaps, entryCounts, stamping } from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
-test("the library's ordered maps are those that RESP has, also after a rename", async (t) => {
+test("the library and RESP see the same ordered maps, also after a rename", async (t) => {
   const all = await SimulatedShards.start(t, { count: 4 });
   await createMaps(all);
   const zmap = all.engine(0).zmap("m2");
@@ -38,7 +38,7 @@ test("a watch ends with a change, with its signal, and when its map moves", asyn
   assert.equal(await moved, "OK");
 });
 
-test("a transaction has a map with documents and events, and one stamp", async (t) => {
+test("a transaction can combine an ordered map with documents and events, and has one stamp", async (t) => {
   const all = await SimulatedShards.start(t, { count: 4 });
   await createMaps(all);
   const client = await clientIn(all, "m2", 1);

@@ -1,4 +1,7 @@
-/** The library's ordered map of a namespace, each call made where the map is. */
+/**
+ * Implements the library's ordered map API for a namespace by routing each call to the shard that
+ * owns the map.
+ */
 import type { Bytes, ZMapApi } from "../../engine/keys/zmap-api.ts";
 import { keyOf } from "../../engine/keys/zmap-scope.ts";
 import { mapOperations } from "../../engine/operations/key-operations.ts";
@@ -11,7 +14,10 @@ import type { WithCoordinator } from "./routed-keys.ts";
 export interface MapRouting {
   readonly namespace: string;
   readonly run: WithCoordinator;
-  /** One for a watch, which takes too long for a change of the map to wait for it. */
+  /**
+   * Opens a separate coordinator for a watch. A watch can last indefinitely, so slot map changes
+   * must not wait for it.
+   */
   readonly apart: () => Promise<Coordinator>;
 }
 

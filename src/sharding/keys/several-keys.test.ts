@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
-test("the monitor lists the keys of all shards, and its job deletes there", async (t) => {
+test("the monitor lists keys on all shards, and its bulk job deletes them", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const many = Array.from({ length: 900 }, (_, n) => `a:${n}`);
   const keys = [...many, "b", "c:1", "c:2", "d", "e"];

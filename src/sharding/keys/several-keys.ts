@@ -1,4 +1,4 @@
-/** Operations on keys that may be on several shards, for whoever has a coordinator. */
+/** Runs operations on keys that may be on several shards, through a coordinator. */
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushTo } from "../../base/maps.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -16,23 +16,23 @@ import type { Entries } from "../transactions/lock-names.ts";
 import { notRun } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 
-/** What a transaction that changes events waits for at its beginning, when it runs again. */
+/** The conditions that a transaction which changes events waits for before it is retried. */
 export interface TopicNeeds {
-  /** By shard: see BeginRequest.names. */
+  /** The topic locks to claim, by shard. See BeginRequest.names. */
   readonly names: Map<number, StoredArea>;
-  /** Resolves when its topics have stopped moving. */
+  /** Resolves when the transaction's topics have stopped moving. */
   readonly ready: () => Promise<void>;
 }
 
-/** The keys and entries of a transaction, collected before it begins. */
+/** Collects the keys and ordered map entries that a transaction locks when it begins. */
 export class KeyPlan {
   isWrite = false;
   readonly #coordinator: Coordinator;
   readonly #map: Placement;
-  /** By shard and namespace. */
+  /** The keys to lock, by shard and namespace id. */
   readonly #keys = new Map<number, Map<number, Key[]>>();
   readonly #whole = new Set<number>();
-  /** The stripes of ordered maps, by namespace. */
+  /** The lock stripes of ordered maps, by namespace id. */
   readonly #stripes = new Map<number, Set<Key>>();
   #holdsMeta = false;
   #usesBuckets = false;
@@ -51,7 +51,7 @@ export class KeyPlan {
     return getOrCreate(this.#keys, shard, () => new Map<number, Key[]>());
   }
 
-  /** `databases`: other numbered databases in which the same keys are used. */
+  /** Adds keys to the plan. The same keys are also locked in the numbered `databases`. */
   addKeys(namespaceId: number, keys: Iterable<Key>, databases: readonly number[] = []): this {
     for (const key of keys) {
       const ofShard = this.addShard(this.#coordinator.ownerOf(key));
@@ -76,7 +76,7 @@ export class KeyPlan {
     return this;
   }
 
-  /** It uses documents, which may be on any shard. */
+  /** Declares that the transaction uses documents, which may be on any shard. */
   addBuckets(): void {
     for (const shard of this.#map.shards) this.addShard(shard);
     this.#usesBuckets = true;
@@ -87,7 +87,10 @@ export class KeyPlan {
     for (const shard of this.#map.shards) if (needs.names.has(shard)) this.addShard(shard);
   }
 
-  /** Makes all other writes wait: on the meta shard, and where it uses documents. */
+  /**
+   * Makes the transaction block all other writes on the meta shard, and on the shards where it uses
+   * documents.
+   */
   holdMeta(): void {
     this.addShard(META);
     this.#holdsMeta = true;
@@ -121,7 +124,10 @@ export class KeyPlan {
     return this.#coordinator.lock(locks, { map, purpose, holdsMeta, claimed, ...names });
   }
 
-  /** Runs work on these keys as one transaction, or as a part of the one that is open. */
+  /**
+   * Runs `work` in a transaction that locks the planned keys, or in the open transaction if there
+   * is one.
+   */
   async atomically<T>(work: () => Promise<T>): Promise<T> {
     const coordinator = this.#coordinator;
     if (coordinator.isOpen) return work();
@@ -138,10 +144,16 @@ export class KeyPlan {
   }
 }
 
-/** What reaches keys on all shards: a coordinator, or for old reads the copies of a node. */
+/**
+ * Access to the keys of all shards, through a coordinator or, for stale reads, through a node's
+ * replicas.
+ */
 export type KeyCalls = Pick<Coordinator, "map" | "ownerOf" | "ownerOfMap" | "operate" | "fail">;
 
-/** Runs work on these keys as one transaction. Copies have no moment in common. */
+/**
+ * Runs `work` in a transaction that locks the keys. Stale reads run without one, because replicas
+ * have no common snapshot.
+ */
 export function together<T>(
   calls: KeyCalls,
   { namespace, keys, isWrite }: Omit<KeysUse, "shard">,
@@ -157,8 +169,8 @@ export function together<T>(
 }
 
 /**
- * Runs a part for the items of each shard, and resolves when all have ended. Some of them may have
- * written when another fails, so that ends the transaction.
+ * Groups the items by shard, calls `part` for each group, and waits for all calls. A failed write
+ * over several shards aborts the transaction, because other shards may already have written.
  */
 export async function byOwner<Item, Result>(
   coordinator: KeyCalls,
@@ -179,7 +191,10 @@ export async function byOwner<Item, Result>(
   });
 }
 
-/** DEL and EXISTS. To be run atomically. */
+/**
+ * Runs DEL or EXISTS on the keys' shards and sums the counts. The caller must provide the
+ * transaction.
+ */
 export async function countOver(
   coordinator: KeyCalls,
   name: "delete" | "count",
@@ -193,7 +208,7 @@ export async function countOver(
   return parts.reduce((sum, { result }) => sum + result, 0);
 }
 
-/** The next keys of all shards, in the order of their places. */
+/** Returns the next slice of keys from all shards, merged in storage order. */
 export async function sliceOver(
   coordinator: KeyCalls,
   { name: namespace }: Pick<SessionNamespace, "name">,
@@ -207,7 +222,8 @@ export async function sliceOver(
       shards.map((shard) => coordinator.operate({ ...use, shard }, "slice", request)),
     );
   };
-  // A key that moves meanwhile would be in none of them.
+  // While slots move, lock all shards. Otherwise a key that moves between the reads could be
+  // missed.
   const slices = await (isMoving
     ? together(coordinator, { namespace, keys, isWrite: false }, read)
     : read());

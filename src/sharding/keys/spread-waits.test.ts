@@ -22,7 +22,7 @@ test("BLPOP over shards takes the first ready key, or times out", async (t) => {
   assert.deepEqual((await all.until(answers)).slice(2), [[c, "2"], [b, "1"], undefined]);
 });
 
-test("waiters on one and on several shards are served in order, unless gone", async (t) => {
+test("waiters on one and on several shards are served in order, unless they have disconnected", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
   const several = `BLPOP ${a} ${b} 0`;
@@ -68,7 +68,7 @@ test("waiters follow their slots, and do not delay the move", async (t) => {
   assert.deepEqual(await answers(), [`${c},1`, "2", `${b},2`, `${y},2-1,f,new`, `${y},2-1,f,new`]);
 });
 
-test("a waiter over shards outlives their restarts; a dead process takes nothing", async (t) => {
+test("a cross-shard waiter survives shard restarts, and a dead process takes no element", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
   const { answers } = await block(all, `BRPOPLPUSH ${c} ${b} 0`, `BLPOP ${b} ${c} 0`);

@@ -1,10 +1,11 @@
 /**
- * Blocking commands with several shards.
+ * Implements blocking commands, such as BLPOP, across shards.
  *
- * A caller whose keys are all on this shard waits as on a single one. Any other caller, also one
- * whose slot has moved, has a *watcher* among the waiters on each owner. A watcher takes nothing:
- * in its turn it offers the key to the caller's process, which makes the attempt in a transaction.
- * So watchers can be lost at any time, and are placed again when a link or the map changes.
+ * A caller whose keys are all local waits as it would in a database with one shard. Any other
+ * caller, including one whose slot moves while it waits, registers a *watcher* in the wait queue on
+ * each key's shard. A watcher takes no element. When it reaches the front of the queue, it *offers*
+ * the key to the caller's process, which tries to take the element in a transaction. So watchers
+ * can safely be lost, and are registered again when a link or the slot map changes.
  */
 import { keySlot } from "../../base/crc16.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -24,18 +25,21 @@ import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { KeyPlan } from "./several-keys.ts";
 import { spreadWork } from "./spread-work.ts";
 
-/** How long an offer holds up the waiters behind it. */
+/** The longest time that an unanswered offer blocks the later waiters in the queue. */
 const OFFER_MS_MAX = 2_000;
 const RETRY_MS = 100;
 const cancelled = new Error("The wait has ended");
 
 export interface WaitingCaller {
-  /** The session that the attempts use. */
+  /** The session in which the blocking command runs. */
   readonly session: Session;
   /** Keys that an attempt uses besides the awaited one, such as the destination of BLMOVE. */
   readonly otherKeys: readonly Key[];
   readonly isWrite: boolean;
-  /** The keys were tried on the tip of this shard, in this turn. */
+  /**
+   * Whether the caller has already tried the keys in this tick, on the tip (the newest state) of
+   * this shard.
+   */
   readonly hasTriedHere: boolean;
 }
 
@@ -44,9 +48,9 @@ interface Watcher extends Pick<WaitRequest<unknown>, "keys" | "type" | "noticesR
   readonly isWrite: boolean;
 }
 
-/** `id` is the number of a wait in the caller's process. */
+/** In these calls, `id` identifies a wait within the caller's process. */
 interface Calls {
-  /** Ends with the watcher. */
+  /** Registers a watcher. The call returns when the watcher is removed. */
   watch(id: number, watcher: Watcher): void;
   unwatch(id: number): void;
   offer(id: number, key: Key): void;
@@ -59,11 +63,14 @@ interface Wait extends WaitingCaller {
   readonly reject: (error: unknown) => void;
   local: KeyWait<unknown> | undefined;
   watched: Map<number, Key[]>;
-  /** The keys whose attempts have not begun. */
+  /** The keys that were offered and have not been tried yet. */
   readonly offers: Set<Key>;
-  /** Attempts run one after the other. */
+  /** The tail of the promise chain that runs this wait's attempts one at a time. */
   attempts: Promise<void>;
-  /** An attempt has a result, which a timeout must not drop. */
+  /**
+   * Whether an attempt has taken an element and is committing. A timeout must not discard that
+   * result.
+   */
   isCommitting: boolean;
   isCancelled: boolean;
 }
@@ -71,7 +78,7 @@ interface Wait extends WaitingCaller {
 export class SpreadWaits {
   readonly #host: CoordinatorHost;
   readonly #service: Service<Calls>;
-  /** In the order of arrival. */
+  /** The active waits by id, in order of arrival. */
   readonly #waits = new Map<number, Wait>();
   readonly #watchers = byProcess(() => new Map<number, KeyWait<unknown>>());
   #lastId = 0;
@@ -94,7 +101,10 @@ export class SpreadWaits {
     routes.onChange(() => this.#waits.forEach((wait) => this.#place(wait)));
   }
 
-  /** As KeyWaiters.wait(). An attempt may run several times; only its last run counts. */
+  /**
+   * Works like KeyWaiters.wait(), across shards. `request.attempt` may run several times, and only
+   * its last run takes effect.
+   */
   wait<T>(request: WaitRequest<T>, caller: WaitingCaller): KeyWait<T> {
     let wait!: Wait;
     const ended = new Promise((resolve, reject) => {
@@ -125,7 +135,10 @@ export class SpreadWaits {
     wait.local.result.catch((error: unknown) => this.#end(wait).reject(error));
   }
 
-  /** Watchers whose keys have not moved keep their places. */
+  /**
+   * Registers the wait on the current owners of its keys. Watchers whose keys have not moved keep
+   * their queue positions.
+   */
   #place(wait: Wait): void {
     const { routes, links } = this.#host;
     const ownerOf = (key: Key): number => routes.map.ownerOf(keySlot(keyToBytes(key)));
@@ -199,8 +212,9 @@ export class SpreadWaits {
   }
 
   /**
-   * Keys before the offered one are locked too. If the same transaction has filled them, their
-   * offers have arrived by then, and come first.
+   * Tries to take an element in a transaction. The keys listed before `offered` are locked too: if
+   * one transaction has filled several keys, their offers have arrived once the locks are granted,
+   * and the earliest key wins.
    */
   async #attempt(wait: Wait, offered: Key): Promise<unknown> {
     const { session, request } = wait;

@@ -40,7 +40,7 @@ test("a command over shards fetches only the rows of a large key that it needs",
   }
 });
 
-test("RENAME takes the rows of a collection to the other shard, and leaves none", async (t) => {
+test("RENAME moves all rows of a collection to the other shard", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
   const client = all.connect(0);

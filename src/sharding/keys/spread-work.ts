@@ -1,9 +1,10 @@
 /**
- * Runs synchronous operations on keys of any shards, in the transaction of a coordinator.
+ * Runs synchronous operations on keys of any shards, within a coordinator's transaction.
  *
- * An operation runs in this process, on fetched rows. If it misses a row, its outcome is only a
- * guess: the caller may go on guessing to find more misses, then calls fetch() and runs it again.
- * The writes of complete operations are collected, and flush() sends them to their owners.
+ * An operation runs in this process, on fetched rows. If it reads a row that has not been fetched,
+ * its outcome is only a *guess*. The caller may run further operations on guesses to discover more
+ * missing rows, then calls fetch() and runs them again. The writes of operations that had all their
+ * rows are collected, and flush() sends them to the owning shards.
  */
 import { must } from "../../base/assert.ts";
 import { keySlot } from "../../base/crc16.ts";
@@ -47,15 +48,18 @@ export function valueOf<T>(outcome: Outcome<T>): T {
 }
 
 export interface SpreadOptions {
-  /** The keys that are known at the beginning. Called for each restart. */
+  /** Returns the keys that are known in advance. It is called again after each restart. */
   readonly plan: () => KeyPlan;
-  /** Of the open transaction, if its owner restarts it. */
+  /** The locks discovered by an enclosing transaction, if the caller handles its restarts. */
   readonly found?: FoundLocks | undefined;
   /** The session that the operations use. Default: the coordinator's. */
   readonly session?: Session;
 }
 
-/** Runs work as one transaction, or as a part of the one that is open. */
+/**
+ * Calls `run` in the coordinator's open transaction, or else in a new transaction that restarts
+ * when it needs more locks.
+ */
 export async function spreadWork<T>(
   coordinator: Coordinator,
   { plan, found = new FoundLocks(), session = coordinator.branch.session }: SpreadOptions,
@@ -88,11 +92,17 @@ export class SpreadWork {
   readonly #guesses = new WriteOverlay();
   readonly #view: ReadView;
   readonly #hooks: (() => void)[] = [];
-  /** A row has only the beginning of a long key, which does not determine its slot. */
+  /**
+   * Maps shortened keys to full keys. A row key has only the start of a long key, which does not
+   * determine its slot.
+   */
   readonly #longKeys = new Map<Key, Key>();
-  /** Shards, by header row and by the prefix of the other rows of a key. */
+  /** The owning shard of each header row, and of each prefix of field or element rows. */
   readonly #owners = new Map<Key, number>();
-  /** An operation that runs again must draw the same members, or it would miss other rows. */
+  /**
+   * The seed of the next operation. A rerun must pick the same random members, or it would miss
+   * different rows each time.
+   */
   #seed: number;
 
   constructor(coordinator: Coordinator, session: Session, found: FoundLocks) {
@@ -105,12 +115,12 @@ export class SpreadWork {
     this.#view = layered(this.#guesses, layered(this.#writes, this.rows));
   }
 
-  /** An operation has missed rows since the last fetch(). */
+  /** Whether an operation has missed rows since the last fetch(). */
   get isGuessing(): boolean {
     return this.rows.hasMisses;
   }
 
-  /** Names the keys of the next operation, so that they are fetched together. */
+  /** Declares the keys of the next operation, so that they are fetched together. */
   expect(keys: readonly Key[]): void {
     if (keys.length === 0) return;
     const { space } = this.#session.keys();
@@ -120,7 +130,7 @@ export class SpreadWork {
     }
   }
 
-  /** Runs one operation until it has all its rows. */
+  /** Fetches rows and reruns the operation until it misses none, and returns its result. */
   async complete<T>(keys: readonly Key[], operation: () => T): Promise<T> {
     this.expect(keys);
     for (;;) {
@@ -130,7 +140,7 @@ export class SpreadWork {
     }
   }
 
-  /** Runs an operation that uses the session. A throw undoes it. */
+  /** Runs an operation once on the fetched rows. If it throws, its writes are discarded. */
   attempt<T>(operation: () => T): Outcome<T> {
     const fixed = { now: this.#now, random: new SeededRandom(this.#seed) };
     try {
@@ -151,7 +161,7 @@ export class SpreadWork {
     }
   }
 
-  /** Drops the guesses, and locks and fetches what was missed. */
+  /** Discards the guessed writes, then locks and fetches the missed rows. */
   async fetch(): Promise<void> {
     const { names, others } = this.rows.takeMisses();
     const byShard = new Map<number, RowRequest[]>();
@@ -161,7 +171,10 @@ export class SpreadWork {
     await this.#onShards(byShard, (shard, requests) => this.#fetchFrom(shard, requests));
   }
 
-  /** Hands the writes to the transaction. `isLast`: it consists of this work, which has ended. */
+  /**
+   * Sends the collected writes to the transaction's branches. `isLast` means that the transaction
+   * does nothing else, so shards that were only read may be released early.
+   */
   async flush({ isLast = false } = {}): Promise<void> {
     const coordinator = this.#coordinator;
     const { found } = this;
@@ -211,19 +224,25 @@ export class SpreadWork {
     }
   }
 
-  /** A key that is still on its former shard cannot move while this transaction holds it. */
+  /**
+   * Records the shard on which a key was found. Aborts the transaction if the key is still on its
+   * former shard, because it cannot move while this transaction holds it.
+   */
   #foundOn(shard: number, name: Key): void {
     const owner = this.#owners.get(name) ?? shard;
     this.#owners.set(name, owner);
     if (owner === shard) return;
     if (this.#coordinator.isLocked) throw voided(locksNeeded);
-    // For the client's next try, which reports a failure of its own.
+    // Move the key now for the client's retry. If this fails, the retry reports the error.
     const keys = [must(this.found.keys.get(name))];
     this.#coordinator.fetch(owner, readName(name).namespaceId, keys).catch(() => {});
     throw voided(slotsMoved);
   }
 
-  /** RENAME leaves the rows of a collection under its id. For another shard they are copied. */
+  /**
+   * Assigns the rows of each written collection to the shard of its header. RENAME leaves the rows
+   * under the collection's id, so they are copied to a new id if the new name is on another shard.
+   */
   #placeBodies(tx: Operation): void {
     if (this.isGuessing) return;
     const headers = new Map<Key, Uint8Array>();
@@ -250,7 +269,10 @@ export class SpreadWork {
     }
   }
 
-  /** Undefined for counts, and for rows of a collection that never got a header. */
+  /**
+   * Returns the shard of a row, or undefined for key counts and for rows of a collection that never
+   * got a header.
+   */
   #ownerOfRow(row: Key): number | undefined {
     if (row.startsWith(countPrefix)) return undefined;
     const prefix = bodyPrefix(row);
@@ -264,7 +286,10 @@ export class SpreadWork {
     return { shard, namespace: this.#session.namespaceName, keys: [] };
   }
 
-  /** A failure ends the transaction: other shards may have done their parts. */
+  /**
+   * Calls `part` for each shard. A failure aborts the transaction, because the other shards may
+   * have succeeded.
+   */
   async #onShards<Item>(
     byShard: ReadonlyMap<number, Item>,
     part: (shard: number, item: Item) => Promise<void>,
@@ -278,7 +303,9 @@ function isName(request: RowRequest): request is Key {
   return typeof request === "string" && request.startsWith(headerKind);
 }
 
-/** Also shows later writes to the overlay. */
+/**
+ * Returns a live view of `overlay` on top of `below`, which includes later writes to the overlay.
+ */
 function layered(overlay: WriteOverlay, below: ReadView): ReadView {
   return {
     get: (row) => {

@@ -61,7 +61,7 @@ export class BackgroundTasks {
     this.#problems.delete(task);
   }
 
-  /** Lets suspended tasks try again, or end if the shard is closed. */
+  /** Wakes the suspended tasks. They retry, or exit if the shard is closed. */
   resume(): void {
     for (const resume of this.#suspended.splice(0)) resume();
   }

@@ -4,7 +4,10 @@ import type { TestContext } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { must } from "../../base/assert.ts";
 
-/** Shard 1 gets the disk that it had before its last writes; `between` makes these known. */
+/**
+ * Restores shard 1's disk to its state before the last writes. `between` lets the other shards
+ * learn of those writes first.
+ */
 async function setBack(t: TestContext, between: (all: SimulatedShards) => Promise<unknown>) {
   const all = await SimulatedShards.start(t, { count: 3 });
   const storage = must(all.storages[1]);
@@ -34,7 +37,7 @@ for (const [name, between] of Object.entries(ways)) {
   });
 }
 
-test("an older meta shard takes no namespace from the others", async (t) => {
+test("an outdated meta shard does not delete namespaces on the other shards", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   const storage = must(all.storages[0]);
   const copy = await all.copyOf(0);
@@ -52,7 +55,7 @@ test("an older meta shard takes no namespace from the others", async (t) => {
   assert.deepEqual(await all.until(all.connect(1).pipeline(...commands)), ["OK", "1"]);
 });
 
-test("a new shard with the number of one that was removed is no older copy", async (t) => {
+test("a new shard that reuses a removed shard's number is not taken for an older copy", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   for (let n = 0; n < 30; n++) await all.connect(2).call(`INCR ${all.keyOn(2)}`);
   await all.spreadOver(2);
@@ -65,7 +68,7 @@ test("a new shard with the number of one that was removed is no older copy", asy
   assert.deepEqual(all.shards(2).links.others, [0, 1]);
 });
 
-test("a power loss makes no older copy of a shard that does not sync each write", async (t) => {
+test("a shard that loses unsynced writes in a power loss is not taken for an older copy", async (t) => {
   const settings = { fsyncMode: "periodic", flushIntervalMs: 60_000 } as const;
   const all = await SimulatedShards.start(t, { count: 2, settings });
   for (let round = 0; round < 4; round++) {
@@ -75,7 +78,7 @@ test("a power loss makes no older copy of a shard that does not sync each write"
   }
 });
 
-test("the shard of another database makes no older copy of the right one", async (t) => {
+test("meeting a shard of another database does not make the right shard look outdated", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   const other = await SimulatedShards.start(t, { count: 2, seed: 2 });
   await other.time.advance(1_000);

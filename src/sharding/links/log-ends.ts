@@ -1,9 +1,11 @@
 /**
- * Notices a shard that is an older copy. Shards tell each other how far their logs are on disk,
- * when a link comes up and at an orderly stop, and store what they hear. No link comes up with a
- * shard whose log ends before what the other one remembers.
+ * Detects a shard whose directory was replaced by an older copy. When a link comes up, and at a
+ * clean shutdown, shards report the durable ends of their logs to each other, and store the
+ * reports. A link is refused if a shard's log ends before the position that the other shard has
+ * stored for it.
  *
- * A backup passes: with the record that remembers, it has the one that is remembered.
+ * A restored backup passes this check: if it contains a stored position, it also contains the other
+ * shard's log up to that position.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -20,22 +22,28 @@ import type { OwnShard } from "./own-shard.ts";
 import { logEndKind, readIdentity } from "../../engine/layout/rows.ts";
 import type { Identity } from "../../engine/layout/rows.ts";
 
-/** How long a stop waits for a process that does not answer. */
+/** How long a shutdown waits for the other processes to confirm the report. */
 const TELL_MS_MAX = 2_000;
 
 interface LogEnd {
-  /** When the shard was made, or its loss accepted: what was heard of it before does not count. */
+  /**
+   * The time at which the shard was created, or at which a repair accepted its data loss. Reports
+   * with an earlier time are obsolete.
+   */
   readonly since: number;
   readonly index: number;
 }
 
 export interface OwnLog extends Pick<LogEnd, "since"> {
-  /** Who has refused it, and where it ended then: each start adds records. */
+  /**
+   * The shard that refused this shard, and the log's end at that time. The end is stored because
+   * every start appends records, which could eventually hide the gap.
+   */
   readonly refused?: readonly [by: number, index: number];
 }
 
 interface Greeting {
-  /** Both are undefined while the shard is being made. */
+  /** `identity` and `own` are undefined while the shard is being created. */
   readonly identity: Identity | undefined;
   readonly own: LogEnd | undefined;
   readonly yours: LogEnd | undefined;
@@ -47,14 +55,14 @@ interface Calls {
 }
 
 export class LogEnds implements Doorman {
-  /** Rejects when this shard or one that it has met is an older copy; never resolves. */
+  /** Rejects when this shard or a peer turns out to be an older copy. It never resolves. */
   readonly failed: Promise<never>;
-  /** Set if it is this one. */
+  /** The error that is set if this shard itself is the older copy. */
   refusal: CronosError | undefined;
   readonly #own: OwnShard;
   readonly #service: Service<Calls>;
   readonly #warned = new Set<string>();
-  /** The most that others may have been told by this process. */
+  /** The last synced log index, which is what this process reports to the other shards. */
   #index = 0;
   #fail: (error: CronosError) => void = () => {};
 
@@ -68,15 +76,21 @@ export class LogEnds implements Doorman {
     own.links.doorman = this;
   }
 
-  /** Before there are links, and before the end is told. */
+  /**
+   * Syncs the log and records its end. Must be called before the links open and before the end is
+   * reported.
+   */
   async sync(): Promise<void> {
     const { durableIndex } = this.#own.shard;
-    // In fsync-mode periodic a power loss could take it back otherwise.
+    // With fsync-mode periodic, a power loss could otherwise undo a position that was reported.
     await this.#own.log.sync().catch(() => {});
     this.#index = durableIndex;
   }
 
-  /** At an orderly stop. What fails is made up for by the next start. */
+  /**
+   * Reports the log's end to the other shards at a clean shutdown. Failures are ignored, because
+   * the next start reports it again.
+   */
   async tellEnd(): Promise<void> {
     const { links, clock } = this.#own;
     await this.sync();
@@ -96,7 +110,8 @@ export class LogEnds implements Doorman {
   admits(other: number, greeting: unknown): boolean {
     const { links, shard } = this.#own;
     const { identity, own: theirs, yours, isRefused } = greeting as Greeting;
-    // meta-copy.ts refuses those. What they know is about other shards.
+    // A shard with the wrong identity is refused by meta-copy.ts. Its stored positions refer to
+    // other logs, so they are not compared.
     if (areStrangers([links.own, this.#identity], [other, identity])) return true;
     const own = this.#endFor(other);
     const heard = this.#heardOf(other);
@@ -110,7 +125,7 @@ export class LogEnds implements Doorman {
       return false;
     }
     if (isRefused || this.refusal !== undefined) return false;
-    // A shard of this number may have been removed before.
+    // A new shard must supersede the stored position of a removed shard with the same number.
     const since = own?.since ?? Math.max(shard.now, (yours?.since ?? 0) + 1);
     if (own === undefined || ownLogIn(shard.tip).refused?.[0] === other) {
       void this.#store(logEndKind, { since });
@@ -153,7 +168,7 @@ export class LogEnds implements Doorman {
     return row && readJson<LogEnd>(row);
   }
 
-  /** At once, ahead of what a link brings. */
+  /** Stores a row synchronously, so that it precedes any write that arrives on the new link. */
   async #store(key: Key, value: LogEnd | OwnLog): Promise<void> {
     const { shard } = this.#own;
     try {
@@ -163,7 +178,7 @@ export class LogEnds implements Doorman {
       });
       await shard.tipDurable();
     } catch {
-      // A shard that cannot write reports that itself, and must be read all the same.
+      // A shard that cannot write reports that elsewhere, and must still serve reads.
     }
   }
 }
@@ -173,7 +188,7 @@ export function ownLogIn(view: ReadView): OwnLog {
   return row === undefined ? { since: 0 } : readJson<OwnLog>(row);
 }
 
-/** From now on the other shards take this one as it is. */
+/** Makes the other shards accept this shard's log as it is, even if it has lost records. */
 export function acceptLogEnd(tx: Transaction): void {
   tx.put(logEndKind, jsonValue({ since: Math.max(tx.now, ownLogIn(tx).since + 1) }));
 }

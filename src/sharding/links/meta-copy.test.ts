@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { must } from "../../base/assert.ts";
 
-test("users and namespaces are in all processes when their change is answered", async (t) => {
+test("all processes have a change to users or namespaces when it is acknowledged", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const admin = all.connect(1);
   const ann = all.connect(2);
@@ -19,7 +19,7 @@ test("users and namespaces are in all processes when their change is answered", 
   assert.ok(ann.isClosed);
 });
 
-test("a process that was down gets what it has missed, and purges namespaces", async (t) => {
+test("a process that was down catches up, and purges namespaces", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const admin = all.connect(0);
   const [, b, c] = all.keys();
@@ -35,7 +35,7 @@ test("a process that was down gets what it has missed, and purges namespaces", a
   }
 });
 
-test("a shard that is empty, or another one, does not serve", async (t) => {
+test("a shard with an empty or foreign directory refuses to serve", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   all.kill(1);
   all.kill(2);

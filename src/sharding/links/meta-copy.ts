@@ -1,9 +1,10 @@
 /**
- * What all processes need of the meta shard: users, limits, scripts, namespaces and the slot map.
- * Each other shard has these rows among its own, and reads them as if it were the only one.
+ * Copies the meta shard's users, limits, scripts, namespaces and slot map to all other shards. Each
+ * shard stores these rows locally, and reads them as if it were the only shard.
  *
- * A process gets all of them when its link to the meta shard begins, and then each change before
- * anybody is told that it was made. So a client can use a new user on any connection at once.
+ * A process receives all rows when its link to the meta shard comes up, and then receives each
+ * change before the change is acknowledged. So a client can use a new user on any connection
+ * immediately.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
@@ -41,7 +42,10 @@ import { countAllKeys } from "../../models/keys/keys.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import { dropPurgedMaps } from "../moves/drop-maps.ts";
 
-/** How long the meta shard waits for a process, and with it all its writes. */
+/**
+ * The time that the meta shard waits for a process to confirm a change. All its writes wait
+ * meanwhile.
+ */
 const COPY_MS_MAX = 10_000;
 const STEP_ROWS = 1_000;
 
@@ -56,7 +60,7 @@ const prefixes: readonly Key[] = [
 ];
 const firstBytes = new Set(prefixes.map((prefix) => prefix.charCodeAt(0)));
 
-/** A row, or that it is gone. */
+/** A written row, or a deleted row if `value` is undefined. */
 type Change = readonly [key: Key, value: Uint8Array | undefined];
 
 interface Calls {
@@ -72,14 +76,20 @@ export interface MetaParts {
 }
 
 export class MetaCopy {
-  /** Resolves when this process has all rows. Rejects if its shard is not the one of its number. */
+  /**
+   * Resolves when this process has all rows. Rejects if its directory is empty or belongs to
+   * another shard or database.
+   */
   readonly ready: Promise<void>;
-  /** Why this process may not know the newest users, and must serve nobody. */
+  /**
+   * The error with which this process refuses all clients while its copy of the rows may be out of
+   * date.
+   */
   behind: CronosError | undefined;
   readonly #own: OwnShard;
   readonly #parts: MetaParts;
   readonly #service: Service<Calls>;
-  /** On the meta shard: the rows as the others have them. */
+  /** The rows that the meta shard has sent to the other shards. */
   readonly #rows = new Map<Key, Uint8Array>();
   #settle: (error?: unknown) => void = () => {};
 
@@ -97,17 +107,20 @@ export class MetaCopy {
       given: (_from, state) => users.follow(state),
       denied: (_from, entry) => users.denials.add(entry),
     });
-    // A map may have arrived after its namespace was purged.
+    // An ordered map may have moved here after its namespace was purged.
     own.routes.onChange(() => void (own.routes.map.isMoving || this.#purgeMapsSoon()));
     if (links.own === META) this.#lead();
     else {
       users.denials.onEntry((entry) => this.#service.tell(META, "denied", entry));
-      // Writes were lost, and perhaps copies with them.
+      // A rebuild means that writes were rolled back, possibly including copied rows.
       shard.attach({ rebuild: () => this.#fallBehind(shard.cause) });
     }
   }
 
-  /** See Spread.copying(). */
+  /**
+   * Returns a function that sends the operation's changes to copied rows, if it has any. See
+   * Spread.copying().
+   */
   copying(operation: Operation): (() => Promise<void>) | undefined {
     if (this.#own.links.own !== META) return undefined;
     let keys: Set<Key> | undefined;
@@ -149,7 +162,7 @@ export class MetaCopy {
       const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
       await this.#service.call(other, "changed", changes).finally(() => timer.cancel());
     });
-    // Who has missed it gets everything with its next link.
+    // A process that misses the change receives all rows when it reconnects.
     await Promise.allSettled(calls);
   }
 
@@ -180,7 +193,7 @@ export class MetaCopy {
 
   #take(changes: readonly Change[]): void {
     const { shard, routes, namespaces } = this.#own;
-    // One transaction can take a path away and give it to another namespace.
+    // One transaction can remove a namespace path and assign it to another namespace.
     const isReplaced = changes.some(([key]) => key.startsWith(childKind) && shard.tip.get(key));
     try {
       for (let at = 0; at < changes.length; at += STEP_ROWS) {
@@ -239,7 +252,8 @@ export class MetaCopy {
         for (const [tail] of rowsOf(tx, countPrefix)) {
           const space = new Keyspace(readKeyU32(tail, 0));
           const id = baseId(space.namespaceId);
-          // A transaction can bring the keys of a new one before its row is here.
+          // Keep ids from `nextId` on: a transaction can write keys of a new namespace before the
+          // namespace's row arrives.
           if (id === globalId || id >= nextId || known.has(id)) continue;
           if (this.behind !== undefined) return;
           removeAllKeys(tx, space);

@@ -8,7 +8,7 @@ import { must } from "../../base/assert.ts";
 
 type Commands = readonly (string | readonly string[])[];
 
-/** The disk does nothing until the returned function is called. */
+/** Stalls the disk until the returned function is called. */
 function stall(t: TestContext, all: SimulatedShards, shard: number): () => void {
   let resume = (): void => {};
   const resumed = new Promise<void>((resolve) => (resume = resolve));
@@ -20,7 +20,10 @@ function stall(t: TestContext, all: SimulatedShards, shard: number): () => void 
 }
 
 interface Notification {
-  /** Sent by the listener. If `blocks`, the last reply is the notification; otherwise a push is. */
+  /**
+   * The commands that the listener sends. If `blocks` is set, the notification is the last reply;
+   * otherwise it is a push message.
+   */
   readonly listen: Commands;
   readonly blocks?: boolean;
   readonly cause: string;

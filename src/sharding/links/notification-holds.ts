@@ -16,11 +16,14 @@ import { baseId } from "../../models/namespaces/databases.ts";
 import { within } from "../../ports/sleep.ts";
 import type { OwnShard } from "./own-shard.ts";
 
-/** A client that does not read its replies must not delay the notifications of others for ever. */
+/**
+ * The maximum duration of a hold. A client that does not read its replies must not delay other
+ * clients' notifications forever.
+ */
 const HOLD_MS_MAX = 10_000;
 
 interface Calls {
-  /** Ends with the hold. */
+  /** Places a hold. The call returns when the hold ends. */
   hold(id: number, names: readonly string[]): void;
   release(id: number): void;
   released(names: readonly string[]): void;
@@ -34,12 +37,17 @@ export interface HeldKeys {
 export class NotificationHolds {
   readonly #own: OwnShard;
   readonly #service: Service<Calls>;
-  /** By name: resolves when all holds that were placed on the key so far have ended. */
+  /** For each held key, a promise that resolves when all holds placed on it so far have ended. */
   readonly #held = new Map<string, Promise<unknown>>();
   readonly #releases = byProcess(() => new Map<number, () => void>());
-  /** The names that are not sent yet, by the promise that releases them. */
+  /**
+   * The held keys that have not been sent to each shard yet, grouped by the promise that releases
+   * them.
+   */
   readonly #unsent = byProcess(() => new Map<Promise<void>, string[]>());
-  /** Links that have rejected a call: they are closed, or lead to release 0.2.0. */
+  /**
+   * The links that have rejected a call, because they are closed or their peer runs release 0.2.0.
+   */
   readonly #unsupported = new WeakSet<object>();
   #lastId = 0;
 
@@ -52,7 +60,7 @@ export class NotificationHolds {
     });
     own.links.onDown((shard) => {
       this.#releases[shard]?.forEach((release) => release());
-      // The next process of that number counts its holds from 1 again.
+      // The restarted process numbers its holds from 1 again.
       this.#releases[shard] = new Map();
     });
     own.keys.heldUntil = (namespaceId, key) => {
@@ -82,7 +90,10 @@ export class NotificationHolds {
     unsent.clear();
   }
 
-  /** Resolves when the current holds on the keys have ended. Undefined: there are none. */
+  /**
+   * Resolves when the current holds on the keys have ended. Returns undefined if there are no
+   * holds.
+   */
   released({ namespaceId, keys }: HeldKeys): Promise<unknown> | undefined {
     const { links, routes, clock } = this.#own;
     const byShard = new Map<number, string[]>();
@@ -106,7 +117,8 @@ export class NotificationHolds {
     const releases = this.#releases[from];
     const released = new Promise<void>((resolve) => releases?.set(id, resolve));
     const own = within(this.#own.clock, HOLD_MS_MAX, released);
-    // It ends after the earlier holds on its keys, which keeps the notifications of a key in order.
+    // A hold ends only after the earlier holds on its keys, which keeps each key's notifications in
+    // order.
     const ended = Promise.all(new Set([own, ...names.map((name) => this.#held.get(name))]));
     for (const name of names) this.#held.set(name, ended);
     await ended;
@@ -121,7 +133,10 @@ export class NotificationHolds {
   }
 }
 
-/** The numbered databases of a namespace share their names, because MOVE and COPY cross them. */
+/**
+ * Returns the name under which a key is held. It is the same in all numbered databases of a
+ * namespace, because MOVE and COPY cross them.
+ */
 function nameOf(namespaceId: number, key: Key): string {
   return `${baseId(namespaceId)} ${key}`;
 }

@@ -5,7 +5,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { KeyLocks } from "../transactions/key-locks.ts";
 import { executeWithoutQuotas } from "./own-shard.ts";
 
-test("executeWithoutQuotas() waits for a lock, and is refused by no quota then", async (t) => {
+test("executeWithoutQuotas() still bypasses quotas after it has waited for a lock", async (t) => {
   const clock = new SimulatedClock();
   const { engine } = await memoryEngine(clock);
   t.after(() => engine.close());

@@ -1,4 +1,7 @@
-/** What the parts of this folder know of the shard of their process. */
+/**
+ * The services of the local shard that the sharding code depends on, with helpers that bypass
+ * quotas and create the errors of aborted transactions.
+ */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { Links } from "../../cluster/links.ts";
@@ -16,7 +19,7 @@ import type { KeyLocks } from "../transactions/key-locks.ts";
 import type { Routes } from "../placement/routes.ts";
 import type { BackgroundTasks } from "./background-tasks.ts";
 
-/** Of an open database. */
+/** The services that an open engine provides. */
 export interface ShardParts {
   readonly shard: Shard;
   readonly log: Pick<Log, "sync">;
@@ -36,7 +39,10 @@ export interface OwnShard extends ShardParts {
   readonly tasks: BackgroundTasks;
 }
 
-/** Runs operations that no quota may refuse: they add nothing that was not allowed before. */
+/**
+ * Calls `run` with quota checks disabled. It is for writes of data that has already passed a quota
+ * check.
+ */
 export function withoutQuotas<T>(shard: Shard, run: () => T): T {
   const { guard } = shard;
   shard.guard = undefined;
@@ -47,7 +53,7 @@ export function withoutQuotas<T>(shard: Shard, run: () => T): T {
   }
 }
 
-/** The same for one operation, as Shard.execute() runs it. */
+/** Works like Shard.execute(), with quota checks disabled. */
 export async function executeWithoutQuotas<T>(
   shard: Shard,
   operation: (tx: Transaction) => T,
@@ -63,13 +69,19 @@ export async function executeWithoutQuotas<T>(
   });
 }
 
-/** A transaction that has ended through no fault of its own. */
+/**
+ * Returns the CONFLICT error for a transaction that was aborted by an outside event, such as a
+ * restart or a move.
+ */
 export function voided(reason: string): CronosError {
   const text = `Transaction not committed: ${reason}. Run it again`;
   return new CronosError("CONFLICT", text, { details: { reason: "void", why: reason } });
 }
 
-/** The same for a client that has not begun it, and expects no conflicts. */
+/**
+ * Converts the abort of an implicit transaction into a "not run" error, because its client expects
+ * no conflicts. Returns other errors unchanged.
+ */
 export function notRun(error: unknown): unknown {
   const why = isCronosError(error, "CONFLICT") ? error.details["why"] : undefined;
   if (typeof why !== "string") return error;

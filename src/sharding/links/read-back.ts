@@ -1,4 +1,6 @@
-/** Has the other shards read all their rows, to find damage: see read-all-rows.ts. */
+/**
+ * Makes the other shards read all their rows in order to detect corruption. See read-all-rows.ts.
+ */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
@@ -23,8 +25,8 @@ export class ReadBack {
   }
 
   /**
-   * On the meta shard. Resolves with false if `goesOn` said no before the end. Rejects with
-   * CORRUPTION, or UNAVAILABLE if a shard does not run.
+   * Verifies all shards other than the meta shard, on which it runs. Returns false if `goesOn`
+   * stopped it early. Rejects with CORRUPTION, or with UNAVAILABLE if a shard is down.
    */
   async others(goesOn: () => boolean): Promise<boolean> {
     const { links, shard: meta } = this.#own;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
-test("the meta shard knows of one that is frozen, down or cannot write", async (t) => {
+test("the meta shard reports a shard that is frozen, down or unwritable", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   const after = async (ms: number) => {
     await all.time.advance(ms);

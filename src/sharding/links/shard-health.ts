@@ -1,4 +1,7 @@
-/** Lets the meta shard know at any moment whether the other shards can take writes. */
+/**
+ * Polls the other shards, so that the meta shard can report without waiting whether they accept
+ * writes.
+ */
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -14,7 +17,7 @@ interface Calls {
 export class ShardHealth {
   readonly #own: OwnShard;
   readonly #service: Service<Calls>;
-  /** By shard: its last answer, and since when the next one is waited for. */
+  /** The last reply of each shard. `#askedAt` has the start time of each unanswered poll. */
   readonly #answers = new Map<number, string | undefined>();
   readonly #askedAt = new Map<number, number>();
   #timer: Timer | undefined;
@@ -27,7 +30,7 @@ export class ShardHealth {
     if (own.links.own === META) this.#look();
   }
 
-  /** What is wrong with the first shard that is not well. */
+  /** A description of the first unhealthy shard, if there is one. */
   get problem(): string | undefined {
     const { routes, links, clock } = this.#own;
     for (const shard of routes.map.shards.filter((each) => each !== META)) {

@@ -1,11 +1,17 @@
-/** CLIENT TRACKING over all processes: those that have trackers hear of every changed key. */
+/**
+ * Implements CLIENT TRACKING across processes, by sending every key change to the processes that
+ * have tracking clients.
+ */
 import type { Links, Service } from "../../cluster/links.ts";
 import type { ChangedKey, KeyTracking, OtherTrackers } from "../../engine/keys/key-tracking.ts";
 import type { Branches } from "../transactions/branches.ts";
 
 interface Calls {
   tracks(isOn: boolean): void;
-  /** `client`: who has changed it, if that is one of the process that is told. */
+  /**
+   * Reports a changed key. `client` is the client that changed it, if that client is connected to
+   * the receiving process.
+   */
   changed(change: Omit<ChangedKey, "by">, client: number | undefined): void;
   allChanged(): void;
 }
@@ -32,7 +38,7 @@ export class SharedChanges implements OtherTrackers {
     tracking.others = this;
     links.onUp(() => {
       this.toggled();
-      // Changes were made that nobody here has heard of.
+      // Invalidate everything, because changes were missed while the link was down.
       tracking.allChanged();
     });
     links.onDown((other) => this.#tracked.delete(other));
@@ -54,7 +60,7 @@ export class SharedChanges implements OtherTrackers {
     }
   }
 
-  /** All keys of this shard alone were removed. */
+  /** Notifies the tracking processes that all keys of this shard were removed. */
   allChanged(): void {
     for (const other of this.#tracked) this.#service.tell(other, "allChanged");
   }

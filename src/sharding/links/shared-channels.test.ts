@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { must } from "../../base/assert.ts";
 
-test("subscribers in another process count and get each message once, until it ends", async (t) => {
+test("subscribers in another process are counted and get each message once, until it exits", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   const pubsubOf = (shard: number) => must(all.lives[shard]?.engine).pubsub;
   const heard: string[] = [];

@@ -1,6 +1,7 @@
 /**
- * Pub/sub over all processes. Each has a stand-in for every subscription of the others, so it
- * counts and lists them like its own, and sends a message only where somebody listens.
+ * Implements pub/sub across processes. Each process has a proxy subscriber for every remote
+ * subscription. So it counts and lists remote subscriptions like local ones, and sends a message
+ * only to processes that have subscribers.
  */
 import type { Links, Service } from "../../cluster/links.ts";
 import { byProcess } from "../../cluster/links.ts";
@@ -27,7 +28,7 @@ interface StandIns {
 export class SharedChannels {
   readonly #pubsub: PubSub;
   readonly #service: Service<Calls>;
-  /** By process, then by kind and name. */
+  /** The proxy subscribers, by process and then by kind and name. */
   readonly #standIns: Map<string, StandIns>[];
 
   constructor(links: Links, pubsub: PubSub) {
@@ -61,7 +62,8 @@ export class SharedChannels {
     const known = this.#standIns[from];
     const { all } = known?.get(`${kind} ${name}`) ?? { all: [] as Subscriber[] };
     for (let left = change; left > 0; left--) {
-      // One message is enough for all of them.
+      // Only the first proxy forwards a message. The remote process delivers it to all its
+      // subscribers.
       const send = (message: PubSubMessage): void => this.#service.tell(from, "message", message);
       const standIn = { isRemote: true, receive: all.length === 0 ? send : ignore };
       all.push(standIn);

@@ -4,7 +4,7 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
 const user = { kind: "users", name: "default" } as const;
 
-test("a rate is one for all processes", async (t) => {
+test("a rate limit is shared by all processes", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   await all.engine(0).limits.set(user, { requestsPerSecond: 100 });
   const clients = [0, 1, 2].map((shard) => all.connect(shard));

@@ -1,6 +1,7 @@
 /**
- * Limits over all processes. Each admits requests by itself, and tells the others ten times a
- * second what was used. So a limit can be overdrawn for that long; a rate makes up for it later.
+ * Enforces limits across processes. Each process admits requests independently, and reports its
+ * usage to the others ten times a second. A limit can therefore be exceeded for that interval; a
+ * rate limit compensates afterwards.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../cluster/links.ts";
@@ -16,7 +17,7 @@ const TELL_MS = 100;
 type Held = Subject["elsewhere"];
 type Counts = readonly (readonly [LimitName, number])[];
 
-/** `taken` and `refused` are since the last one. */
+/** The usage report for one subject. `taken` and `refused` count from the previous report. */
 interface Use extends Held {
   readonly subject: string;
   readonly taken: Counts;
@@ -31,11 +32,14 @@ export class SharedLimits {
   readonly #own: OwnShard;
   readonly #limits: Limits;
   readonly #service: Service<Calls>;
-  /** What the others know already, or have caused. */
+  /**
+   * These three maps hold the usage that was already reported to, or received from, the other
+   * processes.
+   */
   readonly #taken = new WeakMap<Rate, number>();
   readonly #refused = new WeakMap<Subject, Map<LimitName, number>>();
   #told = new WeakMap<Subject, Held>();
-  /** By process and subject. */
+  /** The last reported usage of the other processes, by process and subject. */
   readonly #held: Map<string, Held>[];
   #isPlanned = false;
 
@@ -51,7 +55,7 @@ export class SharedLimits {
       for (const [name, each] of held ?? []) held?.set(name, { ...each, connections: 0 });
       this.#hear(other, []);
     });
-    // What moves to another shard is not counted on the way.
+    // Moves bypass storage accounting, so measure again when a move has finished.
     own.routes.onChange(() => void (own.routes.map.isMoving || limits.measureAgain()));
     limits.onChange(() => {
       this.#told = new WeakMap();

@@ -11,7 +11,7 @@ test("arrivingPrefixes() keeps a repair from removing the rows of a key that mov
   run((tx, { space, watcher }) => {
     const prefix = space.elements + watcher.newId();
     tx.put(arrivingKind + space.header("set"), keyToBytes(prefix));
-    // The mark of an earlier release.
+    // Earlier releases wrote an empty marker row.
     tx.put(arrivingKind + space.header("hash"), Buffer.alloc(0));
     for (const each of [prefix, space.hashFields("hash")]) tx.put(`${each}row`, Buffer.alloc(1));
   });

@@ -1,7 +1,8 @@
 /**
- * The elements of a large key that come ahead of the transaction that moves it. Nobody sees them:
- * the key is locked and has no header. A row marks them, so that they go if the header never comes.
- * It has the prefix of their rows; earlier releases left it empty, and had only hashes.
+ * Stores the elements of a large key that are sent ahead of the transaction that moves the key.
+ * They are invisible, because the key is locked and has no header. A marker row makes sure that
+ * they are deleted if the header never arrives. Its value is the prefix of the element rows;
+ * earlier releases, which had only hashes, left it empty.
  */
 import { keyAfterPrefix, keyBytes, keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -22,16 +23,21 @@ interface Arriving {
 
 export class ArrivingFields {
   readonly #own: OwnShard;
-  /** Keys of which something was stored for the branch. */
+  /** The key whose elements each branch is receiving. */
   readonly #begun = new WeakMap<Branch, Key>();
 
-  /** After the locks of prepared transactions were taken: one of them may have the header. */
+  /**
+   * Removes incomplete copies. Prepared transactions must already have their locks, because one of
+   * them may contain the header.
+   */
   constructor(own: OwnShard) {
     this.#own = own;
     for (const [name] of rowsOf(own.shard.tip, arrivingKind)) this.#removeIfLeft(name);
   }
 
-  /** `name` is the row of the header. Resolves when they are durable. */
+  /**
+   * Stores element rows, and resolves when they are durable. `name` is the key of the header row.
+   */
   async add(branch: Branch, { name, rows, prefix = fieldsOf(name) }: Arriving): Promise<void> {
     const { shard } = this.#own;
     await shard.room();
@@ -46,12 +52,15 @@ export class ArrivingFields {
     await shard.tipDurable();
   }
 
-  /** In the transaction that stores the header. */
+  /** Deletes the marker row. Must be called in the transaction that stores the header. */
   end(tx: Transaction, name: Key): void {
     tx.delete(arrivingKind + name);
   }
 
-  /** Behind who holds the key now, and before anybody else gets it. */
+  /**
+   * Queues for the key's lock, directly after its current holder, and then deletes the elements if
+   * the marker still exists.
+   */
   #removeIfLeft(name: Key): void {
     const { shard, locks } = this.#own;
     const lock = locks.take({ names: [name], isWrite: true });
@@ -74,7 +83,7 @@ export class ArrivingFields {
   }
 }
 
-/** Of the rows that are waiting for their headers. */
+/** Returns the prefixes of the element rows whose headers have not arrived yet. */
 export function arrivingPrefixes(view: ReadView): Key[] {
   return Array.from(view.range(arrivingKind, keyAfterPrefix(arrivingKind)), ([row, mark]) => {
     return keyFromBytes(mark) || fieldsOf(row.slice(arrivingKind.length));

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { createMaps, entryCounts } from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
-test("the map of a purged namespace goes, also on a shard that was down", async (t) => {
+test("the map of a purged namespace is deleted, even on a shard that was down", async (t) => {
   const all = await SimulatedShards.start(t, { count: 4 });
   await createMaps(all);
   const { namespaces } = all.engine(0);

@@ -14,7 +14,10 @@ const STEP_MAPS = 256;
 
 type Parts = Pick<ShardParts, "shard" | "clock">;
 
-/** `isDropped` is asked in the operation that removes the map, and may throw to end it all. */
+/**
+ * Deletes the ordered maps that `isDropped` selects. It is called inside the deleting operation,
+ * and may throw to stop the scan.
+ */
 export async function dropMaps(
   { shard, clock }: Parts,
   isDropped: (namespaceId: number) => boolean,
@@ -37,13 +40,13 @@ export async function dropMaps(
   }
 }
 
-/** Those of namespaces that were purged. Their ids are never used again. */
+/** Deletes the ordered maps of purged namespaces. Namespace ids are never reused. */
 export async function dropPurgedMaps(parts: Parts): Promise<void> {
   const { tip } = parts.shard;
   if (firstMap(tip) === undefined) return;
   const known = new Set(rowsOf(tip, childKind).map(([, row]) => decodeNamespace(row).id));
   const nextId = nextNamespaceId(tip);
-  // Until then the purge may be undone.
+  // The purge could still be rolled back until it is durable.
   await parts.shard.tipDurable();
   const isPurged = (id: number): boolean => id !== globalId && id < nextId && !known.has(id);
   await dropMaps(parts, (id) => isPurged(baseId(id)));

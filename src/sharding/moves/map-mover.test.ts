@@ -10,7 +10,7 @@ import { mapKey, planKey } from "../../engine/layout/rows.ts";
 
 const ENTRIES = 3_000;
 
-/** Shard 0 has all slots, and a map that is to be on shard 2 of 4. */
+/** Shard 0 starts with all slots, and with an ordered map that belongs on shard 2 of 4. */
 async function filled(t: TestContext): Promise<SimulatedShards> {
   const all = await SimulatedShards.start(t, { count: 4, spread: 1, delayMsMax: 1 });
   await createMaps(all);
@@ -39,7 +39,7 @@ test("a map moves while it is written to, and no command fails", async (t) => {
 });
 
 for (const killed of [0, 2]) {
-  test(`a map is whole when shard ${killed} is killed at its arrival`, async (t) => {
+  test(`a map is complete if shard ${killed} is killed as the map arrives`, async (t) => {
     const all = await filled(t);
     await untilCopying(all);
     await all.engine(0).zmap("m2").delete("k0");
@@ -55,7 +55,7 @@ for (const killed of [0, 2]) {
   });
 }
 
-test("the copy for a plan that is given up is removed", async (t) => {
+test("the copy for an abandoned plan is removed", async (t) => {
   const all = await filled(t);
   await untilCopying(all);
   await all.shards(0).balancer.change((plan) => spreadOver(plan, 1));
@@ -81,7 +81,7 @@ test("stamps and versions grow when a map moves to a shard with a shorter log", 
   }
 });
 
-test("maps that were all on the meta shard of several are read there, and then move", async (t) => {
+test("maps that were all stored on the meta shard are read there, and then move", async (t) => {
   const all = await filled(t);
   const { map } = all.shards(0).routes;
   const old = { ...map.evenlyOver([0, 1, 2, 3]).toJSON(), version: map.version + 1 };

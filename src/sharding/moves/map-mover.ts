@@ -40,10 +40,16 @@ interface Calls {
 export class MapMover {
   readonly #own: OwnShard;
   readonly #service: Service<Calls>;
-  /** The state of a source is a stamp that is later than all of its writes. */
+  /**
+   * Transfers the rows. With each piece, the source sends a stamp that is later than all its
+   * writes.
+   */
   readonly #rows: RowMover<StoredPlacement, Uint8Array>;
   readonly #arrivals = new Map<number, Promise<void>>();
-  /** Sweeps and copies that were begun: an older sweep must not drop a newer copy. */
+  /**
+   * The number of sweeps and copies started. A sweep stops when this changes, so that it cannot
+   * drop a newer copy.
+   */
   #jobs = 0;
 
   constructor(own: OwnShard) {
@@ -71,7 +77,8 @@ export class MapMover {
       arrive: async (_from, version) => {
         routes.check(version);
         await allEnded(this.awaited.map((source) => this.#arrival(source)));
-        // In any fsync-mode: a power loss must not undo a move after the source has swept.
+        // Sync in every fsync mode, because a power loss must not undo a move after the source has
+        // deleted its rows.
         await own.log.sync();
       },
       sweep: (_from, version) => this.#sweep(version),
@@ -81,7 +88,7 @@ export class MapMover {
     });
   }
 
-  /** On the meta shard: records the move, so that finish() finds its copies after a restart. */
+  /** Records the move on the meta shard, so that finish() can find its copies after a restart. */
   async begin(next: Placement): Promise<void> {
     if (!next.maps.isMoving) return;
     await this.#own.shard.execute((tx) => {
@@ -90,7 +97,7 @@ export class MapMover {
     });
   }
 
-  /** On the meta shard: see MoveSteps.copy(). */
+  /** Implements MoveSteps.copy() on the meta shard. */
   async copyAhead(next: Placement, round: number): Promise<boolean> {
     const { owners, isMoving } = next.maps;
     if (!isMoving) return true;
@@ -98,7 +105,9 @@ export class MapMover {
     return round === ROUNDS_AHEAD;
   }
 
-  /** On the meta shard: ends the move of the placement, or removes the copies for one given up. */
+  /**
+   * Completes the current move, or removes the copies of an abandoned move. Runs on the meta shard.
+   */
   async finish(): Promise<void> {
     const { routes, shard } = this.#own;
     const { maps, version } = routes.map;
@@ -126,7 +135,10 @@ export class MapMover {
     });
   }
 
-  /** At the owner: what to wait for until a map is here. */
+  /**
+   * Waits on the new owner until the namespace's ordered map has arrived. Returns undefined if it
+   * is already here.
+   */
   fetch(namespaceId: number): Promise<void> | undefined {
     const source = this.#own.routes.map.sourceOfMap(namespaceId);
     if (source === undefined || !this.awaited.includes(source)) return undefined;
@@ -143,7 +155,7 @@ export class MapMover {
     const { routes, links, shard } = this.#own;
     const { map } = routes;
     await links.whenUp(source);
-    // The source may have forgotten the copy.
+    // Retry once from the start, because the source may have lost the state of the copy.
     const stamp = await this.#pull(source, map).catch(() => this.#pull(source, map));
     await executeWithoutQuotas(shard, (tx) => {
       tx.useReserve();
@@ -152,7 +164,10 @@ export class MapMover {
     });
   }
 
-  /** Continues the copy if there is one. Resolves with the source's last stamp. */
+  /**
+   * Pulls the maps from a source, resuming an earlier copy if possible. Returns the source's last
+   * stamp.
+   */
   async #pull(source: number, next: Placement): Promise<Uint8Array> {
     const { routes } = this.#own;
     const { version } = routes.map;
@@ -168,7 +183,8 @@ export class MapMover {
   }
 
   #begin(source: number, next: Placement, check: () => void): Promise<Copy<StoredPlacement>> {
-    // The copy begins by dropping the maps that are to arrive.
+    // A copy first deletes the local rows of the incoming maps, which would destroy the source's
+    // data.
     assert(source !== this.#own.links.own, "A shard must not copy ordered maps from itself");
     const isComing = moving(next, source, this.#own.links.own);
     return this.#rows.begin(source, next.toJSON(), (checkCopy) => {

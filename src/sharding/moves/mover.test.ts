@@ -16,7 +16,7 @@ async function withLargeHash(t: TestContext) {
   return { all, client, rows };
 }
 
-test("Mover brings a large hash in steps, with its expiry, and nobody is notified", async (t) => {
+test("Mover moves a large hash in steps, with its expiry and without notifications", async (t) => {
   const { all, client, rows } = await withLargeHash(t);
   await all.until(
     client.pipeline("CONFIG SET notify-keyspace-events KEAn", "HELLO 3", "PSUBSCRIBE *"),
@@ -45,7 +45,7 @@ test("small keys do not wait while a large one moves", async (t) => {
 });
 
 for (const killed of [0, 1]) {
-  test(`fields that have come ahead go when shard ${killed} is killed`, async (t) => {
+  test(`fields that were sent ahead are deleted when shard ${killed} is killed`, async (t) => {
     const { all, rows } = await withLargeHash(t);
     void all.shards(0).spreadOver(2);
     while (rows(fieldKind) < 10) await all.time.advance(1);

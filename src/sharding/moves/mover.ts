@@ -1,9 +1,11 @@
 /**
- * Brings the keys of slots that move from their source to their owner, while clients work.
+ * Moves the keys of reassigned slots from their former shard (the source) to their new owner, while
+ * clients use them.
  *
- * From the change of the map on, all commands go to the owner. One that does not find its key there
- * *fetches* it first, and the source *drains* itself in the background. Both move keys in a
- * transaction over the two shards, so each key is on exactly one of them after any crash.
+ * Once the slot map has changed, all commands go to the new owner. A command that does not find its
+ * key there *fetches* it first, and the source *drains* the remaining keys in the background. Both
+ * move keys in a transaction over the two shards, so after any crash each key is on exactly one of
+ * them.
  */
 import { assert } from "../../base/assert.ts";
 import { keySlot } from "../../base/crc16.ts";
@@ -22,15 +24,15 @@ import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { notRun } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 
-/** Of one transaction: clients wait for its keys. */
+/** The maximum number of keys in one move transaction. Clients that use these keys wait for it. */
 const STEP_KEYS = 256;
 const STEP_BYTES = 1024 * 1024;
-/** Rows that the drain looks at in one turn. */
+/** The number of rows that a drain scans before it yields to the event loop. */
 const SCAN_ROWS = 1024;
 
 type PlacedKey = readonly [namespaceId: number, key: Key];
 
-/** `isAhead`: the fields were sent before. */
+/** A key and its contents. `isAhead` means that its elements were already sent separately. */
 type Moved = readonly [PlacedKey, copy: KeyCopy, isAhead: boolean];
 
 interface Calls {
@@ -70,7 +72,10 @@ export class Mover {
     });
   }
 
-  /** At the owner: what to wait for until these keys are here, if they exist. */
+  /**
+   * Fetches those of the keys that are still on their former shards. Runs on the new owner, and
+   * returns undefined if there is nothing to fetch.
+   */
   fetch(namespaceId: number, keys: readonly Key[]): Promise<void> | undefined {
     const {
       routes: { map },
@@ -96,7 +101,7 @@ export class Mover {
     );
   }
 
-  /** Resolves when a source has no keys of other owners any more. */
+  /** Makes a source send all keys that it no longer owns, and resolves when none are left. */
   drain(source: number): Promise<void> {
     return this.#service.call(source, "drain", this.#host.routes.map.version);
   }
@@ -105,7 +110,7 @@ export class Mover {
     const { routes, locks, links, shard, clock } = this.#host;
     await routes.reached(version);
     routes.check(version);
-    // Transactions that were routed by the map before may still add keys.
+    // Transactions that were routed by the previous slot map may still add keys.
     await locks.whenReleased();
     for (let from: Key | undefined = headerKind; from !== undefined;) {
       routes.check(version);
@@ -126,7 +131,7 @@ export class Mover {
       for (const [owner, keys] of byOwner) await this.#handOver(keys, owner, map);
       await new Promise<void>((resolve) => clock.soon(resolve));
     }
-    // Moves that others have asked for may not be finished.
+    // Moves that the new owners have requested with fetch() may still be in progress.
     await locks.whenReleased();
     await shard.tipDurable();
   }
@@ -143,7 +148,10 @@ export class Mover {
     }
   }
 
-  /** The first keys that fit into a step. A larger one goes alone, so no other waits for it. */
+  /**
+   * Returns the leading keys that fit into one transaction. A key above the limit moves alone, so
+   * that no other key waits for it.
+   */
   #nextStep(keys: readonly PlacedKey[]): readonly PlacedKey[] {
     const { tip } = this.#host.shard;
     let room = STEP_BYTES / 2;
@@ -160,7 +168,7 @@ export class Mover {
     return count < 0 ? keys : keys.slice(0, Math.max(1, count));
   }
 
-  /** One transaction. Resolves with how many of the keys it has dealt with. */
+  /** Moves as many of the keys as fit into one transaction, and returns how many it has handled. */
   async #move(keys: readonly PlacedKey[], owner: number, map: Placement): Promise<number> {
     const { links, shard, openSession } = this.#host;
     assert(owner !== links.own, "A key must move to another shard");
@@ -198,7 +206,10 @@ export class Mover {
     }
   }
 
-  /** A key may be larger than any transaction: then its elements go ahead. */
+  /**
+   * Reads a key for a move. If the key is too large for one transaction, its elements are sent
+   * ahead in pieces.
+   */
   async #copy(
     { coordinator, owner }: { readonly coordinator: Coordinator; readonly owner: number },
     placed: PlacedKey,

@@ -17,25 +17,31 @@ import type { OwnShard } from "../links/own-shard.ts";
 import { applyPiece, RowSender } from "./row-sender.ts";
 import type { CopyProgress, MovingRows, Piece } from "./row-sender.ts";
 
-/** `What` selects the data that moves. `State` is sent with each piece, and is not in its rows. */
+/**
+ * Describes to RowMover how a model's rows move. `What` selects the data to move. `State` is extra
+ * data that is sent with each piece.
+ */
 export interface MovingModel<What, State> {
-  /** The name of its service on the links. */
+  /** The name of the model's service on the links between processes. */
   readonly name: string;
   readonly interrupted: () => CronosError;
-  /** On the source. */
+  /** Selects the rows to send to `target`. Called on the source. */
   rowsOf(what: What, target: number): MovingRows;
   stateOf(what: What): State;
   /** Resolves when the rows cannot change any more, and their last change is durable. */
   lastWrite(what: What): Promise<void>;
-  /** On the target: stores a piece in another form than as the same rows. */
+  /**
+   * Stores a piece on the target, if its rows must be transformed. By default they are stored
+   * unchanged.
+   */
   apply?(tx: Transaction, piece: Piece, copy: Copy<What>): void;
-  /** On the target, in the operation that stores a piece. */
+  /** Stores `state` on the target, in the same operation as the piece. */
   store?(tx: Transaction, state: State): void;
-  /** Rebuilds what the model keeps in memory, when the piece is durable. */
+  /** Updates the model's in-memory state on the target, once the piece is durable. */
   rebuild?(piece: Piece, state: State): void;
 }
 
-/** A copy on its target. */
+/** The target's state of a copy in progress. */
 export interface Copy<What> {
   readonly source: number;
   readonly what: What;
@@ -49,7 +55,7 @@ interface PullOptions {
   readonly check?: () => void;
 }
 
-/** A copy on its source. */
+/** The source's state of a copy in progress. */
 interface Outgoing<What> {
   readonly what: What;
   readonly sender: RowSender;
@@ -67,9 +73,9 @@ export class RowMover<What, State> {
   readonly #shard: Parts["shard"];
   readonly #model: MovingModel<What, State>;
   readonly #service: Service<Calls<What, State>>;
-  /** By target. */
+  /** The copies that this shard is sending, by target shard. */
   readonly #outgoing = new Map<number, Outgoing<What>>();
-  /** By source. */
+  /** The copies that this shard is receiving, by source shard. */
   readonly #incoming = new Map<number, Copy<What>>();
 
   constructor({ shard, links }: Parts, model: MovingModel<What, State>) {
@@ -91,7 +97,10 @@ export class RowMover<What, State> {
     return this.#incoming.get(source);
   }
 
-  /** Replaces any copy from the source. The `check` of `clear` throws once this one has ended. */
+  /**
+   * Starts a copy, replacing any earlier copy from the same source. `clear` removes leftover rows;
+   * its `check` argument throws if the new copy has been cancelled.
+   */
   async begin(
     source: number,
     what: What,

@@ -12,48 +12,57 @@ import { decodeMutations } from "../../log/mutation-codec.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 
-/** Limit for the changed rows of a piece, and again for the scanned ones; plus one large value. */
+/**
+ * The size limit for a piece's changed rows, and separately for its scanned rows. The last value
+ * may exceed it.
+ */
 const PART_BYTES = 512 * 1024;
-/** What a row costs in addition to its value. */
+/** The estimated overhead of a row, in addition to its value. */
 const ROW_BYTES = 128;
-/** Limits of the log that is read for one piece. */
+/** The maximum number and total size of the log records that are read for one piece. */
 const READ_RECORDS = 4_096;
 const READ_BYTES = 8 * 1024 * 1024;
-/** The log is not read while so many changes wait to be sent. */
+/** Reading the log pauses while this many changes are waiting to be sent. */
 const CHANGES_MAX = 16_384;
-/** The copy must be twice as fast as the writers, within this margin. */
+/**
+ * The copy should send twice as many bytes as clients write. It counts as outrun when it falls this
+ * far behind that rate.
+ */
 const OUTRUN_BYTES = 4 * 1024 * 1024;
 
 export type KeyRange = readonly [start: Key, end: Key];
 
 /** The rows of a model that move. */
 export interface MovingRows {
-  /** The ranges that contain them, in ascending order. */
+  /** The key ranges that contain the moving rows, in ascending order. */
   readonly ranges: readonly KeyRange[];
-  /** Limit of the changed rows in a piece, and again of the scanned ones. */
+  /** The maximum number of changed rows in a piece, and separately of scanned rows. */
   readonly pieceRows: number;
   has(key: Key): boolean;
-  /** If the value decides whether a row moves. One that has stopped moving is sent as deleted. */
+  /** Filters the rows by value. A changed row that is no longer accepted is sent as a deletion. */
   accepts?(key: Key, value: Uint8Array): boolean;
-  /** Where the scan continues after a row that does not move. Default: at the next row. */
+  /**
+   * Returns the key at which the scan continues after a row that does not move. The default is the
+   * next row.
+   */
   skip?(key: Key): Key;
   /** The parts of a deleted range that the target must delete. */
   partsOf(deleted: KeyRange): readonly KeyRange[];
 }
 
 export interface CopyProgress {
-  /** Every row was sent once, and the log was read up to the requested record. */
+  /** Whether every row has been sent once, and the log has been read up to the requested record. */
   readonly isScanned: boolean;
-  /** In addition, no changed row is left to send. */
+  /** Whether the scan is complete and no changed row is left to send. */
   readonly isLast: boolean;
-  /** Clients write so much that the copy may never end. */
+  /** Whether clients write so fast that the copy may never finish. */
   readonly isOutrun: boolean;
 }
 
 type PieceRow = readonly [key: Key, value: Uint8Array | undefined];
 
 export interface Piece extends CopyProgress {
-  /** Deleted before the rows are written. */
+  /** The ranges to delete before `rows` are written. */
   readonly deleted: readonly KeyRange[];
   /** A row without a value is deleted. */
   readonly rows: readonly PieceRow[];
@@ -72,7 +81,7 @@ export class RowSender {
   readonly #moving: MovingRows;
   readonly #records: AsyncIterableIterator<LogRecord>;
   readonly #releaseLog: () => void;
-  /** What remains to be scanned. */
+  /** The key ranges that have not been scanned yet. */
   readonly #unread: KeyRange[];
   readonly #changed = new Set<Key>();
   readonly #deleted: KeyRange[] = [];
@@ -80,7 +89,8 @@ export class RowSender {
   #owedBytes = 0;
 
   constructor(shard: Shard, moving: MovingRows) {
-    // Otherwise #wasScanned() would be wrong, and changes of copied rows would be lost.
+    // With unordered ranges, #wasScanned() would be wrong, and changes to copied rows would be
+    // lost.
     const bounds = moving.ranges.flat();
     const ascend = bounds.every((key, at) => key >= (bounds[at - 1] ?? ""));
     assert(ascend, "The ranges of a move must be in ascending order");
@@ -92,13 +102,16 @@ export class RowSender {
     this.#releaseLog = shard.holdLog(() => logIndex(this.#nextIndex));
   }
 
-  /** `until` is a durable record. Throws OUT_OF_RANGE if the log could not be kept long enough. */
+  /**
+   * Returns the next piece, reading the log at most up to the durable record `until`. Throws
+   * OUT_OF_RANGE if the log has been trimmed too far.
+   */
   async next(until: number): Promise<Piece> {
     assert(until <= this.#shard.durableIndex, "Only durable records may be copied");
     if (this.#changed.size + this.#deleted.length < CHANGES_MAX) await this.#readLog(until);
     const deleted = this.#deleted.splice(0, this.#moving.pieceRows);
     const rows: PieceRow[] = [];
-    // A range that is sent later would delete rows that are newer than it.
+    // Send all range deletions first, because a late deletion would remove newer rows.
     if (this.#deleted.length === 0) {
       let bytes = this.#readChanged(rows);
       // Two of the largest values would not fit into one operation.

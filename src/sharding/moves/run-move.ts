@@ -1,6 +1,6 @@
 /**
- * The sequence of a move of rows that are in use. It runs on the meta shard, while the source and
- * the target exchange the rows through row-mover.ts.
+ * Runs the steps of moving rows that clients are using. It runs on the meta shard, while the source
+ * and the target exchange the rows through row-mover.ts.
  *
  *   begin ─▶ copy and follow ─▶ hold calls ─▶ switch ─▶ drop the source's rows
  *     └─────────────┴───────────────┴─ on failure ────▶ drop the copy
@@ -11,7 +11,10 @@ import type { OwnShard } from "../links/own-shard.ts";
 export interface MoveSteps<Placed> {
   /** Prepares the source and the target. */
   begin(): Promise<void>;
-  /** Copies rows, and changes of copied rows. Resolves with whether little enough is left. */
+  /**
+   * Copies rows, and changes to rows that were already copied. Returns true when the rest is small
+   * enough to copy while calls are held.
+   */
   copy(round: number): Promise<boolean>;
   /** Makes new calls wait. This is the last step that can cancel the move. */
   hold(): Promise<Placed>;
@@ -33,7 +36,8 @@ export async function runMove<Placed>(
     // A failed write may still be in the log, so the move cannot be abandoned from here on.
     await own.tasks.retryUntilDone("Storing the new owner", () => steps.switchTo(placed));
   } catch (error) {
-    // The first error is the cause. A shard that is down drops its copy when it is back.
+    // Report the original error even if the cleanup fails. A shard that is down drops its copy when
+    // it returns.
     await steps.settle().catch(() => {});
     throw error;
   }

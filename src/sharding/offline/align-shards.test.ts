@@ -16,7 +16,7 @@ test("alignShards() applies each log up to the cut, and no further", async () =>
   const connect = async (shard: number) => {
     const connection = await node.connect(shard);
     const follow = connection.log.follow.bind(connection.log);
-    // The leaders go on when the cut is found.
+    // The leaders keep writing after the cut has been found.
     connection.log.follow = (sequence) => {
       const feed = follow(sequence);
       const written = node.append(shard, 9);

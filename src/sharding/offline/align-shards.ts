@@ -1,11 +1,11 @@
 /**
- * Brings the shards of a stopped node to one moment. Their processes have stopped following at
- * different ones, so a transaction over shards, or a move, may be there in part.
+ * Brings the shards of a stopped node to a consistent state. Their processes stopped following
+ * their logs at different times, so a cross-shard transaction or a move may be only partly applied.
  *
- *   find a cut ──> forget the old one ──> apply each log up to it ──> record it in the file `node`
+ *   find a cut ──> erase the old cut ──> apply each log up to it ──> record it in the file `node`
  *
- * The cut is a state that a crash of a single server could have left (backup/causal-cut.ts). All
- * steps can be done again, and a node that is started goes on from wherever they ended.
+ * The *cut* is a position in each log that a crash of a single server could have left
+ * (backup/causal-cut.ts). Every step can be repeated, and a node can start after any of them.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -28,19 +28,24 @@ import { storedShards } from "../../engine/layout/rows.ts";
 import { within } from "../../ports/sleep.ts";
 import type { StoppedShard } from "./stopped-shards.ts";
 
-/** A connection to a server that hangs is not waited for. */
+/** The timeout for closing the connections, in case a server hangs. */
 const CLOSE_MS_MAX = 250;
 
 export interface AlignParts extends Pick<DetachOptions, "disk" | "clock" | "memtableBytesMax"> {
   readonly connect: (shard: number) => Promise<OwnConnection>;
-  /** How long the servers are waited for in all; absent: as long as they make progress. */
+  /**
+   * The total timeout for reading from the NATS servers. If it is omitted, the wait lasts as long
+   * as they make progress.
+   */
   readonly patienceMs?: number | undefined;
 }
 
 type InTime = NonNullable<ApplyParts["inTime"]>;
 type Connected = StoppedShard & OwnConnection;
 
-/** Resolves with where each shard is then. Throws UNAVAILABLE, INVALID_ARGUMENT. */
+/**
+ * Aligns the shards and returns the log position of each. Throws UNAVAILABLE or INVALID_ARGUMENT.
+ */
 export async function alignShards(
   shards: readonly StoppedShard[],
   parts: AlignParts,
@@ -61,7 +66,10 @@ export async function alignShards(
   }
 }
 
-/** Changes nothing: what is refused here leaves a cut that was recorded before. */
+/**
+ * Finds the cut without writing anything, so that a failure here preserves a previously recorded
+ * cut.
+ */
 async function findCut(shards: readonly Connected[], { clock }: AlignParts): Promise<number[]> {
   const logs = shards.map(({ path, base, state, log, logMadeAt }) => {
     const isOwn = state === undefined ? base.appliedIndex === 0 : isSameLog(logMadeAt, state.log);
@@ -83,14 +91,16 @@ async function reachCut(
 ): Promise<StoppedAt[]> {
   const { disk } = parts;
   const meta = must(shards[META]);
-  // A flush that is cut short leaves a store that seems to be where it was, but has newer runs.
+  // Erase the old cut first. An interrupted flush leaves a store that reports its old position but
+  // has newer run files.
   await nodeFile(disk, meta.path).write({ log: meta.logMadeAt });
   const reaching = shards.map(async ({ path, base, log, logMadeAt }, shard) => {
     const stopped = await applyLog(path, must(cut[shard]), { ...parts, base, stream: log });
     await nodeFile(disk, path).write({ log: logMadeAt, stopped });
     return stopped;
   });
-  // No store may be closed while it is written to.
+  // Wait for all shards even if one fails, because no store may be closed while it is being
+  // written.
   const all = await allEnded(reaching);
   if (storedShards(meta.base) > shards.length) throw lacksShard(meta.path, shards.length);
   await nodeFile(disk, meta.path).write({ log: meta.logMadeAt, stopped: must(all[META]), cut });

@@ -22,7 +22,7 @@ async function written() {
   return { node, detach };
 }
 
-test("detachShards() needs the servers, or a cut at which all stores are", async () => {
+test("detachShards() needs the servers, unless all stores are at the recorded cut", async () => {
   const { node, detach } = await written();
   const ways = /different points in time\. Add --cluster.*`cronosdb repair --yes data`/;
   await assert.rejects(detach(), ways);
@@ -33,12 +33,12 @@ test("detachShards() needs the servers, or a cut at which all stores are", async
   await node.align();
   await detach();
   assert.deepEqual(await shardsOfNode(node.disk, "data"), []);
-  // Once more, by flags that were left in a script: nothing happens.
+  // A second run, such as from flags that were left in a script, changes nothing.
   await detach({ connect: () => assert.fail() });
   assert.equal(node.said.length, 2);
 });
 
-test("detachShards() goes on at the same cut wherever it was interrupted", async () => {
+test("detachShards() resumes at the same cut wherever it was interrupted", async () => {
   for (const last of detached) {
     const { node, detach } = await written();
     const { connect } = node;

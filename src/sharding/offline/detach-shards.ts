@@ -1,7 +1,8 @@
 /**
- * Makes the directory of a node with several shards one that stands alone, at a cut
- * (align-shards.ts). Shard 0 comes last: until then it has the cut, and no server opens it. Once a
- * shard stands alone it cannot follow to another cut, so an interrupted run goes on at that one.
+ * Converts the directory of a cluster node with several shards into a standalone database, at a
+ * consistent cut of the logs (align-shards.ts). Shard 0 is converted last: until then it stores the
+ * cut, and no server opens it. A detached shard cannot advance to another cut, so an interrupted
+ * run resumes at the same cut.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -17,11 +18,14 @@ import { withStoppedShards } from "./stopped-shards.ts";
 import type { StoppedShard } from "./stopped-shards.ts";
 
 export interface DetachShardsOptions extends Omit<DetachOptions, "connect"> {
-  /** Absent: only what is in the directory counts. */
+  /** Connects to the cluster's logs. If it is omitted, only the data in the directory is used. */
   readonly connect?: AlignParts["connect"] | undefined;
 }
 
-/** One that stands alone already stays as it is. Throws INVALID_ARGUMENT without a cut. */
+/**
+ * Detaches all shards that are not standalone yet. Throws INVALID_ARGUMENT if no consistent cut is
+ * available.
+ */
 export async function detachShards(dataDir: string, options: DetachShardsOptions): Promise<void> {
   const { disk, connect } = options;
   if ((await shardsOfNode(disk, dataDir)).length === 0) return;
@@ -42,7 +46,10 @@ export async function detachShards(dataDir: string, options: DetachShardsOptions
   });
 }
 
-/** Undefined unless all are at the recorded cut. Those that stand alone need no end. */
+/**
+ * Returns each shard's recorded log position, or undefined if a shard is not at the recorded cut.
+ * Standalone shards need no position.
+ */
 function recordedEnds(shards: readonly StoppedShard[]): (StoppedAt | undefined)[] | undefined {
   if (shards.every(({ isAlone }) => isAlone)) return [];
   const cut = shards[META]?.state?.cut ?? [];

@@ -1,4 +1,4 @@
-/** The directories of all shards of a node that does not run, locked and with open stores. */
+/** Locks the directories of all shards of a stopped node, and opens their stores. */
 import { nodeFile } from "../../cluster/node-file.ts";
 import type { NodeState } from "../../cluster/node-file.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -14,13 +14,16 @@ export type StoppedParts = Pick<DetachOptions, "disk" | "clock" | "openStore" | 
 export interface StoppedShard {
   readonly path: string;
   readonly base: BaseTree;
-  /** As it was when the directory was locked. */
+  /** The contents of the file `node` when the directory was locked. */
   readonly state: NodeState | undefined;
-  /** It has a log of its own. */
+  /** Whether the shard is standalone, with a local log instead of the cluster's. */
   readonly isAlone: boolean;
 }
 
-/** `work` gets them by their numbers. Throws LOCKED, and INVALID_ARGUMENT for a gap among them. */
+/**
+ * Calls `work` with the open shards, indexed by shard number. Throws LOCKED if a directory is in
+ * use, and INVALID_ARGUMENT if a shard is missing.
+ */
 export async function withStoppedShards(
   dataDir: string,
   { disk, clock, openStore, warn }: StoppedParts,

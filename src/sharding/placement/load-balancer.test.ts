@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { LoadBalancer, ROUND_MS } from "./load-balancer.ts";
 
-/** Each unit is of a kind of its own, and begins on shard 0. Shard 3 is down. */
+/** Each unit has its own UnitKind, and starts on shard 0. Shard 3 is down. */
 function balanced(loads: readonly number[], failing?: number) {
   const clock = new SimulatedClock();
   const linkTo = (shard: number) => (shard === 3 ? undefined : {});
@@ -45,7 +45,7 @@ test("a unit whose move fails does not keep others from moving", async () => {
   assert.deepEqual(shards, [0, 1]);
 });
 
-test("leastLoadedShard() goes by load, then by the number of units", async () => {
+test("leastLoadedShard() compares the load, then the number of units", async () => {
   const { balancer, shards, round } = balanced([5_000, 0, 0, 0, 900, 0]);
   shards.splice(1, 5, 1, 1, 1, 2, 2);
   assert.equal(balancer.leastLoadedShard(), 0);

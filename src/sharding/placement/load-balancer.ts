@@ -1,6 +1,7 @@
 /**
- * On the meta shard: chooses the shard of a new topic or bucket, and moves busy ones by the rule in
- * next-move.ts. It stores nothing: each kind of unit knows where its units are, and moves them.
+ * Chooses the shard for each new topic or bucket (a *unit*), and moves busy units by the rule in
+ * next-move.ts. It runs on the meta shard and stores nothing: each `UnitKind` knows where its units
+ * are, and moves them.
  */
 import type { Links } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -8,13 +9,16 @@ import type { Clock, Timer } from "../../ports/clock.ts";
 import { LOAD_GAP_MIN, loadsOf, nextMove } from "./next-move.ts";
 import type { Unit } from "./next-move.ts";
 
-/** "new" only places new units. With "off" they start on the meta shard. */
+/**
+ * "on" places new topics and buckets and moves busy ones. "new" only places new ones. With "off"
+ * they are created on the meta shard.
+ */
 export const balancerModes = ["on", "new", "off"] as const;
 export type BalancerMode = (typeof balancerModes)[number];
 
 export const ROUND_MS = 10_000;
 
-/** Topics, or buckets. */
+/** A kind of data that the balancer places: topics or buckets. */
 export interface UnitKind {
   /** The units that were used since the last call, which was `seconds` ago. */
   measure(seconds: number): Promise<readonly Unit[]> | readonly Unit[];
@@ -25,18 +29,18 @@ export interface UnitKind {
 export interface LoadBalancerParts {
   readonly clock: Clock;
   readonly links: Pick<Links, "to" | "isClosed" | "olderNode">;
-  /** The shards that have slots, and are to keep some. */
+  /** Returns the shards that own slots both now and in the plan. */
   readonly owners: () => readonly number[];
 }
 
 export class LoadBalancer {
-  /** A reload can change it. */
+  /** Returns the configured mode, which a configuration reload can change. */
   mode: () => BalancerMode = () => "on";
   readonly #parts: LoadBalancerParts;
   readonly #kinds: UnitKind[] = [];
-  /** By shard, in the last round. */
+  /** The load of each shard in the last round. */
   #loads: ReadonlyMap<number, number> = new Map();
-  /** Units whose move has failed. They wait until no other move is left. */
+  /** The ids of the units whose move has failed. They are skipped until no other move is left. */
   readonly #failed = new Set<string>();
   #measuredAt: number;
   #timer: Timer | undefined;
@@ -55,12 +59,12 @@ export class LoadBalancer {
     return this.#modeInForce === "off";
   }
 
-  /** The shard for a new unit. */
+  /** Returns the shard on which a new topic or bucket should be created. */
   leastLoadedShard(): number {
     return this.isOff ? META : this.leastLoadedOf(this.#targets);
   }
 
-  /** Among shards with about the lowest load, the first one with the fewest units. */
+  /** Returns the shard with the fewest units among the shards whose load is close to the lowest. */
   leastLoadedOf(shards: readonly number[]): number {
     const loadOf = (shard: number): number => this.#loads.get(shard) ?? 0;
     const lowest = Math.min(...shards.map(loadOf));

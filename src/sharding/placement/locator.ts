@@ -1,4 +1,7 @@
-/** Answers clients that ask where their data is. An outdated answer only costs a forwarded call. */
+/**
+ * Reports to clients which shards have their data, so that they can connect directly. An outdated
+ * reply only costs a forwarded call.
+ */
 import { orUndefined } from "../../base/or-undefined.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
@@ -27,7 +30,7 @@ export function shardLocator(parts: LocatorParts): ShardLocator {
   const ask = async (shard: number): Promise<void> => {
     if (links.own === META) processes.set(shard, await service.call(shard, "process"));
   };
-  // The earlier release lacks the call, and gets no direct clients.
+  // A process of the previous release lacks this call, so clients do not connect to it directly.
   links.onUp((shard) => void ask(shard).catch(() => {}));
   links.onDown((shard) => processes.delete(shard));
   return {

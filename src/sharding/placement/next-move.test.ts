@@ -4,7 +4,7 @@ import { seeds } from "../../../test/support/torture.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { nextMove } from "./next-move.ts";
 
-/** Where units with these loads end up. All begin on shard 0. */
+/** Returns the final shards of units with these loads. All start on shard 0. */
 function settled(loads: readonly number[], shards: readonly number[], pinned?: number): number[] {
   const units = loads.map((load, at) => {
     return { id: String(at), shard: 0, load, mayMove: () => at !== pinned, move: async () => {} };
@@ -29,7 +29,7 @@ test("nextMove() moves the busiest unit that fits a large gap", () => {
 });
 
 for (const seed of seeds(1, 30)) {
-  test(`nextMove() comes to rest under any steady load, seed ${seed}`, () => {
+  test(`nextMove() converges under any steady load, seed ${seed}`, () => {
     const random = new SeededRandom(seed);
     for (let run = 0; run < 100; run++) {
       const loads = Array.from({ length: 1 + random.below(20) }, () => random.below(200) ** 2);

@@ -1,27 +1,32 @@
 /**
- * The balancer's rule, which docs/operations/shards.md states for operators. A shard's *gap* is its
- * load minus that of the least loaded shard. A shard with a large gap gives that shard its busiest
- * unit that fits the gap.
+ * The rule by which the load balancer chooses a move; docs/operations/shards.md states it for
+ * operators. A shard's *gap* is its load minus the load of the least loaded shard. If the gap is
+ * large, the shard's busiest unit that fits the gap moves to the least loaded shard.
  */
 
-/** Operations per second. Shards that differ by less count as equally loaded. */
+/** Shards whose loads differ by fewer operations per second than this count as equally loaded. */
 export const LOAD_GAP_MIN = 1_000;
-/** The same as a share of the busier shard's load. */
+/** The smallest gap that causes a move, as a fraction of the busier shard's load. */
 const GAP_SHARE_MIN = 1 / 4;
-/** Shares of the gap. A smaller unit is not worth a move, and a larger one would move back. */
+/**
+ * The allowed load of a moved unit, as fractions of the gap. A smaller unit is not worth a move,
+ * and a larger unit would move back.
+ */
 const FIT = { min: 1 / 50, max: 2 / 3 } as const;
 
-/** What one shard has of a topic or a bucket. */
+/** The part of a topic or bucket that is on one shard. */
 export interface Unit {
-  /** Unique over all kinds, such as "topic 7". */
+  /** An id that is unique among topics and buckets, such as "topic 7". */
   readonly id: string;
   readonly shard: number;
   /** Operations per second: events published, documents read or written. */
   readonly load: number;
   mayMove(): boolean;
-  /** Resolves when it is there. Rejects if it stays. */
+  /** Moves the unit to shard `to`. Rejects if the move fails. */
   move(to: number): Promise<void>;
-  /** A part with about this load that can move by itself, if there is one. */
+  /**
+   * Returns a part of the unit that has about this load and can move separately, if there is one.
+   */
   part?(load: number): Unit | undefined;
 }
 
@@ -31,7 +36,10 @@ export function loadsOf(units: readonly Unit[]): Map<number, number> {
   return loads;
 }
 
-/** `targets` are the shards that may get units. `skipped` has ids. */
+/**
+ * Returns the next move, if any. `targets` are the shards that may receive units, and `skipped` has
+ * the ids of units that must not move.
+ */
 export function nextMove(
   units: readonly Unit[],
   targets: readonly number[],

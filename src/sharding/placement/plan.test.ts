@@ -6,7 +6,7 @@ import type { Plan } from "./plan.ts";
 
 const one: Plan = { map: new SlotMap(), kept: 1, drained: [], pinned: [] };
 
-test("spreadOver() keeps uneven shares of as many shards, and rebalance() does not", () => {
+test("spreadOver() keeps uneven slot shares if the count is unchanged; rebalance() does not", () => {
   const split = moveSlots(one, [0, 99], 1);
   assert.equal(spreadOver(split, 2), split);
   assert.equal(rebalance(split).map.slotCountOf(1), 8192);
@@ -19,7 +19,7 @@ test("addShards() first uses the numbers of drained shards", () => {
   assert.deepEqual(addShards(drained, 2).map.owners, [0, 1, 2, 3, 4]);
 });
 
-test("a change that cannot be is refused with what would do", () => {
+test("an impossible change is refused with a message that lists the valid values", () => {
   assert.throws(() => addShards(one, 64), /Cannot add 64 shards to 1: the maximum is 64/);
   assert.throws(() => drainShard(one, 0), /no other one has slots/);
   assert.throws(() => drainShard(one, 2), /the shards with slots are 0/);

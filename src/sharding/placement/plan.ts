@@ -1,4 +1,7 @@
-/** What the operator wants of the shards. The meta shard stores it, and works towards it. */
+/**
+ * The plan is the layout of shards that the operator has requested. The meta shard stores it, and
+ * works towards it.
+ */
 import { CronosError } from "../../base/errors.ts";
 import { SLOTS } from "../../base/crc16.ts";
 import type { Assignment, ReplicaCount } from "../../cluster/assignment.ts";
@@ -9,19 +12,22 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { mapIn, mapKey, planKey, storedShards } from "../../engine/layout/rows.ts";
 
 export interface Plan extends Assignment {
-  /** Settled: who is to own each slot. */
+  /** The intended owner of each slot. This map never has slots in transit. */
   readonly map: SlotMap;
-  /** In a cluster: the most shards that there have been. Their logs stay, so they keep running. */
+  /**
+   * The highest number of shards that the cluster has had. Their logs remain, so drained shards
+   * keep running.
+   */
   readonly kept: number;
-  /** Nodes that are to lead no shard, and with `replicas` to store only the meta shard. */
+  /** The nodes that should lead no shard. If `replicas` is set, they store only the meta shard. */
   readonly drained: readonly string[];
-  /** Shards that a certain node is to lead. */
+  /** The shards that a specific node should lead. */
   readonly pinned: readonly (readonly [shard: number, node: string])[];
 }
 
 type StoredPlan = Omit<Plan, "map"> & { readonly map: StoredMap };
 
-/** Without a row: all stays as it is. */
+/** Returns the stored plan, or a plan that keeps the current slot map if none is stored. */
 export function planIn(view: ReadView): Plan {
   const row = view.get(planKey);
   const stored = row && readJson<StoredPlan>(row);
@@ -29,19 +35,25 @@ export function planIn(view: ReadView): Plan {
   return { map: mapIn(view.get(mapKey)).settled(), kept: 1, drained: [], pinned: [] };
 }
 
-/** How many shards must run. */
+/** Returns the number of shards that must run. */
 export function processesNeeded(view: ReadView): number {
   const { map, kept } = planIn(view);
   return Math.max(map.shards.length, kept, storedShards(view));
 }
 
-/** So many shards have slots. If they do already, their shares stay as they are. */
+/**
+ * Returns a plan that divides the slots evenly among `count` shards. If that many shards already
+ * own slots, the plan is unchanged.
+ */
 export function spreadOver(plan: Plan, count: number): Plan {
   const isSo = plan.map.shards.length === count && plan.map.owners.length === count;
   return isSo ? plan : { ...plan, map: plan.map.evenlyOver(firstShards(count)) };
 }
 
-/** For a database that has left its cluster, or is restored from one: drained shards can go. */
+/**
+ * Removes the cluster settings from the plan of a database that was detached or restored from a
+ * cluster, so that drained shards can be removed.
+ */
 export function withoutCluster(plan: Plan): Plan {
   const isAlone = plan.kept === 1 && plan.replicas === undefined;
   return isAlone ? plan : { map: plan.map, kept: 1, drained: [], pinned: [] };
@@ -52,7 +64,7 @@ export function withReplicas(plan: Plan, count: ReplicaCount): Plan {
   return { ...plan, replicas: undefined, holders: undefined };
 }
 
-/** Those without slots come first. */
+/** Returns a plan in which `count` more shards own slots. Drained shards are reused first. */
 export function addShards(plan: Plan, count: number): Plan {
   const { owners } = plan.map;
   const free = firstShards(SHARDS_MAX).filter((shard) => !owners.includes(shard));
@@ -73,7 +85,10 @@ export function drainShard(plan: Plan, shard: number): Plan {
   return { ...plan, map: plan.map.evenlyOver(others) };
 }
 
-/** The shard may be a new one, the next in number. */
+/**
+ * Returns a plan that assigns a range of slots to `shard`, which may be the next unused shard
+ * number.
+ */
 export function moveSlots(plan: Plan, slots: readonly [number, number], shard: number): Plan {
   const [first, last] = slots;
   if (first > last || last >= SLOTS) {

@@ -4,7 +4,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { Placement } from "../../engine/layout/placement.ts";
 import { Routes } from "./routes.ts";
 
-test("hold() waits for what is on its way, and holds the next until the new map", async () => {
+test("hold() waits for commands in flight, and holds new commands until the new map", async () => {
   const routes = new Routes(new Placement(), new SimulatedClock());
   routes.enter();
   const held = routes.hold();
@@ -19,7 +19,7 @@ test("hold() waits for what is on its way, and holds the next until the new map"
   });
 });
 
-test("neither a slow command nor a map that never comes holds for long", async () => {
+test("a hold times out if a command is slow or the new map never arrives", async () => {
   const clock = new SimulatedClock();
   const routes = new Routes(new Placement(), clock);
   routes.enter();

@@ -1,9 +1,9 @@
 /**
- * The slot map that this process goes by.
+ * Keeps the slot map with which this process routes commands.
  *
- * Owners refuse what was routed by an older version, so safety never depends on when a process
- * hears of a change. To keep clients from seeing that, all processes *hold* new commands shortly
- * before it, until those on their way are done.
+ * Shards refuse requests that were routed with an older version, so safety never depends on when a
+ * process learns of a change. To hide these refusals from clients, all processes *hold* new
+ * commands shortly before a change, while the commands in flight finish.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
@@ -12,17 +12,19 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 import { within } from "../../ports/sleep.ts";
 
-/** How long commands on their way are waited for, and how long others wait for the new map. */
+/** The timeouts for commands in flight to finish, and for held commands to get the new map. */
 const DRAIN_MS_MAX = 500;
 const HOLD_MS_MAX = 2_000;
-/** How long a request that was routed by a newer map waits for that. */
+/**
+ * How long a request that was routed with a newer map waits for this process to receive that map.
+ */
 const BEHIND_MS_MAX = 10_000;
 
 export const outdatedMap = "Slots were reassigned to other shards: nothing was done, send it again";
 
 export class Routes {
   map: Placement;
-  /** What new commands on keys must wait for. */
+  /** The promise that new key commands must await, while there is a hold. */
   held: Promise<void> | undefined;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
@@ -34,7 +36,7 @@ export class Routes {
     this.#clock = clock;
   }
 
-  /** A command was routed; leave() is to be called when it is done. */
+  /** Counts a routed command as in flight. The caller must call leave() when it has finished. */
   enter(): void {
     this.#onTheirWay++;
   }
@@ -44,21 +46,26 @@ export class Routes {
     for (const done of this.#drained.splice(0)) done();
   };
 
-  /** Runs work that goes by the map, when there is no hold. */
+  /** Waits until there is no hold, then runs `work` and counts it as in flight. */
   async pass<T>(work: () => Promise<T>): Promise<T> {
     while (this.held !== undefined) await this.held;
     this.enter();
     return work().finally(this.leave);
   }
 
-  /** Holds new commands until the next version; resolves when the others are done, or slow. */
+  /**
+   * Holds new commands until the next version of the map. Resolves when the commands in flight have
+   * finished, or after a timeout.
+   */
   hold(): Promise<void> {
     const { version } = this.map;
     this.#holdUntil(this.#until(() => this.map.version > version, HOLD_MS_MAX));
     return this.#drain();
   }
 
-  /** Holds new commands until the others are done, or slow, and then `change` has run. */
+  /**
+   * Holds new commands, waits (with a timeout) for the commands in flight, and then runs `change`.
+   */
   between(change: () => void): Promise<void> {
     const changed = this.#drain().then(change);
     this.#holdUntil(changed);
@@ -86,13 +93,16 @@ export class Routes {
     this.#listeners.add(listener);
   }
 
-  /** What to wait for before a request that was routed by this version. */
+  /**
+   * Waits, with a timeout, until the map has at least this version. Returns undefined if it already
+   * has.
+   */
   reached(version: number): Promise<void> | undefined {
     if (this.map.version >= version) return undefined;
     return this.#until(() => this.map.version >= version, BEHIND_MS_MAX);
   }
 
-  /** Throws UNAVAILABLE unless a request that was routed by this version may run. */
+  /** Throws UNAVAILABLE unless `version` is the current version of the slot map. */
   check(version: number): void {
     if (version === this.map.version) return;
     throw outdatedMapError();

@@ -12,7 +12,7 @@ import { RESUME_MS } from "../../engine/series/standing/resume-hold.ts";
 const fields = 'v=1,s="a b",i=-7i,b=t';
 const body = large(ofHosts(fields, START));
 
-test("DirectWrites has every process read known lines, without the outbox", async (t) => {
+test("DirectWrites lets every process parse lines of known series, without the outbox", async (t) => {
   const series = await SpreadSeries.start(t);
   assert.ok(await series.warmUp(body));
   for (let second = 1; second <= 6; second++) {
@@ -25,7 +25,7 @@ test("DirectWrites has every process read known lines, without the outbox", asyn
   assert.deepEqual(await series.stored(), [32, 32, 32]);
 });
 
-test("DirectWrites gives the reports and points of one shard", async (t) => {
+test("DirectWrites produces the same reports and points as a single shard", async (t) => {
   const lastLines = [
     "",
     "# a comment",
@@ -59,7 +59,7 @@ test("DirectWrites forgets series that are dropped", async (t) => {
   }
 });
 
-test("DirectWrites overwrites what still waits in the outbox", async (t) => {
+test("DirectWrites overwrites older points that still wait in the outbox", async (t) => {
   const series = await SpreadSeries.start(t);
   assert.ok(await series.warmUp(body));
   series.all.lives[2]?.clock.pause();
@@ -71,7 +71,7 @@ test("DirectWrites overwrites what still waits in the outbox", async (t) => {
   assert.deepEqual(await series.ask("SELECT min(v), max(v) FROM m"), ["0 4 4"]);
 });
 
-test("DirectWrites leaves points to a stream; one that was away gets a gap", async (t) => {
+test("DirectWrites does not bypass a connected stream; a disconnected stream gets a gap", async (t) => {
   const series = await SpreadSeries.start(t);
   const { all } = series;
   const open = (token?: string) =>
@@ -93,7 +93,7 @@ test("DirectWrites leaves points to a stream; one that was away gets a gap", asy
   await second.return?.();
 });
 
-test("DirectWrites leaves points to a subscription, which sends each once", async (t) => {
+test("DirectWrites does not bypass a subscription, which sends each point once", async (t) => {
   const sent: string[] = [];
   const series = await SpreadSeries.start(t, {
     count: 3,

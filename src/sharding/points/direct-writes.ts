@@ -1,12 +1,14 @@
 /**
- * Has several processes read line protocol, which is most of the work of a write.
+ * Distributes the parsing of line protocol, which is most of the work of a write, over the
+ * processes.
  *
  *   meta shard ── body ──▶ any process: known series only ── points ──▶ their owners
- *        └─ anything else: reads it itself, with the outbox, and teaches the others its series
+ *        └─ other bodies: parses them, uses the outbox, and sends the series ids to all processes
  *
- * A body that a client has sent to another process is read there, and is *held* meanwhile.
+ * A body that a client has sent to another process is *held* and parsed in that process.
  *
- * A process stores all of a body or nothing, so errors and new series are always the meta shard's.
+ * A process stores nothing unless it can parse the whole body, so errors and new series are always
+ * handled by the meta shard.
  */
 import { isUtf8 } from "node:buffer";
 import { must } from "../../base/assert.ts";
@@ -31,20 +33,28 @@ import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 import type { PointCalls } from "../../engine/series/points/point-calls.ts";
 import type { SpreadPoints } from "../../engine/series/points/spread-points.ts";
 
-/** Smaller bodies cost less to read than to pass on. */
+/** Bodies below this size cost less to parse than to send to another process. */
 export const DIRECT_BYTES_MIN = 8 * 1024;
 const SLICE_LINES = 2_500;
-/** Shard groups of measurements that a process remembers; then it forgets all. */
+/**
+ * The number of cached pairs of measurement and shard group above which a process clears its cache.
+ */
 const GROUPS_MAX = 100_000;
 
 interface Body extends Omit<LineSource, "report"> {
-  /** See LineWriter.generation. */
+  /**
+   * Identifies the state of the catalog for which cached series ids are valid. See
+   * LineWriter.generation.
+   */
   readonly generation: string;
   readonly map: StoredMap;
 }
 
 interface Calls {
-  /** Undefined: it has a line that is not known, and nothing was stored. */
+  /**
+   * Parses and stores a body. Returns undefined, without storing anything, if it has a line that
+   * this process cannot resolve.
+   */
   read(body: Body, heldId?: number): Pick<WriteReport, "read" | "stored"> | undefined;
   learn(generation: string, lesson: Lesson): void;
 }
@@ -67,9 +77,11 @@ export interface DirectParts {
 export class DirectWrites {
   readonly #parts: DirectParts;
   readonly #service: Service<Calls>;
-  /** Ids of the databases whose last body here had nothing new or unusual. */
+  /**
+   * The ids of the databases whose last locally parsed body had no new series and no unusual lines.
+   */
   readonly #calm = new Set<number>();
-  /** By process: bodies that it is reading. */
+  /** The number of bodies that each process is parsing. */
   readonly #load: number[] = [];
   readonly #held = new Map<number, Uint8Array>();
   #lastHeld = 0;
@@ -87,7 +99,10 @@ export class DirectWrites {
     });
   }
 
-  /** See WriteElsewhere. */
+  /**
+   * Writes a body in the least busy process if possible, and otherwise calls `writeHere`. See
+   * WriteElsewhere.
+   */
   async write(source: LineSource, writeHere: () => Promise<void>): Promise<void> {
     const { database, report } = source;
     const isPlain = source.bytes.length >= DIRECT_BYTES_MIN && source.isForeign !== true;
@@ -100,7 +115,7 @@ export class DirectWrites {
     await this.#teach(source);
   }
 
-  /** For a source without its bytes. False: nothing was stored. */
+  /** Writes a body whose bytes another process holds. Returns false if nothing was stored. */
   async writeHeld(source: LineSource, held: HeldBody): Promise<boolean> {
     const isCalm = this.#mayBypass(source) && this.#calm.has(source.database.id);
     if (isCalm && (await this.#writeElsewhere(source, held))) return true;
@@ -108,7 +123,10 @@ export class DirectWrites {
     return false;
   }
 
-  /** In another process: the meta shard may have the lines read until `work` has ended. */
+  /**
+   * Keeps `lines` in this process while `work` runs, so that the meta shard can have them parsed
+   * here.
+   */
   async holding<T>(lines: Uint8Array, work: (heldId: number) => Promise<T>): Promise<T> {
     const id = ++this.#lastHeld;
     this.#held.set(id, lines);
@@ -119,7 +137,7 @@ export class DirectWrites {
     const { spread, bypass, links, shard } = this.#parts;
     if (!spread.takesDirect) return false;
     const areUp = spread.map.shards.every((each) => {
-      // One that is being handed over still has its link.
+      // A shard that is being handed over still has its link, so check whenUp() too.
       return links.to(each) !== undefined && links.whenUp(each) === undefined;
     });
     return areUp && shard.isCurrent && shard.cause === undefined && bypass.allows(policy.id);
@@ -128,7 +146,8 @@ export class DirectWrites {
   async #writeElsewhere(source: LineSource, held?: HeldBody): Promise<boolean> {
     const { spread, writer } = this.#parts;
     const { generation } = writer;
-    // It must overwrite what was acknowledged before it, and not the other way round.
+    // Drain the outbox first, so that points that were acknowledged earlier cannot overwrite these
+    // points.
     const isDrained = await spread.outbox.drained()?.catch(() => false);
     if (isDrained === false || generation !== writer.generation) return false;
     if (!this.#mayBypass(source)) return false;
@@ -147,7 +166,7 @@ export class DirectWrites {
 
   #leastBusy(): number {
     const loadOf = (process: number): number => this.#load[process] ?? 0;
-    // To pass it on costs a copy.
+    // The meta shard wins ties, because sending the body to another process costs a copy.
     return this.#parts.spread.map.shards.reduce((best, each) => {
       return loadOf(each) < loadOf(best) ? each : best;
     }, META);
@@ -157,14 +176,17 @@ export class DirectWrites {
     const { writer, shard, spread } = this.#parts;
     const lesson = writer.lessonOf(source);
     const { generation } = writer;
-    // Ids that are not durable could be given again after a crash.
+    // Series ids that are not durable could be reassigned after a crash.
     await shard.tipDurable().catch(() => {});
     if (generation !== writer.generation) return;
     for (const each of spread.map.shards) this.#service.tell(each, "learn", generation, lesson);
   }
 }
 
-/** The part of each process. */
+/**
+ * Parses bodies with cached series ids, and sends the points to their shards. Every process has
+ * one.
+ */
 class BodyReader {
   readonly #parts: DirectParts;
   readonly #batch = new BatchBuilder();
@@ -174,7 +196,7 @@ class BodyReader {
   constructor(parts: DirectParts) {
     this.#parts = parts;
     parts.links.onDown((shard) => {
-      // The next process of the meta shard counts its generations anew.
+      // A restarted meta shard reuses generation numbers, so the cache must be cleared.
       if (shard === META) this.#known = undefined;
     });
   }
@@ -202,7 +224,8 @@ class BodyReader {
       if (from < 0) return undefined;
       parts.push(...splitBatch(this.#batch, (id) => map.ownerOf(seriesSlot(id))));
     }
-    // The meta shard waits for it no longer: the series may be dropped or moved by now.
+    // After a lost link, the meta shard no longer waits for this write, and may have dropped or
+    // moved the series.
     if (links.to(META) !== link) return undefined;
     const stores = map.shards.map((shard) => {
       const own = parts.flatMap(([owner, batch]) => (owner === shard ? [batch] : []));

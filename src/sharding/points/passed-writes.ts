@@ -1,6 +1,7 @@
 /**
- * Line protocol that a client has sent to another process than that of the meta shard, which has
- * the databases and decides about rights. A large body stays where it is if it can be read there.
+ * Forwards line protocol writes from the process that received them to the meta shard, which has
+ * the databases and checks permissions. A large body stays in the receiving process if it can be
+ * parsed there.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Links, Service } from "../../cluster/links.ts";
@@ -16,26 +17,29 @@ export interface WriteRights {
   readonly access: SeriesAccess;
 }
 
-/** The process that has got the request has checked the password. */
+/** The client of a write. The receiving process has already checked its password. */
 export interface WriteSender {
   readonly caller: SeriesCaller;
   readonly client: string;
 }
 
 interface Sender {
-  /** Undefined: "nobody". */
+  /** The user's name, or undefined for the unauthenticated caller "nobody". */
   readonly user: string | undefined;
   readonly client: string;
 }
 
 interface Written {
-  /** See WriteReport. */
+  /** The error message of a partial write, if any. See WriteReport. */
   readonly message: string | undefined;
 }
 
 interface Calls {
   write(sender: Sender, request: WriteLines): Written;
-  /** Without the lines. Undefined: nothing was stored, and they are to be sent. */
+  /**
+   * Requests a write of lines that the sender holds. Returns undefined if nothing was stored and
+   * the sender must send the lines.
+   */
   offer(sender: Sender, request: WriteLines, heldId: number): Written | undefined;
 }
 
@@ -72,7 +76,7 @@ export class PassedWrites {
     });
   }
 
-  /** As SeriesWriteService.write(), for users without an API key or limits. */
+  /** Works like SeriesWriteService.write(), for users without an API key or limits. */
   async write(request: WriteLines, { caller, client }: WriteSender): Promise<Written> {
     const { links } = this.#parts;
     const sender = { user: caller === "nobody" ? undefined : caller.account?.name, client };
@@ -82,7 +86,7 @@ export class PassedWrites {
     return written.finally(() => this.#running.delete(written));
   }
 
-  /** Resolves when those are answered that are on their way now. */
+  /** Resolves when the writes that are now in flight have finished. */
   done(): Promise<unknown> {
     return Promise.allSettled(this.#running);
   }

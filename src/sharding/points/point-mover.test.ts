@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ofHosts, SpreadSeries, sum } from "../../../test/support/spread-series.ts";
 
-test("PointMover brings nothing back with a series that returns to a shard", async (t) => {
+test("PointMover does not restore deleted points when a series returns to a shard", async (t) => {
   const series = await SpreadSeries.start(t, { count: 3, spread: 1 });
   await series.write([10, 20, 700_000].map((second) => ofHosts("v=1", second)).join("\n"));
   await series.all.spreadOver(3);
@@ -17,7 +17,7 @@ test("PointMover brings nothing back with a series that returns to a shard", asy
   }
 });
 
-test("PointMover completes points before a DELETE judges them by their fields", async (t) => {
+test("PointMover merges a point's fields before a DELETE filters by them", async (t) => {
   const series = await SpreadSeries.start(t, { count: 2, spread: 1 });
   const { own, spread } = series.engine.seriesModels;
   await series.write(ofHosts("a=1", 10));
