@@ -9,7 +9,7 @@ async function loads(all: ShardedCluster): Promise<number[]> {
   return all.names.map((node) => all.storedOn(node).length - 1);
 }
 
-test("ReplicaKeeper changes nothing until it is told, and drains and adds nodes", async (t) => {
+test("ReplicaKeeper changes nothing until it is configured, and drains and adds nodes", async (t) => {
   const all = await ShardedCluster.start(t, { shards: 4 });
   await all.until(all.connect(0).call("MSET a 1 b 2 c 3 d 4"));
   assert.deepEqual(await loads(all), [3, 3, 3]);

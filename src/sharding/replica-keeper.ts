@@ -1,4 +1,7 @@
-/** On the meta shard of a cluster: keeps the holders in the plan up to date, and announces them. */
+/**
+ * Decides which cluster nodes store each shard (its *holders*), keeps that assignment in the plan,
+ * and announces it. Runs on the meta shard.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { toCronosError } from "../base/errors.ts";
 import { isHolder } from "../cluster/assignment.ts";
@@ -13,7 +16,9 @@ import type { Plan } from "./placement/plan.ts";
 import type { Shards } from "./shards.ts";
 
 const LOOK_MS = 250;
-/** A process that starts or restarts is down for less. */
+/**
+ * How long a replica must be down before a warning is logged. A normal start or restart takes less.
+ */
 const REPORT_AFTER_MS = 30_000;
 
 export interface ReplicaKeeperParts {
@@ -28,12 +33,15 @@ export interface ReplicaKeeperParts {
 
 export class ReplicaKeeper {
   readonly #parts: ReplicaKeeperParts;
-  /** Monotonic ms, by peer name. A new leader counts anew: it may have been cut off itself. */
+  /**
+   * The monotonic time in ms since which each replica has been down, by peer name. It is not
+   * stored, because a new leader may itself have been disconnected.
+   */
   #downSince = new Map<string, number>();
   #reported = new Set<string>();
   #failure: string | undefined;
 
-  /** It works until the shards are closed. */
+  /** Starts a background loop that runs until `shards` is closed. */
   constructor(parts: ReplicaKeeperParts) {
     this.#parts = parts;
     void this.#run();
@@ -44,7 +52,7 @@ export class ReplicaKeeper {
     return this.problem !== undefined || this.#next(plan) !== undefined;
   }
 
-  /** What the moves wait for. */
+  /** The reason why the replicas do not match the plan yet, if any. */
   get problem(): string | undefined {
     const { plan } = this.#parts.shards.balancer;
     if (plan.replicas === undefined) return undefined;
@@ -107,7 +115,8 @@ export class ReplicaKeeper {
     let holders = this.#next(before);
     if (holders === undefined) return;
     await shards.balancer.change((plan) => {
-      // An operator's change may not have been durable yet.
+      // Compute the holders again, because `before` may lack an operator's change that was not
+      // durable yet.
       holders = this.#next(plan);
       return holders === undefined ? plan : { ...plan, holders };
     });
@@ -117,7 +126,7 @@ export class ReplicaKeeper {
     }
   }
 
-  /** Undefined: nothing changes. */
+  /** Returns the next assignment of shards to nodes, or undefined if it is unchanged. */
   #next(plan: Plan): Holders | undefined {
     const { shards, leaders, clock, replaceAfterMs } = this.#parts;
     const { replicas, holders = [], map, kept } = plan;

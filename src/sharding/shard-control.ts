@@ -1,4 +1,4 @@
-/** What an operator sees of the shards, and changes about them. On the meta shard. */
+/** Implements the operator's commands that show and change the shards. Runs on the meta shard. */
 import { CronosError } from "../base/errors.ts";
 import { holdersOf } from "../cluster/assignment.ts";
 import type { ReplicaCount } from "../cluster/assignment.ts";
@@ -26,33 +26,36 @@ export interface ShardStatus {
   readonly shard: number;
   readonly isUp: boolean;
   readonly slots: number;
-  /** When the plan is reached. */
+  /** The number of slots that the shard will have when the plan is reached. */
   readonly plannedSlots: number;
   readonly topics: number;
-  /** Absent while it is not up. */
+  /** The number of keys. It is absent while the shard is down. */
   readonly keys?: number | undefined;
   readonly diskBytes?: number | undefined;
-  /** Why it takes no writes, if so. */
+  /** The reason why the shard refuses writes, if it does. */
   readonly notWritable?: string | undefined;
   /** The errors of background tasks that are failing, if there are any. */
   readonly problems?: readonly string[] | undefined;
-  /** In a cluster: names of nodes. */
+  /** The name of the node that leads the shard, in a cluster. */
   readonly leader?: string | undefined;
   readonly pinnedTo?: string | undefined;
   readonly followers: readonly string[];
-  /** The nodes that are to store it; absent: all nodes. */
+  /** The nodes that should store the shard. If it is absent, all nodes do. */
   readonly holders?: readonly string[] | undefined;
   /** The holders that are down, or have not caught up. */
   readonly behind?: readonly string[] | undefined;
 }
 
 export interface ShardsStatus {
-  /** Slots, topics or leaders are not yet where they are to be. */
+  /** Whether slots, topics, buckets, replicas or leaders still have to move. */
   readonly isMoving: boolean;
-  /** What holds that up; at rest, why the last topic that was to move did not. */
+  /**
+   * The problem that blocks the moves or, if nothing is moving, the reason why the last move of a
+   * topic or bucket failed.
+   */
   readonly problem?: string | undefined;
   readonly drainedNodes: readonly string[];
-  /** Absent: every node stores every shard. */
+  /** The number of replicas per shard. If it is absent, every node stores every shard. */
   readonly replicas?: number | undefined;
   /** The running nodes that have a zone. */
   readonly zones?: readonly { readonly node: string; readonly zone: string }[];
@@ -61,16 +64,19 @@ export interface ShardsStatus {
 
 export interface ControlParts {
   readonly shards: Shards;
-  /** In a cluster. */
+  /** `leaders` and `replicas` exist only in a cluster. */
   readonly leaders?: LeaderKeeper | undefined;
   readonly replicas?: ReplicaKeeper | undefined;
-  /** Stores a plan, once that is safe. Default: at once. */
+  /** Stores a changed plan once that is safe. By default it is stored immediately. */
   readonly change?: (change: (plan: Plan) => Plan) => Promise<void>;
 }
 
 export class ShardControl {
   readonly #parts: ControlParts;
-  /** The last change. Its caller takes a problem at rest for its failure. */
+  /**
+   * Whether the last change was a bucket move. This selects the problem that status() reports,
+   * which the caller reads as the result of that change.
+   */
   #wasOfBucket = false;
 
   constructor(parts: ControlParts) {
@@ -120,7 +126,10 @@ export class ShardControl {
     return { isMoving, problem, drainedNodes: drained, replicas: plan.replicas, zones, shards };
   }
 
-  /** Resolves when the plan is stored; the work goes on after that. Throws INVALID_ARGUMENT. */
+  /**
+   * Resolves when the new plan is stored. The data moves afterwards, in the background. Throws
+   * INVALID_ARGUMENT.
+   */
   async change(wanted: ShardChange | TopicChange | BucketChange): Promise<void> {
     const { shards, leaders, change = (each) => shards.balancer.change(each) } = this.#parts;
     this.#wasOfBucket = wanted.kind === "move bucket";
@@ -195,7 +204,7 @@ export class ShardControl {
   }
 }
 
-/** For a cluster: see Plan.kept. */
+/** Updates `kept` in a new plan, so that a cluster keeps running every shard that it has had. */
 export function keepingShards(next: Plan, before: Plan): Plan {
   return { ...next, kept: Math.max(before.kept, before.map.shards.length, next.map.shards.length) };
 }

@@ -5,7 +5,7 @@ import { must } from "../base/assert.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
 import { openDirectory } from "../engine/open/open.ts";
 
-test("report() has the figures of each shard, and none of one that is silent", async (t) => {
+test("report() has the statistics of each shard, except for a shard that does not reply", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   await all.connect(0).call(`SET ${all.keyOn(1)} 1`);
   all.lives[2]?.clock.pause();

@@ -1,6 +1,7 @@
 /**
- * Makes the open database of this process one shard of several. It has the keys, ordered maps and
- * points of some slots, and some topics; the meta shard has the rest. See docs/design/shards.md.
+ * Connects this process's engine to the other shards. Each shard has the keys, ordered maps and
+ * points of some slots, and some topics and buckets; the meta shard also has everything else. See
+ * docs/design/shards.md.
  */
 import type { CronosError } from "../base/errors.ts";
 import { Links } from "../cluster/links.ts";
@@ -68,7 +69,7 @@ import type { Scripts } from "../engine/scripts/scripts.ts";
 const REPORT_MS_MAX = 2_000;
 const LEAVE_MS_MAX = 2_000;
 
-/** What is needed of the open database. */
+/** The parts of the engine that `Shards` depends on. */
 export interface ShardEngine extends MetaParts, StatsSource {
   readonly shardParts: ShardParts & {
     readonly random: Random;
@@ -83,18 +84,20 @@ export interface ShardEngine extends MetaParts, StatsSource {
 }
 
 export interface ShardsOptions extends Omit<LinksParts, "clock" | "time"> {
-  /** In a cluster, whose logs are not in the directories of the shards. */
+  /**
+   * Whether the process belongs to a cluster node, whose logs are not in the shards' directories.
+   */
   readonly isNode?: boolean;
-  /** In a cluster: where clients reach the gRPC port of this node. */
+  /** The address at which clients reach this node's gRPC port, in a cluster. */
   readonly grpcAddress?: string | undefined;
 }
 
 export interface ShardFigures {
   readonly keys: number;
   readonly diskBytes: number;
-  /** Transactions that wait for the decision of another shard. */
+  /** The number of prepared transactions that are waiting for another shard's decision. */
   readonly prepared: number;
-  /** Why it cannot write, if so. */
+  /** The reason why the shard refuses writes, if it does. */
   readonly notWritable: string | undefined;
   /** The errors of background tasks that are failing. Nodes of 0.2.0 do not report them. */
   readonly problems?: readonly string[];
@@ -104,7 +107,7 @@ export interface ShardReport {
   readonly shard: number;
   readonly slots: number;
   readonly topics: number;
-  /** Undefined: its process does not answer. */
+  /** The shard's statistics, or undefined if its process does not reply. */
   readonly figures: ShardFigures | undefined;
 }
 
@@ -112,7 +115,7 @@ export interface TopicMove {
   readonly shard: number;
   readonly namespace: string;
   readonly topic: string;
-  /** Absent: all. */
+  /** The partitions to move. If it is omitted, the whole topic moves. */
   readonly partitions?: readonly number[] | undefined;
 }
 
@@ -131,15 +134,18 @@ export class Shards implements OtherShards {
   readonly waits: SpreadWaits;
   readonly topics: SpreadTopics;
   readonly documents: SpreadDocuments;
-  /** For the clients of a process other than that of the meta shard. */
+  /** Forwards the line protocol writes of this process's clients to the meta shard. */
   readonly writes: PassedWrites;
   readonly health: ShardHealth;
-  /** Of use on the meta shard. */
+  /** The balancer is active only on the meta shard. */
   readonly balancer: Balancer;
   readonly loadBalancer: LoadBalancer;
   readonly locator: ShardLocator;
   readonly readBack: ReadBack;
-  /** Another shard is handed over: finishes the calls that protocols have sent to it. */
+  /**
+   * Called before another shard changes its leader. It waits for the calls that the protocols have
+   * sent to that shard.
+   */
   onLeaving = async (_shard: number): Promise<void> => {};
   readonly #own: OwnShard;
   readonly #host: CoordinatorHost;
@@ -147,7 +153,7 @@ export class Shards implements OtherShards {
   readonly #ends: LogEnds | undefined;
   readonly #service: Service<Calls>;
 
-  /** Others are not reached before start(): services can be offered until then. */
+  /** The links are not opened until start(), so callers can still register services on them. */
   constructor(engine: ShardEngine, options: ShardsOptions) {
     const { shard, clock, random, series } = engine.shardParts;
     const links = new Links({ ...options, clock, time: shard });
@@ -224,12 +230,15 @@ export class Shards implements OtherShards {
     engine.shards = this;
   }
 
-  /** Why this process must serve no commands now, if so. */
+  /** The error with which this process must refuse commands while its data is outdated. */
   get behind(): CronosError | undefined {
     return this.#ends?.refusal ?? this.#meta.behind;
   }
 
-  /** Resolves when this process can serve. Rejects if its shard is not the right one. */
+  /**
+   * Resolves when this process can serve clients. Rejects if its directory is outdated or belongs
+   * to another shard.
+   */
   async start(): Promise<void> {
     const { links } = this;
     await this.#ends?.sync();
@@ -239,7 +248,10 @@ export class Shards implements OtherShards {
     for (let shard = META + 1; shard < links.own; shard++) links.dial(shard);
   }
 
-  /** On the meta shard: see balancer.ts. */
+  /**
+   * Divides the slots among `count` shards, and waits until the data has moved. Runs on the meta
+   * shard.
+   */
   async spreadOver(count: number): Promise<void> {
     await this.#own.tasks.retryUntilDone("Storing the plan", () =>
       this.balancer.change((plan) => spreadOver(plan, count)),
@@ -247,18 +259,18 @@ export class Shards implements OtherShards {
     await this.balancer.reached();
   }
 
-  /** On the meta shard: see TopicPlacer.place(). */
+  /** Starts moving a topic. Runs on the meta shard; see TopicPlacer.place(). */
   moveTopic(wanted: TopicMove): void {
     const { id } = this.#own.namespaces.find(this.#own.shard.tip, wanted.namespace);
     this.topics.place(topicRef(id, wanted.topic), wanted.shard, wanted.partitions);
   }
 
-  /** For a client with this session; to be closed. */
+  /** Creates a transaction coordinator for the session. The caller must close it. */
   coordinate(session: Session): Coordinator {
     return new Coordinator(this.#host, session);
   }
 
-  /** The library's keys, each call by itself. */
+  /** Returns the library's key API for use outside of transactions. */
   keysOf(namespace: string): KeysApi {
     return routedKeys(this.#alone, namespace, { clock: this.#own.clock, until: this.#untilKey });
   }
@@ -278,7 +290,7 @@ export class Shards implements OtherShards {
     return routedZMap({ run, apart, namespace });
   }
 
-  /** For the library's transactions in a session of the meta shard. */
+  /** Wraps a library session on the meta shard, so that its transactions can use all shards. */
   spread(session: Session): SpreadSession {
     const coordinator = this.coordinate(session);
     return {
@@ -295,7 +307,7 @@ export class Shards implements OtherShards {
     };
   }
 
-  /** On the meta shard. */
+  /** Collects the statistics of all shards. Runs on the meta shard. */
   report(): Promise<ShardReport[]> {
     const { map } = this.routes;
     return Promise.all(
@@ -308,13 +320,19 @@ export class Shards implements OtherShards {
     );
   }
 
-  /** Before another node leads this shard: the others finish what they do here, and then wait. */
+  /**
+   * Prepares a handover of this shard: the other shards finish their calls to it, and hold new
+   * calls for the next leader.
+   */
   async leave(): Promise<void> {
     const calls = this.links.others.map((other) => this.#service.call(other, "leaving"));
     await within(this.#own.clock, LEAVE_MS_MAX, Promise.allSettled(calls));
   }
 
-  /** At an orderly stop, while the others are open: see log-ends.ts. */
+  /**
+   * Reports the end of the log at a clean shutdown, while the other shards are still open. See
+   * log-ends.ts.
+   */
   async tellEnd(): Promise<void> {
     await this.#ends?.tellEnd();
   }
@@ -342,7 +360,10 @@ export class Shards implements OtherShards {
 
 type Copying = (() => Promise<void>) | undefined;
 
-/** In this order: the namespace of a bucket must arrive before the bucket. */
+/**
+ * Combines two senders and starts them in order, because a namespace must arrive before its
+ * buckets.
+ */
 function both(first: Copying, second: Copying): Copying {
   if (first === undefined || second === undefined) return first ?? second;
   return async () => void (await Promise.all([first(), second()]));

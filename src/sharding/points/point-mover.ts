@@ -1,10 +1,12 @@
 /**
- * On the meta shard: brings the points to the owners that a map names, while clients work.
+ * Moves time series points to the shards that a slot map assigns, while clients use them. Runs on
+ * the meta shard.
  *
- *   the map that moves ─▶ its slots' points are copied ─▶ the settled map ─▶ sources drop them
+ *   store the transitional map ─▶ copy the points ─▶ store the settled map ─▶ sources drop them
  *
- * New points go to both shards meanwhile. A piece is read and stored in its turn with them, so it
- * never overwrites a newer value. Copying twice does no harm: after a restart it begins again.
+ * During the move, new points go to both shards. Each piece is copied in sequence with the outbox's
+ * deliveries, so it never overwrites a newer value. Copying twice is harmless, so after a restart
+ * the copy starts over.
  */
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { jsonBytes } from "../../models/series/catalog/catalog-rows.ts";
@@ -20,14 +22,17 @@ import { leftBehindKey, mapIn } from "../../engine/layout/rows.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
 import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 
-/** Series that one piece is about. */
+/** The maximum number of series in one piece of the copy. */
 const PIECE_SERIES = 1_024;
 
 interface Copied {
   readonly source: number;
   readonly measurement: Measurement;
   readonly policy: RetentionPolicy;
-  /** Ascending. Undefined: all series, each piece in its turn with deletes. */
+  /**
+   * The series ids to copy, in ascending order. If undefined, all series are copied, and each piece
+   * waits for running deletes.
+   */
   readonly only: Uint32Array | undefined;
 }
 
@@ -48,11 +53,11 @@ export class PointMover {
   hasReached(wanted: SlotMap): boolean {
     const { points, spread } = this.#models;
     const isClean = this.#shard.tip.get(leftBehindKey) === undefined;
-    // A database of one shard is opened without anybody who would deliver the outbox.
+    // With one shard the outbox must be empty too, because a plain database never delivers it.
     return spread.map.hasReached(wanted) && isClean && points.isSpread === wanted.shards.length > 1;
   }
 
-  /** Goes on with a move that was begun, and then moves the rest. */
+  /** Finishes any interrupted move, and then moves the points to `wanted`. */
   async moveTo(wanted: SlotMap): Promise<void> {
     const { spread } = this.#models;
     await this.#finish();
@@ -67,7 +72,8 @@ export class PointMover {
     await spread.reach(next.shards);
     await spread.outbox.inTurn(() => {
       return this.#shard.execute((tx) => {
-        // Points from before there were shard groups get theirs while all windows are here.
+        // Points that predate shard groups are assigned to groups now, while this shard still has
+        // all windows.
         catalog.beginGroups(tx, () => storage.windows());
         spread.setMap(tx, next);
       });
@@ -87,7 +93,10 @@ export class PointMover {
     await this.#dropLeftBehind();
   }
 
-  /** What began before a move does not know of the new owners; a DELETE ends before a seal. */
+  /**
+   * Waits for writes and deletes that began before the move and so do not know the new owners. A
+   * seal waits for running DELETEs.
+   */
   #earlierWork(): Promise<unknown> {
     const { spread, own } = this.#models;
     return Promise.all([spread.directWritesDone(), own.seal()]);
@@ -141,7 +150,10 @@ export class PointMover {
     return piece;
   }
 
-  /** A series may come back only when its old points are gone, so this is done to the end. */
+  /**
+   * Deletes the moved points on their sources. This must finish before the next move, because a
+   * series may return to a shard only after its old points there are deleted.
+   */
   async #dropLeftBehind(): Promise<void> {
     const row = this.#shard.tip.get(leftBehindKey);
     if (row === undefined) return;
@@ -152,7 +164,8 @@ export class PointMover {
       const service = await spread.reach([source]);
       await spread.alone.run(() => service.call(source, "keepOnly", spread.map.toJSON()));
     }
-    // Without the row one shard opens as a plain database, in which nobody delivers the outbox.
+    // Empty the outbox first. Without this row, a single shard opens as a plain database, which
+    // never delivers the outbox.
     while (spread.map.shards.length === 1 && spread.isInUse) await spread.outbox.inTurn(() => {});
     await this.#shard.execute((tx) => {
       tx.useReserve();

@@ -1,4 +1,6 @@
-/** What each shard does with its own points when it is asked: see PointCalls. */
+/**
+ * Serves the calls with which other processes read and write this shard's points. See PointCalls.
+ */
 import { CronosError } from "../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -26,7 +28,10 @@ import type { SeriesModels } from "../../engine/series/state/series-models.ts";
 import type { Delivery, PointCalls } from "../../engine/series/points/point-calls.ts";
 import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 
-/** How often a write waits until others made room, before it may be refused. */
+/**
+ * The number of times that a write waits for backpressure to clear. It then runs anyway, and may be
+ * refused.
+ */
 const WAITS_MAX = 64;
 
 export interface PointParts {
@@ -34,9 +39,9 @@ export interface PointParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly models: SeriesModels;
-  /** Shared with the queries of this process. */
+  /** The memory budget, which is shared with this process's own queries. */
   readonly memory: HeldMemory;
-  /** The links are those between the copies of a node. */
+  /** Whether `links` connects the replicas of one node, for stale reads. */
   readonly isCopy?: boolean;
 }
 
@@ -54,7 +59,8 @@ export function servePoints(parts: PointParts): Service<PointCalls> {
     await shard.tipDurable();
     return answer;
   };
-  // A call goes on when its link has ended. It must not be overtaken by those of the next link.
+  // A call keeps running after its link has closed. These queues keep calls on the next link from
+  // overtaking it.
   const changes = new InOrder();
   const cleanings = new InOrder();
   return links.offer<PointCalls>("points", {
@@ -81,12 +87,16 @@ export function servePoints(parts: PointParts): Service<PointCalls> {
   });
 }
 
-/** Resolves when all have run, with the promises that they are durable. So does store(). */
+/**
+ * Applies outbox deliveries in order. Like store(), it returns promises that resolve when the
+ * writes are durable.
+ */
 async function apply(deliveries: readonly Delivery[], end: Key, parts: PointParts) {
   const { shard, models } = parts;
   const applied = (): Key => {
     const key = keyFromBytes(shard.tip.get(deliveredKey) ?? new Uint8Array());
-    // The log of the meta shard was cut by a repair: its keys begin again.
+    // A key at or beyond `end` means that a repair has truncated the meta shard's log, so outbox
+    // keys are being reused.
     return key < end ? key : "";
   };
   let before: Key = "";
@@ -98,7 +108,8 @@ async function apply(deliveries: readonly Delivery[], end: Key, parts: PointPart
     const operation = (tx: Transaction): void => {
       if (applied() < before) throw new CronosError("UNAVAILABLE", "A write of points was lost");
       if (key <= applied()) return;
-      // They are committed, and hold up the drops that would free space.
+      // Use the disk reserve: the deliveries are already committed, and block later drops that
+      // would free space.
       tx.useReserve();
       tx.put(deliveredKey, keyToBytes(key));
       if (entry.kind === "points") write(tx, entry.batch, parts);
@@ -116,7 +127,7 @@ async function store(batches: readonly WriteBatch[], parts: PointParts) {
   return written.map(({ durable }) => durable);
 }
 
-/** Runs an operation in a turn in which there is room. */
+/** Waits for backpressure to clear, and runs the operation in that same tick. */
 async function run(operation: (tx: Transaction) => void, { shard, models }: PointParts) {
   for (let waits = 0; waits < WAITS_MAX; waits++) {
     const room = shard.room() ?? models.own.room();
@@ -145,7 +156,7 @@ function exported(request: ExportRequest, { storage }: SeriesModels): ExportedPi
 }
 
 async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointParts) {
-  // Only blocks are searched for series.
+  // Seal the heads first, because seriesIn() only searches blocks.
   await own.seal();
   const others = new Map<number, Uint32Array>();
   for (const window of await own.windows()) {
@@ -171,7 +182,7 @@ function pointsOf(removals: readonly Removal[]): SinglePoints {
   return { policyId, measurementId, times };
 }
 
-/** Those that the meta shard has opened here. */
+/** The storage views that the meta shard has opened on this shard for its queries. */
 class OpenViews {
   readonly #parts: PointParts;
   readonly #open = new Map<number, OpenView>();

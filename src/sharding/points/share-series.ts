@@ -1,4 +1,4 @@
-/** Makes the time series of a process part of those of all shards. */
+/** Connects this process's time series services to those of the other shards. */
 import { META } from "../../cluster/slot-map.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";

@@ -6,7 +6,7 @@ const keyed = (id: string, key: number) => {
   return { topic: "t", id, payload: "x", meta: { partition_key: key } };
 };
 
-test("an id is stored once, whatever keys and processes it comes with", async (t) => {
+test("an id is stored once, even if it is published with different keys in different processes", async (t) => {
   const world = await TopicShards.start(t, { delayMsMax: 3 });
   await world.divide("t", [0, 1, 2, 1]);
   await world.publish("t", 1);
@@ -26,7 +26,7 @@ test("an id is stored once, whatever keys and processes it comes with", async (t
   assert.equal(await world.done(world.events.cancel({ topic: "t", ids: ["batch"] })), 7);
 });
 
-test("a priority, a replacement by key, a limit and a transaction gather the topic", async (t) => {
+test("a priority, a replacement by key, a limit and a transaction consolidate the topic", async (t) => {
   const world = await TopicShards.start(t);
   const { events } = world;
   const needs = [

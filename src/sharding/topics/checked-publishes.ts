@@ -1,11 +1,12 @@
 /**
- * On the meta shard: keeps ids unique in a divided topic whose events have partition keys. An id
- * can then be on any of its shards, so all are asked first.
+ * Keeps event ids unique in a divided topic whose events have partition keys. An id can then be on
+ * any of the topic's shards, so the meta shard asks all of them before each publish:
  *
  *   wait for requests with the same ids ─▶ ask the shards ─▶ send, in the order of arrival
  *
- * An event whose id is known goes to the shard that knows it, which answers as for any duplicate.
- * What needs the whole topic on one shard waits for that: a priority, or replacing by id.
+ * An event whose id exists goes to the shard that has the id, which handles it like any duplicate.
+ * A publish with a priority, or one that replaces by id, first waits for the topic to be
+ * consolidated on one shard.
  */
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -35,17 +36,19 @@ export interface CheckParts extends Pick<TopicParts, "model" | "shard" | "clock"
   readonly placer: Pick<TopicPlacer, "gather">;
 }
 
-/** The requests of one topic. */
+/** The queue of one topic's publish requests. */
 interface Lane {
   requests: number;
-  /** Of the newest request. Neither rejects. */
+  /**
+   * `admitted` and `sent` resolve when the newest request has passed that stage. Neither rejects.
+   */
   admitted: Promise<unknown>;
   sent: Promise<unknown>;
-  /** By the hash of an id: the request with it that has no answer yet. */
+  /** The unanswered request that contains each event id, by the id's hash. */
   readonly busy: Map<number, Promise<unknown>>;
 }
 
-/** An event that is valid. */
+/** A valid event of a request, with its position in the request. */
 interface Item {
   readonly at: number;
   readonly id: Buffer;
@@ -72,7 +75,7 @@ export class CheckedPublishes {
     this.#parts = parts;
   }
 
-  /** All valid events of the request are of this topic. */
+  /** Publishes a request whose valid events must all belong to `topic`. */
   async publish(topic: TopicPlace, request: PublishCall): Promise<Receipt> {
     const events = eventsOf(request, this.#parts.clock.now());
     const items = itemsOf(events);
@@ -134,7 +137,10 @@ export class CheckedPublishes {
     return { receipt };
   }
 
-  /** Until now each process has sent events straight to the partitions of their ids. */
+  /**
+   * Marks the topic as having partition keys, and waits for the publishes that processes have sent
+   * directly, without this check.
+   */
   async #endKeyless(topic: Topic): Promise<void> {
     const { shard, model, places } = this.#parts;
     await shard.execute((tx) => {
@@ -145,7 +151,10 @@ export class CheckedPublishes {
     await places.drained(topic.id);
   }
 
-  /** By the position of the event; undefined: the topic is on one shard. */
+  /**
+   * Returns the target shard of each event by its position, or undefined if the topic is on one
+   * shard.
+   */
   async #shardsFor(topic: Topic | undefined, job: Job): Promise<Map<number, number> | undefined> {
     const homes = topic?.homes;
     const { items } = job;
@@ -168,7 +177,10 @@ export class CheckedPublishes {
     return shards;
   }
 
-  /** Several shards may know an id. The one with its oldest event must answer. */
+  /**
+   * Routes each id that several shards know to the shard with its oldest event, which must provide
+   * the receipt.
+   */
   async #chooseOldest(topic: Topic, items: readonly Item[], shards: Map<number, number>) {
     const ids = packIds(items.map(({ id }) => id));
     const oldest = new Map<number, Origin>();
@@ -211,7 +223,10 @@ function itemsOf(events: EventList): Item[] {
   return items;
 }
 
-/** The positions of events whose id an earlier one has, each with that of the first. */
+/**
+ * Yields the position of each event with a repeated id, and the position of the first event with
+ * that id.
+ */
 function* repeatsIn(items: readonly Item[]): Generator<readonly [number, number]> {
   const firsts = new Map<string, number>();
   for (const { at, id } of items) {

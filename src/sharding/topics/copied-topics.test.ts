@@ -14,7 +14,7 @@ async function all(events: ScopedEvents, onEvent = async () => {}): Promise<unkn
   return [topics, await events.get("whole", "whole-3"), pending, replayed];
 }
 
-test("topics are read from the copies as from the leaders, and not changed", async (t) => {
+test("replicas serve the same topic reads as the leaders, and refuse changes", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("whole", 1);
   await world.divide("divided", [0, 1, 2, 1]);
@@ -43,7 +43,7 @@ test("topics are read from the copies as from the leaders, and not changed", asy
   assert.deepEqual(await world.done(all(events, refresh)), wanted, "a replay outlives a refresh");
 });
 
-test("the copies answer nothing while they disagree about the place of a topic", async (t) => {
+test("replicas serve no reads while they disagree about a topic's location", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   const node = await CopiedNode.start(t, world.all);
@@ -57,7 +57,7 @@ test("the copies answer nothing while they disagree about the place of a topic",
   assert.ok(await node.show());
 });
 
-test("a topic that leaves a copy after it was shown is not taken for an empty one", async (t) => {
+test("a topic that leaves a replica after the refresh is not reported as empty", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   await world.publish("t", 3, { in: 600_000 });

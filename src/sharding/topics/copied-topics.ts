@@ -1,4 +1,4 @@
-/** Old reads of topics, from the copies that this node has of their shards: see node-copies.ts. */
+/** Serves stale reads of topics from this node's replicas of their shards. See node-copies.ts. */
 import type { Service } from "../../cluster/links.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import type { Arguments } from "../../engine/operations/operation.ts";
@@ -21,13 +21,18 @@ import type { TopicPlace } from "./topic-place.ts";
 import { TopicRoutes } from "./topic-routes.ts";
 import type { CallPlace } from "./topic-routes.ts";
 
-/** What a shard has of a topic: some partitions, or without them all. */
+/**
+ * The part of a topic that a shard has. `partitions` is undefined if the shard has the whole topic.
+ */
 export type TopicShare = readonly [topicId: number, partitions: readonly number[] | undefined];
 
-/** By shard. */
+/** The parts of topics that each shard has. */
 type Shares = ReadonlyMap<number, readonly TopicShare[]>;
 
-/** Of the calls between processes. A copy that leads would do the others, too. */
+/**
+ * Returns whether a call between processes only reads topics. Other calls must be refused, because
+ * a replica that is the leader would execute them.
+ */
 export function isReadOfTopics(name: string, args: readonly unknown[]): boolean {
   if (name === "topics.call") {
     const [, call, given = []] = args as readonly [unknown, string, Arguments?];
@@ -38,7 +43,10 @@ export function isReadOfTopics(name: string, args: readonly unknown[]): boolean 
 }
 
 export class CopiedTopics {
-  /** After readAll(): of the topics that are not whole and open on the meta shard. */
+  /**
+   * The expected locations of the topics that are not entirely on the meta shard. It is empty until
+   * readAll() is called.
+   */
   shares: Shares = new Map();
   readonly #parts: TopicParts & ReturnType<typeof offer>;
   readonly #service: Service<Pick<CopiedTopics, "has">>;
@@ -50,7 +58,10 @@ export class CopiedTopics {
     });
   }
 
-  /** Whether the copy of this process has them open. */
+  /**
+   * Returns whether this process's replica has all of these topics open, with exactly these
+   * partitions.
+   */
   has(shares: readonly TopicShare[]): boolean {
     return shares.every(([id, partitions]) => {
       const topic = this.#parts.model.catalog.byId(id);
@@ -59,7 +70,9 @@ export class CopiedTopics {
     });
   }
 
-  /** Where the meta shard follows: lets its database read those of all shards. */
+  /**
+   * Returns an events API with which a follower of the meta shard reads the topics of all shards.
+   */
   readAll(): { readonly events: ScopedEvents; readonly counts: TopicCounts["read"] } {
     const parts = this.#parts;
     const routes = new CheckedRoutes(parts, (topics) => this.#checkOf(topics));
@@ -88,7 +101,10 @@ export class CopiedTopics {
     this.shares = sharesOf(parted);
   }
 
-  /** What rejects unless the copies have these topics, or all, where they are now. */
+  /**
+   * Returns a check that rejects unless the replicas have these topics (by default, all topics) at
+   * their current locations.
+   */
   #checkOf(topics: Topics): () => Promise<void> {
     const known = topics?.filter((topic) => topic !== undefined);
     const shares = known === undefined ? this.shares : sharesOf(known);
@@ -101,7 +117,10 @@ export class CopiedTopics {
 
 type Topics = ReturnType<CallPlace["topics"]>;
 
-/** Nothing holds old reads during a move, and a topic that is closed or gone would seem empty. */
+/**
+ * Verifies the topics' locations before and after each read. Stale reads are not held during a
+ * move, and a topic that has left a replica would look empty.
+ */
 class CheckedRoutes extends TopicRoutes {
   readonly #checkOf: (topics: Topics) => () => Promise<void>;
 
@@ -113,7 +132,7 @@ class CheckedRoutes extends TopicRoutes {
   override run<T>(place: CallPlace, work: () => Promise<T>): Promise<T> {
     return super.run(place, async () => {
       const check = this.#checkOf(place.topics());
-      // Not one after the other: the places could change in between.
+      // Start both in the same tick, so that the locations cannot change in between.
       const before = check();
       const done = work();
       await Promise.allSettled([before, done]);

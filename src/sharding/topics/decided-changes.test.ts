@@ -4,7 +4,7 @@ import { TopicShards } from "../../../test/support/spread-topics.ts";
 import { must } from "../../base/assert.ts";
 
 for (const isKilled of [false, true]) {
-  test(`a selection that exceeds one operation is changed, killed: ${isKilled}`, async (t) => {
+  test(`a change of more events than fit into one operation completes, killed: ${isKilled}`, async (t) => {
     const world = await TopicShards.start(t);
     await world.create("t", 1);
     for (let from = 0; from < 36; from++) await world.publish("t", 1, { from, bytes: 1_000_000 });

@@ -1,9 +1,10 @@
 /**
- * Applies prepared changes of events after another shard has committed, so nothing may refuse them.
+ * Applies a prepared transaction's event changes after another shard has committed it, when they
+ * may no longer be refused.
  *
- * If they do not fit into one operation, they are applied one by one, and a selection in as many
- * operations as it takes. The transaction stays prepared until then, so calls on its topics wait.
- * A row for each change that is done has its result.
+ * If the changes do not fit into one operation, they are applied one by one, and a cancel or
+ * reschedule of many events takes as many operations as it needs. The transaction stays prepared
+ * until then, so calls on its topics wait. The result of each completed change is stored in a row.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { keyText, keyU32 } from "../../base/key.ts";
@@ -22,9 +23,12 @@ type Parts = TopicParts & { readonly host: Pick<OwnShard, "held"> };
 
 export class DecidedChanges {
   readonly #parts: Parts;
-  /** Ids of the transactions that are being applied one by one. */
+  /** The ids of the transactions whose changes are being applied one by one. */
   readonly #inSteps = new Set<string>();
-  /** Topics whose selections are being changed. That publishes events that have fired again. */
+  /**
+   * The topics with a bulk cancel or reschedule in progress. Rescheduling republishes fired events,
+   * which must not wait for the transaction's own lock on the offsets.
+   */
   readonly #changing = new Set<number | undefined>();
 
   constructor(parts: Parts) {
@@ -34,7 +38,7 @@ export class DecidedChanges {
     };
   }
 
-  /** If it throws, it must be called again later. */
+  /** Applies the changes and returns their results. If it throws, the caller must retry later. */
   finish(tx: Transaction, stored: StoredChanges): ChangeResult[] {
     const { id, changes } = stored;
     if (this.#inSteps.has(id)) throw new CronosError("UNAVAILABLE", "Events are being changed");
@@ -70,7 +74,10 @@ export class DecidedChanges {
     }
   }
 
-  /** It can be repeated after a restart. */
+  /**
+   * Runs a cancel or reschedule in as many operations as needed. It is safe to repeat after a
+   * restart.
+   */
   async #changeSelection(change: StoredChange): Promise<ChangeResult | undefined> {
     const { model, shard } = this.#parts;
     const topic = model.catalog.byId(change.topicId ?? 0);
@@ -90,7 +97,7 @@ export class DecidedChanges {
     const { onStored } = model;
     if (change.tried?.error !== undefined) return change.tried;
     if (!model.catalog.byId(change.topicId ?? 0)) return this.#withoutTopic(tx, change);
-    // A quota that was set meanwhile must not refuse it.
+    // A quota that was set after the prepare must not refuse the change.
     model.onStored = undefined;
     try {
       if (change.kind === "settle") return this.#settle(tx, change);
@@ -117,7 +124,10 @@ export class DecidedChanges {
     return {};
   }
 
-  /** The topic counts as deleted just after the transaction. */
+  /**
+   * Handles a change whose topic no longer exists, as if the topic had been deleted just after the
+   * transaction.
+   */
   #withoutTopic(tx: Transaction, change: StoredChange): ChangeResult {
     const { outbox } = this.#parts.model.results;
     if (change.kind === "children") outbox.send(tx, { kind: "recheck", number: change.number });

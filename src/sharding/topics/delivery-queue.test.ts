@@ -4,7 +4,7 @@ import { TopicShards } from "../../../test/support/spread-topics.ts";
 
 const ok = { ok: true } as const;
 
-test("a slow consumer of a divided topic has its whole time for each event", async (t) => {
+test("a slow consumer of a divided topic gets the full ack timeout for each event", async (t) => {
   const world = await TopicShards.start(t, { delayMsMax: 2 });
   await world.divide("t", [0, 1, 2]);
   await world.done(world.events.configureTopic("t", { ackTimeoutMs: 1_000 }));
@@ -19,7 +19,7 @@ test("a slow consumer of a divided topic has its whole time for each event", asy
   assert.deepEqual([inbox.ids.length, inbox.told], [12, []]);
 });
 
-test("an event that is not acknowledged still comes again", async (t) => {
+test("an event that is not acknowledged is still redelivered", async (t) => {
   const world = await TopicShards.start(t);
   await world.divide("t", [0, 1, 2]);
   await world.done(world.events.configureTopic("t", { ackTimeoutMs: 1_000, retryBackoffMs: 0 }));
@@ -30,7 +30,7 @@ test("an event that is not acknowledged still comes again", async (t) => {
   assert.deepEqual(inbox.ids.slice(6), inbox.ids.slice(0, 1));
 });
 
-test("it never has more than its credits, and what waits for them goes to others", async (t) => {
+test("a consumer never exceeds its credits, and excess deliveries go to other consumers", async (t) => {
   const world = await TopicShards.start(t);
   await world.divide("t", [0, 1, 2]);
   await world.publish("t", 9);
@@ -51,7 +51,7 @@ test("it never has more than its credits, and what waits for them goes to others
   assert.equal(busy.inbox.ids.length, 2);
 });
 
-test("a private subscription goes on through moves, and another where it has ended", async (t) => {
+test("a private subscription survives moves, and a new one resumes where it ended", async (t) => {
   const world = await TopicShards.start(t, { delayMsMax: 2 });
   await world.divide("t", [1, 1, 1]);
   await world.publish("t", 5);

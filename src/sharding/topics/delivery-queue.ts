@@ -1,4 +1,7 @@
-/** Passes what the legs of a routed subscription deliver on to its subscriber, as that has room. */
+/**
+ * Merges the deliveries of a consumer's per-shard subscriptions, and passes them to the consumer as
+ * its credits and backpressure allow.
+ */
 import { Fifo } from "../../base/fifo.ts";
 import { joinResumeIds } from "../../models/events/groups/resume-id.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -12,11 +15,13 @@ import type { News, Order } from "./hosted-streams.ts";
 import { SharedWindow } from "./shared-window.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
-/** So much is read before the shard is told. */
+/** The number of bytes that the consumer reads between two flow control reports to a shard. */
 const READ_BYTES = 256 * 1024;
-/** With several legs: how soon they hear whose deliveries the handlers have. */
+/** The delay after which the shards of a divided topic learn how many handlers are busy. */
 const SHARE_MS = 20;
-/** A delivery that waits so long for credits goes back, for other consumers. */
+/**
+ * A delivery that has waited this long for credits is returned to its shard for other consumers.
+ */
 const CREDITS_MS_MAX = 500;
 
 /** A subscription on one shard. */
@@ -25,10 +30,10 @@ export interface Leg {
   readonly shard: number;
   isOpen: boolean;
   unreadBytes: number;
-  /** What it was told last. */
+  /** The number of busy handlers that was last reported to the shard. */
   occupied: number;
   readonly forget: () => void;
-  /** Nothing happens before it is open. */
+  /** Sends a command to the shard. It does nothing until the subscription is open. */
   readonly tell: (order: Order) => void;
 }
 
@@ -36,7 +41,7 @@ export interface QueueParts extends Pick<TopicParts, "model" | "clock"> {
   readonly options: EncodedSubscribeOptions;
   readonly subscriber: EncodedSubscriber;
   readonly legs: ReadonlyMap<number, Leg>;
-  /** Some legs are missing. */
+  /** Returns whether some per-shard subscriptions are still being opened. */
   readonly isJoining: () => boolean;
 }
 
@@ -49,20 +54,26 @@ interface Queued {
 }
 
 export class DeliveryQueue {
-  /** The resume id behind all that the subscriber has got. */
+  /** The resume id that follows everything the subscriber has received. */
   passedId: string | undefined;
   readonly #parts: QueueParts;
   readonly #queue = new Fifo<Queued>();
-  /** The same by their ids. */
+  /** The entries of `#queue`, by delivery id. */
   readonly #queued = new Map<string, Queued>();
-  /** While there are several legs. */
+  /** The shared credit window, which exists while the subscription spans several shards. */
   #window: SharedWindow | undefined;
   #hadWindow = false;
   #timer: Timer | undefined;
   #occupied: number;
-  /** Until whoever has asked for the subscription has it. */
+  /**
+   * Whether the subscriber cannot take deliveries. It starts as true, until the caller has received
+   * the subscription.
+   */
   #isBlocked = true;
-  /** The legs send nothing until the subscriber has credits again. */
+  /**
+   * Whether deliveries were returned. The shards then send nothing until the subscriber has credits
+   * again.
+   */
   #hasGivenBack = false;
   #isClosed = false;
 
@@ -71,7 +82,7 @@ export class DeliveryQueue {
     this.#occupied = parts.options.occupied ?? 0;
   }
 
-  /** A leg is open, and begins there. */
+  /** Records the position at which a newly opened per-shard subscription starts. */
   began(resumeId: string | undefined): void {
     if (this.#window !== undefined || this.passedId === undefined) this.#passed(resumeId);
   }
@@ -93,7 +104,7 @@ export class DeliveryQueue {
     this.#pass();
   }
 
-  /** See EncodedSubscription.occupied(). */
+  /** Sets the number of busy handlers. See EncodedSubscription.occupied(). */
   occupy(handlers: number): void {
     this.#occupied = handlers;
     this.shareHandlers();
@@ -112,8 +123,9 @@ export class DeliveryQueue {
   }
 
   /**
-   * Before legs are added that are to hold these deliveries. `homeOf` is undefined if there will be
-   * one leg. Returns the ids in the order in which the subscriber gets them.
+   * Assigns the consumer's unsettled deliveries to their shards, before new per-shard subscriptions
+   * are opened. `homeOf` is undefined if there will be only one shard. Returns the ids in delivery
+   * order.
    */
   rearrange(heldIds: readonly string[], homeOf?: (id: string) => number): readonly string[] {
     const { group, credits, handlers = 1 } = this.#parts.options;
@@ -121,7 +133,8 @@ export class DeliveryQueue {
     const ordered = [...new Set([...(this.#window?.ids ?? []), ...held])].filter((id) =>
       held.has(id),
     );
-    // A private subscriber may never answer: see Member.isWatching.
+    // A private subscriber may never acknowledge, so its credits are unlimited. See
+    // Member.isWatching.
     const bound = group && credits ? credits : Infinity;
     this.#window = homeOf && (this.#window ?? new SharedWindow({ credits: bound, handlers }));
     this.#hadWindow ||= homeOf !== undefined;
@@ -130,7 +143,7 @@ export class DeliveryQueue {
     return ordered;
   }
 
-  /** Forgets all that legs have sent. */
+  /** Discards all deliveries that the shards have sent. */
   clear(): void {
     this.#queue.clear();
     this.#queued.clear();
@@ -138,7 +151,8 @@ export class DeliveryQueue {
   }
 
   close(): void {
-    // What fails or stays with a consumer that leaves is what its handlers have.
+    // The shards need the final handler counts, because they treat deliveries in progress
+    // differently from buffered ones when a consumer leaves.
     this.shareHandlers();
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -185,7 +199,10 @@ export class DeliveryQueue {
     if (this.#window !== undefined) this.#lookSoon();
   }
 
-  /** Ids of legs that have moved since know only some partitions, as do those of several legs. */
+  /**
+   * Advances the resume id. Once the topic has been divided, each shard's resume id covers only
+   * some partitions, so the ids are merged.
+   */
   #passed(resumeId: string | undefined): void {
     if (resumeId === undefined) return;
     const before = this.passedId;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 
-test("deliveries of any size are answered in another process than their own", async (t) => {
+test("deliveries of any size can be acknowledged through another process", async (t) => {
   const world = await TopicShards.start(t);
   await world.divide("t", [0, 1, 2]);
   await world.publish("t", 30);
@@ -23,7 +23,7 @@ test("deliveries of any size are answered in another process than their own", as
   }
 });
 
-test("a subscriber there hears of a mistyped topic, unless rights hide some", async (t) => {
+test("a subscriber on another shard is warned of a mistyped topic, unless permissions hide topics", async (t) => {
   const world = await TopicShards.start(t);
   await world.publish("orders", 1);
   const { subscription, inbox } = await world.subscribe({ topic: "ordres" }, 1);
@@ -33,7 +33,7 @@ test("a subscriber there hears of a mistyped topic, unless rights hide some", as
   assert.equal(opened.warning, undefined);
 });
 
-test("deliveries and acknowledgements do not pass the meta shard", async (t) => {
+test("deliveries and acknowledgements bypass the meta shard", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   const { inbox, subscription } = await world.subscribe({ topic: "t", group: "g" }, 2);

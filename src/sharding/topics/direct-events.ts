@@ -1,4 +1,7 @@
-/** The calls that each process sends straight to the shard of a partition. */
+/**
+ * Implements the event calls that every process sends directly to the shard of a partition, without
+ * going through the meta shard.
+ */
 import { META } from "../../cluster/slot-map.ts";
 import { notFound } from "../../models/events/deliveries/delivery-errors.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
@@ -24,12 +27,12 @@ import { shardOf } from "./topic-place.ts";
 export interface DirectParts extends Omit<StreamParts, "namespaceId"> {
   readonly calls: TopicCalls;
   readonly router: PublishRouter;
-  /** Throws if this process may not know the newest users. */
+  /** Throws if this process's copy of the users may be out of date. */
   readonly checkCurrent: () => void;
 }
 
 export class DirectEvents {
-  /** The events of this shard, in the same namespace. */
+  /** The local shard's events service for the same namespace. */
   readonly local: EventsService;
   readonly #parts: DirectParts;
 
@@ -60,7 +63,10 @@ export class DirectEvents {
     });
   }
 
-  /** This and the next are for RESP commands whose topic has left this shard meanwhile. */
+  /**
+   * cancel() and reschedule() are used by RESP commands whose topic left this shard after they were
+   * routed.
+   */
   async cancel(...args: ArgumentsOf<"cancel">) {
     return this.#parts.calls.route(this.scope.namespaceId(), "cancel", args);
   }
@@ -87,12 +93,13 @@ export class DirectEvents {
   ): Promise<EncodedSubscription> {
     const { isVisible } = this.scope;
     this.#parts.checkCurrent();
-    // Its hint names another topic, which only the meta shard could choose by rights.
+    // The warning about a mistyped topic suggests another topic. It is omitted for restricted
+    // users, because only the meta shard can filter the suggestion by permissions.
     const wanted = { options, subscriber, events: this, isWarned: isVisible === undefined };
     return RoutedSubscription.open(this.streamParts, wanted);
   }
 
-  /** For the webhooks of this shard. */
+  /** Starts a local worker. Only this shard's webhooks use it. */
   work(...args: Parameters<EventsService["work"]>) {
     return this.local.work(...args);
   }
@@ -152,7 +159,10 @@ export class DirectEvents {
     );
   }
 
-  /** Rejects unless it is the topic for which the user's permissions were checked. */
+  /**
+   * Waits until this process knows the topic. Rejects if it differs from the topic for which the
+   * user's permissions were checked.
+   */
   async #awaitTopic(topicId: number): Promise<void> {
     const { places, links } = this.#parts;
     const checked = places.lastKnown(topicId);

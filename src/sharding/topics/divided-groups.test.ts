@@ -24,7 +24,7 @@ test("a group has one id and one count of seeks on all shards", async (t) => {
   assert.deepEqual(idsOf(world, "g"), [undefined, undefined, undefined]);
 });
 
-test("what is refused leaves no group", async (t) => {
+test("a refused call does not create a group", async (t) => {
   const world = await TopicShards.start(t);
   await world.divide("t", [0, 1, 2]);
   await world.done(world.events.createGroup("workers", "t"));

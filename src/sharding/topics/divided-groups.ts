@@ -1,6 +1,7 @@
 /**
- * On the meta shard: makes a group the same on all shards of a divided topic, so that its rows and
- * the ids of its deliveries stay valid when partitions move. Those shards make none themselves.
+ * Gives a group the same identity on all shards of a divided topic, so that its rows and delivery
+ * ids stay valid when partitions move. The meta shard creates these groups; the topic's shards
+ * never do so themselves.
  */
 import { allApplied } from "../../base/outcome.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
@@ -24,19 +25,19 @@ export interface GroupParts extends Pick<TopicParts, "model" | "shard" | "random
 
 type Admission = Pick<EncodedSubscribeOptions, "privateGroup">;
 
-/** For the consumers of all processes. */
+/** The calls that any process makes to the meta shard on behalf of its consumers. */
 interface Calls {
   admit(namespaceId: number, options: EncodedSubscribeOptions): Admission;
   sought(topicId: number, group: string): void;
 }
 
-/** All calls are to be made while the topic stays where it is. */
+/** Callers must keep the topic from moving while they use these methods. */
 export class DividedGroups {
   readonly #parts: GroupParts;
   readonly #service: Service<Calls>;
   /** Names of the groups that all shards are known to have. */
   readonly #agreed = new WeakMap<Topic, Set<string>>();
-  /** The newest change, by topic. It does not reject. */
+  /** The tail of each topic's queue of group changes. It never rejects. */
   readonly #last = new WeakMap<Topic, Promise<unknown>>();
 
   constructor(parts: GroupParts) {
@@ -54,17 +55,23 @@ export class DividedGroups {
     });
   }
 
-  /** In any process: what the legs need beside their options. Throws as they would. */
+  /**
+   * Has the meta shard validate a subscription and create its group. Returns extra options for the
+   * per-shard subscriptions. Any process can call it.
+   */
   admit(namespaceId: number, options: EncodedSubscribeOptions): Promise<Admission> {
     return this.#service.call(META, "admit", namespaceId, options);
   }
 
-  /** In any process: see moved(). */
+  /** Calls moved() on the meta shard, from any process. */
   sought(topicId: number, group: string): Promise<void> {
     return this.#service.call(META, "sought", topicId, group);
   }
 
-  /** Creates the group where it is missing. `ifNew` may refuse one that no shard has. */
+  /**
+   * Creates the group on the shards that lack it. If no shard has it, `ifNew` is called first and
+   * may throw.
+   */
   async ensure(topic: Topic, name: string, ifNew?: () => Promise<void>): Promise<void> {
     checkWellFormed("Group", name);
     checkGroupName(name);
@@ -82,7 +89,10 @@ export class DividedGroups {
     });
   }
 
-  /** After a seek, which each shard counts for its own partitions. */
+  /**
+   * Equalizes the group's seek count after a seek, which each shard counts only for its own
+   * partitions.
+   */
   moved(topic: Topic, name: string): Promise<void> {
     this.#agreed.get(topic)?.delete(name);
     return this.ensure(topic, name);
@@ -107,7 +117,7 @@ export class DividedGroups {
     return { privateGroup: { name, id: await this.#newId() } };
   }
 
-  /** Throws OUT_OF_RANGE unless a partition has got so far. */
+  /** Throws OUT_OF_RANGE unless some partition has reached `offset`. */
   async checkReached(topic: Topic, offset: number): Promise<void> {
     const { name, namespaceId } = topic;
     const asked = shardsOf(topic).map((shard) => {

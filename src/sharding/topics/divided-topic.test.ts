@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 
 /** test/simulation/divided-topic.fuzz.test.ts compares all calls with those of a whole topic. */
-test("figures of a divided topic are those of all its shards", async (t) => {
+test("the statistics of a divided topic cover all its shards", async (t) => {
   const world = await TopicShards.start(t);
   const { events } = world;
   await world.divide("t", [2, 1, 2, 1]);

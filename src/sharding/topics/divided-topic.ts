@@ -1,4 +1,4 @@
-/** The calls of the events interface about a topic that is divided among shards. */
+/** Runs calls of the events API on the shards of a divided topic, and merges their results. */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
 import { allApplied, failInPart } from "../../base/outcome.ts";
@@ -58,7 +58,7 @@ export interface DividedParts {
   ): Promise<ResultOf<Name>>;
 }
 
-/** For one call, during which the topic stays where it is. */
+/** An instance serves one call, during which the topic must not move. */
 export class DividedTopic {
   readonly #topic: Topic;
   readonly #parts: DividedParts;
@@ -68,7 +68,10 @@ export class DividedTopic {
     this.#parts = parts;
   }
 
-  /** Runs an operation on the shards of the topic, and merges the results as its row says. */
+  /**
+   * Runs an operation on the topic's shards, and merges the results as its entry in the operation
+   * table specifies.
+   */
   async run(name: CallName, args: ArgumentsOf<CallName>): Promise<unknown> {
     const { merge } = eventOperation(name);
     if (merge === "group") await this.#ensureMeant(args[0] as string);
@@ -165,7 +168,10 @@ export class DividedTopic {
     return addedUp(none, results, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
   }
 
-  /** It fails only when all have ended. */
+  /**
+   * Runs a call on all of the topic's shards, or on the shard of `partition`. It waits for all of
+   * them even if one fails.
+   */
   async #all<Name extends CallName>(name: Name, args: ArgumentsOf<Name>, partition?: number) {
     const asked = shardsOf(this.#topic, partition).map((each) => this.#parts.on(each, name, args));
     return eventOperation(name).writes(args) ? allApplied(asked) : allEnded(asked);
@@ -199,7 +205,10 @@ export class DividedTopic {
     return { ...sums, unknown: unknown ?? Math.max(0, sums.unknown - repeats) };
   }
 
-  /** With partition keys, several shards can have events with the same id. */
+  /**
+   * Counts the ids that no shard has. The shards' counts cannot be summed, because with partition
+   * keys an id can be on several shards.
+   */
   async #countUnknown(places: ReadonlyMap<number, readonly string[]>): Promise<number> {
     const unknown = new Set([...places.values()].flat());
     const asked = Array.from(places, async ([shard, ids]) => {
@@ -211,7 +220,10 @@ export class DividedTopic {
     return unknown.size;
   }
 
-  /** Of several events with the id, the newest that is not done counts. */
+  /**
+   * Returns the shard of the event with this id. If there are several, the newest unfinished event
+   * is preferred.
+   */
   async #shardOfEvent(args: ArgumentsOf<"get">): Promise<number> {
     const { on } = this.#parts;
     const shards = isText(args[1]) ? [...(await this.#locate([args[1]])).keys()] : [];
@@ -228,7 +240,10 @@ export class DividedTopic {
     return ranked[0]?.shard ?? shardOf(this.#topic);
   }
 
-  /** Which ids each shard is to look for: one that it does not remember costs it a scan. */
+  /**
+   * Returns the ids that each shard should look up. Narrowing them matters, because an id that is
+   * not in a shard's index costs a scan.
+   */
   async #locate(ids: readonly string[]): Promise<Map<number, string[]>> {
     const topic = this.#topic;
     const bytes = ids.map((id) => Buffer.from(id));
@@ -255,7 +270,7 @@ function isText(value: unknown): value is string {
   return typeof value === "string";
 }
 
-/** Of listings whose tokens are in their order, as bytes. */
+/** Merges the pages of a listing whose page tokens sort bytewise in the listing's order. */
 function merged<Item>(
   pages: readonly Page<Item>[],
   how: Parameters<typeof mergePages<Item, never>>[1] & { tokenOf(item: Item): string },

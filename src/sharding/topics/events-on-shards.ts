@@ -1,6 +1,6 @@
 /**
- * The events interface of a database with several shards, derived from the rows of its operations.
- * Nothing falls back to the local shard: each row says where it runs.
+ * Builds the events API of a sharded database from the operation table. Each entry specifies where
+ * its operation runs; nothing falls back to the local shard.
  */
 import { assert } from "../../base/assert.ts";
 import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
@@ -28,19 +28,22 @@ const onMeta = implement<ScopedEvents, RoutedEvents, EventOperation>(
   },
 );
 
-/** Listeners of these processes pass all other requests on to the meta shard. */
+/**
+ * The other processes support only the direct calls. Their gateways forward all other requests to
+ * the meta shard.
+ */
 const onOthers = implement<ScopedEvents, DirectEvents>(eventOperations, (name) => {
   if (name in DirectEvents.prototype) return invoker(name);
   return () => assert(false, `${name}() must be called on the meta shard`);
 });
 
-/** On the meta shard: every operation reaches its topic. */
+/** Returns the meta shard's events API, which routes every operation to its topic. */
 export function routedEvents(parts: RoutingParts, local: EventsService): ScopedEvents {
   const router = new RoutedEvents(parts, local);
   return scoped(onMeta(router), router, (other) => routedEvents(parts, other));
 }
 
-/** On the other shards: publishing, subscribing and answering deliveries. */
+/** Returns the events API of the other shards, which can publish, subscribe and acknowledge. */
 export function directEvents(parts: DirectParts, local: EventsService): ScopedEvents {
   const router = new DirectEvents(parts, local);
   return scoped(onOthers(router), router, (other) => directEvents(parts, other));

@@ -1,7 +1,8 @@
 /**
- * The names under which prepared transactions hold events (transactions/held-rows.ts). Transactions
- * wait for each other only if they use the same event id. Other calls wait for all that are
- * prepared on their topic: their clients may have seen such a transaction on another shard.
+ * Defines the lock names under which prepared transactions hold events (transactions/held-rows.ts).
+ * Transactions wait for each other only if they use the same event id. Other calls wait for every
+ * transaction that is prepared on their topic, because their clients may already have seen its
+ * effects on another shard.
  */
 import { keyText, keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -17,7 +18,10 @@ export function nameOfEvent(topicId: number, id: string): Key {
   return eventsPrefix + keyU32(topicId) + keyText(id.toWellFormed());
 }
 
-/** Outside of namesOfTopic(), because it also stops schedules and calls that have begun. */
+/**
+ * Returns the name of the lock on a topic's next offsets. It is outside of namesOfTopic(), because
+ * it also blocks schedules and calls that have already begun.
+ */
 export function nameOfOffsets(topicId: number): Key {
   return `${eventsPrefix}\xff${keyU32(topicId)}`;
 }
@@ -30,7 +34,7 @@ export class HeldTopics {
     this.#held = held;
   }
 
-  /** No call has to wait, nor would it overtake one that waits. */
+  /** Whether calls can run immediately, because nothing is held and no earlier call is waiting. */
   get isCalm(): boolean {
     return this.#waiting === 0 && this.#held.isIdle;
   }
@@ -41,7 +45,10 @@ export class HeldTopics {
     return this.#held.isFree(footprint) && !this.#held.isClaimed(footprint);
   }
 
-  /** In an operation that publishes: throws RowsLocked if the topic's next offsets are promised. */
+  /**
+   * Throws RowsLocked if a transaction has reserved the topic's next offsets. Operations that
+   * publish call this.
+   */
   requireOffsets(topicId: number): void {
     if (this.#held.isEmpty) return;
     const footprint = new RowFootprint();
@@ -49,7 +56,10 @@ export class HeldTopics {
     this.#held.require(footprint);
   }
 
-  /** Calls on one topic begin in their order. */
+  /**
+   * Calls `begin` when no transaction holds the topics. Calls on the same topic begin in their
+   * order of arrival.
+   */
   async whenFree<T>(topicIds: readonly number[], begin: () => T): Promise<T> {
     const { granted, release } = this.#held.claim(footprintOf(topicIds));
     this.#waiting++;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 
-test("a subscriber without room is sent a megabyte ahead, and the rest later", async (t) => {
+test("a blocked subscriber is sent one megabyte ahead, and the rest later", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   const { inbox, subscription } = await world.subscribe({
@@ -22,7 +22,7 @@ test("a subscriber without room is sent a megabyte ahead, and the rest later", a
   assert.deepEqual([inbox.ids.length, inbox.ids.includes("t-5"), inbox.told], [49, false, []]);
 });
 
-test("subscriptions end when the meta shard is gone, through no fault of theirs", async (t) => {
+test("subscriptions end without a consumer failure when the meta shard goes down", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   await world.publish("t", 1);

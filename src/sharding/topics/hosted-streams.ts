@@ -1,6 +1,7 @@
 /**
- * What lasts longer than a call, on the shard that has its topic: subscriptions, takes, replays and
- * watches. Each has a number from the process that asks, and ends with the link to that.
+ * Runs subscriptions, takes, replays and watches (together called *streams*) on the shard of their
+ * topic, on behalf of any process. The requesting process assigns each stream an id, and the stream
+ * ends when the link to that process closes.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
@@ -20,7 +21,7 @@ import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
-/** Of a subscription: bytes of events on their way to its subscriber. */
+/** The maximum bytes of events in flight to one subscriber. */
 const WINDOW_BYTES = 1024 * 1024;
 const REPLAY_PAGE = { events: 1_000, bytes: 512 * 1024 } as const;
 
@@ -29,7 +30,7 @@ export interface StreamPlace {
   readonly namespaceId: number;
 }
 
-/** What a subscriber says to its subscription. */
+/** A command from the subscriber's process to its subscription on a shard. */
 export type Order =
   | readonly ["allow" | "occupied" | "read", count: number]
   | readonly ["close", error: string | undefined, heldIds?: readonly string[] | undefined]
@@ -37,11 +38,14 @@ export type Order =
   | readonly ["giveBack", deliveryIds: readonly string[]]
   | readonly ["release"];
 
-/** What the process that has asked hears of a stream. */
+/** A message from a stream to the process that opened it. */
 export type News =
   | readonly ["deliver", delivery: EncodedDelivery, resumeId: string | undefined]
   | readonly ["revoked", deliveryId: string, reason: string]
-  /** These two only if the subscription is shared: what it begins with, and has no more. */
+  /**
+   * "holds" lists the initial deliveries, and "dropped" reports one that has ended. Both are sent
+   * only if the subscription spans several shards.
+   */
   | readonly ["holds", deliveryIds: readonly string[]]
   | readonly ["dropped", deliveryId: string]
   | readonly ["moved", member: MovedMember]
@@ -50,7 +54,10 @@ export type News =
 
 interface LegPlace extends StreamPlace, Pick<EncodedSubscriber, "origin"> {
   readonly isShared: boolean;
-  /** Absent with the earlier release, whose meta shard has the legs of all processes. */
+  /**
+   * Whether the subscriber's process routes to each shard itself. The previous release omits this,
+   * and relies on the meta shard to route.
+   */
   readonly isDirect?: boolean;
 }
 
@@ -60,9 +67,12 @@ export interface StreamCalls {
     options: EncodedSubscribeOptions,
   ): Record<"resumeId" | "warning", string | undefined> & { readonly subscriptionId: string };
   order(id: number, order: Order): void;
-  /** Undefined: the topic was closed before anything came. */
+  /** Takes events. Returns undefined if the topic was closed for a move before any arrived. */
   take(place: StreamPlace, options: TakeOptions): readonly EncodedDelivery[] | undefined;
-  /** The next events; none at the end. The first call has the options. */
+  /**
+   * Returns the next page of a replay, which is empty at the end. Only the first call passes
+   * `options`.
+   */
   replay(place: StreamPlace, options?: ReplayOptions): readonly EncodedEvent[];
   watch(id: number, topicId: number): void;
   end(id: number): void;
@@ -77,9 +87,14 @@ interface Hosted {
 
 export class HostedStreams {
   readonly service: Service<StreamCalls>;
-  /** On the meta shard: the events of all shards. See LegPlace.isDirect. */
+  /**
+   * The meta shard's routed events API, for subscribers that do not route themselves. See
+   * LegPlace.isDirect.
+   */
   routed: ScopedEvents | undefined;
-  /** Who listens to each stream, and where that is. */
+  /**
+   * The listener and the hosting shard of each stream that this process has opened, by stream id.
+   */
   readonly #listeners = new Map<number, { shard: number; hear: (news?: News) => void }>();
   readonly #hosted = new Map<number, Hosted>();
   readonly #parts: TopicParts;
@@ -109,7 +124,10 @@ export class HostedStreams {
     return ++this.#lastId * SHARDS_MAX + this.#parts.links.own;
   }
 
-  /** `hear` is called without news when the link has ended. The result ends it. */
+  /**
+   * Registers a stream's listener, which is called without an argument if the link closes. Returns
+   * a function that removes it.
+   */
   listen(id: number, shard: number, hear: (news?: News) => void): () => void {
     this.#listeners.set(id, { shard, hear });
     return () => void this.#listeners.delete(id);
@@ -196,7 +214,7 @@ export class HostedStreams {
     if (options !== undefined) {
       const events = this.#eventsOf(place, options.topic).replayEncoded(options);
       const iterator = events[Symbol.asyncIterator]();
-      // At a speed each event has its time.
+      // A paced replay sends each event separately, at its own time.
       const countMax = (options.speed ?? 0) > 0 ? 1 : REPLAY_PAGE.events;
       const end = (): void => void iterator.return?.().catch(() => {});
       this.#hosted.set(place.id, { end, page: () => replayPage(iterator, countMax) });
@@ -216,12 +234,14 @@ export class HostedStreams {
   }
 }
 
-/** Each process has numbers of its own. */
+/** Returns the process that opened a stream, which newId() encodes in the id. */
 function askerOf(id: number): number {
   return id % SHARDS_MAX;
 }
 
-/** Returns what to wait for if the order ends the subscription. */
+/**
+ * Applies a command to a subscription. Returns a promise only if the command ends the subscription.
+ */
 function obey(subscription: EncodedSubscription, order: Order): Promise<void> | undefined {
   switch (order[0]) {
     case "close":

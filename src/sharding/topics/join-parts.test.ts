@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 import type { SearchPage, SearchQuery } from "../../engine/monitor/search-events.ts";
 
-test("a monitor shows the same of a divided topic, and jobs change all of it", async (t) => {
+test("dividing a topic does not change what the monitor shows, and bulk jobs cover all its shards", async (t) => {
   const world = await TopicShards.start(t);
   const { events } = world;
   await world.done(events.configureTopic("t", { maxAttempts: 1, partitions: 4 }));

@@ -1,4 +1,4 @@
-/** What the shards say of their parts of divided topics, put together. */
+/** Merges the results that several shards return for their parts of a divided topic. */
 import { earliest } from "../../models/events/monitor/backlog.ts";
 import type { Backlog } from "../../models/events/monitor/backlog.ts";
 import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
@@ -11,7 +11,7 @@ import type {
   TopicStanding,
 } from "../../engine/monitor/standings.ts";
 
-/** One item for each key, in the order in which they first come. */
+/** Merges the items that have equal keys, keeping the order of first occurrence. */
 export function joinedBy<Item>(
   items: readonly Item[],
   keyOf: (item: Item) => unknown,

@@ -1,21 +1,21 @@
-/** One page of a listing from those of several shards, which all began at the same place. */
+/** Merges the pages that several shards return for the same start position into one page. */
 import { PageRoom } from "../../models/events/topics/page-size.ts";
 import { pageLimit } from "../../engine/common/page.ts";
 
-/** Ranks are in the order of the listing, as texts. */
+/** A position in a listing. Comparing ranks as strings gives the listing's order. */
 export interface Ranked {
   readonly rank: string;
 }
 
 export interface RankedPage<Item, Place extends Ranked> {
   readonly items: readonly Item[];
-  /** Behind each item. */
+  /** The position after each item. */
   readonly places: readonly Place[];
-  /** Undefined: nothing follows. */
+  /** The position at which the next page starts, or undefined on the last page. */
   readonly end: Place | undefined;
 }
 
-/** It ends where the first of them does, or when it is full. */
+/** Merges the pages. The result ends at the earliest end of an input page, or when it is full. */
 export function mergePages<Item, Place extends Ranked>(
   pages: readonly RankedPage<Item, Place>[],
   size: { readonly limit: number | undefined; readonly bytesOf: (item: Item) => number },

@@ -27,7 +27,7 @@ async function moveAround(world: TopicShards, movedKinds: readonly number[]): Pr
       const expected = [0, 1, 2].map((each) => (each === shard ? rows : []));
       assert.deepEqual(rowsOf(world, kind), expected, `Kind ${kind} to shard ${shard}`);
     }
-    // This one belongs to the shard, not to a topic.
+    // This kind of row belongs to the shard, not to a topic.
     assert.deepEqual(
       rowsOf(world, kinds.idsKept).map(({ length }) => length),
       [1, 1, 1],

@@ -10,20 +10,20 @@ import {
 } from "../../models/events/topics/rows.ts";
 import type { KeyRange, MovingRows } from "../moves/row-sender.ts";
 
-/** The kind of row and the topic's id. */
+/** The length of the key prefix that consists of the row kind and the topic id. */
 const PREFIX_LENGTH = 6;
 const PIECE_ROWS = 4_096;
 
 export interface MovingTopic {
   readonly topicId: number;
-  /** Absent: the whole topic moves. */
+  /** The partitions to move. If it is omitted, the whole topic moves. */
   readonly part?: MovingPart | undefined;
 }
 
 /** Partitions that move without the rest of their topic, and without its groups. */
 interface MovingPart {
   readonly partitions: readonly number[];
-  /** The source has no other partitions, so the event history moves too. */
+  /** Whether these are the source's last partitions, in which case the event history moves too. */
   readonly isLast: boolean;
 }
 
@@ -49,7 +49,8 @@ export function topicRows({ topicId, part }: MovingTopic): MovingRows {
     },
     partsOf: ([start, end]) => {
       if (part === undefined || start.length >= numberAt(start) + 2) return [[start, end]];
-      // The range of a group: the target may have other partitions of that group.
+      // The range covers a whole group. Narrow it, because the target may have other partitions of
+      // that group.
       return narrowed(start) ?? [];
     },
   };

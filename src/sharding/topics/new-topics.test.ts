@@ -4,7 +4,7 @@ import { Inbox, TopicShards } from "../../../test/support/spread-topics.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { sleep } from "../../ports/sleep.ts";
 
-test("new topics go to the shards with the fewest, with their events and consumers", async (t) => {
+test("new topics go to the shards with the fewest topics, with their events and consumers", async (t) => {
   const world = await TopicShards.start(t, { balancer: "new" });
   const rest = () => world.all.until(sleep(world.all.time, 1_500));
   const { inbox } = await world.subscribe({ topic: "awaited", group: "g", batchSize: 1 }, 2);
@@ -83,7 +83,7 @@ for (const seed of seeds(1, 30)) {
     }
   });
 
-  test(`a topic whose creation is cut off can be used, seed ${seed}`, async (t) => {
+  test(`a topic whose creation was interrupted can be used, seed ${seed}`, async (t) => {
     const world = await TopicShards.start(t, { seed, balancer: "new", delayMsMax: 3 });
     const { all } = world;
     for (const topic of "abcdefghi") {

@@ -1,9 +1,10 @@
 /**
- * On the meta shard: gives each new topic to the least loaded shard.
+ * Assigns each new topic to the least loaded shard. Runs on the meta shard.
  *
- * A publish or configureTopic() creates its topic there. Any other topic begins here: it may be
- * undone with its transaction, or have only consumers so far. It moves as soon as it has events or
- * settings, and the call that caused this waits for the move.
+ * A publish or configureTopic() creates its topic directly on that shard. Any other topic starts on
+ * the meta shard, because it may be rolled back with its transaction, or have only consumers so
+ * far. It moves as soon as it has events or settings, and the call that added them waits for the
+ * move.
  */
 import { isCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
@@ -21,13 +22,24 @@ import type { TopicParts } from "./topic-parts.ts";
 import { isNewTopic } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
-/** How long a call waits for the move, which may be queued behind that of a large topic. */
+/**
+ * How long a call waits for its topic's move, which may be queued behind the move of a large topic.
+ */
 const WAIT_MS_MAX = 2_000;
-/** Each try pauses the topic, so after these it is left to the balancer. */
+/**
+ * The maximum number of attempts to move a new topic. Each pauses the topic, so further moves are
+ * left to the balancer.
+ */
 const TRIES_MAX = 5;
-/** More topics are counted once a second, not for each new one. */
+/**
+ * Above this many topics, the counts per shard are computed once a second instead of for each new
+ * topic.
+ */
 const COUNTED_TOPICS_MAX = 500;
-/** A move costs time for each topic of the database, so a long queue of moves has pauses. */
+/**
+ * Above this many queued moves, each is followed by a pause, because a move takes time proportional
+ * to the number of topics in the database.
+ */
 const UNPAUSED_MOVES_MAX = 8;
 const PAUSE_MS_PER_TOPIC = 0.02;
 
@@ -37,16 +49,16 @@ export interface NewTopicsParts extends Pick<TopicParts, "model" | "clock" | "li
   readonly places: SharedPlaces;
   readonly mover: TopicMover;
   readonly loadBalancer: LoadBalancer;
-  /** Throws INVALID_ARGUMENT if the topic must not go there. */
+  /** Throws INVALID_ARGUMENT if the topic must not move to shard `to`. */
   readonly check: (topicId: number, to: number) => void;
   readonly countOn: (shard: number) => number;
 }
 
 export class NewTopics {
   readonly #parts: NewTopicsParts;
-  /** By id, those that have begun here and have no shard yet: how many moves have failed. */
+  /** The number of failed moves of each new topic that is still on the meta shard, by topic id. */
   readonly #waiting = new Map<number, number>();
-  /** Of these, the moves that have been queued. They do not reject. */
+  /** The queued moves of new topics, by topic id. Their promises never reject. */
   readonly #moves = new Map<number, { readonly to: number; readonly over: Promise<void> }>();
   readonly #counts = new Map<number, number>();
   #last: Promise<unknown> = Promise.resolve();
@@ -60,12 +72,15 @@ export class NewTopics {
     });
   }
 
-  /** The earlier release cannot create topics on other shards. */
+  /**
+   * Whether new topics are placed by load. They are not during an upgrade, because the previous
+   * release cannot create topics on other shards.
+   */
   get isOn(): boolean {
     return this.#parts.loadBalancer.mode() !== "off" && !this.#parts.places.isUpgrading;
   }
 
-  /** The topics of a shard, with new ones counted where they will be. */
+  /** Returns the number of topics on a shard, counting new topics at their destinations. */
   countOn(shard: number): number {
     const {
       model: { catalog },
@@ -79,20 +94,23 @@ export class NewTopics {
     });
   }
 
-  /** Creates those that do not exist, with these settings. Resolves as settled() does. */
+  /** Creates the topics that do not exist yet, and then waits like settled(). */
   async create(refs: readonly TopicRef[], settings: Partial<TopicSettings> = {}): Promise<void> {
     const { shard, model, host } = this.#parts;
     await shard.room();
     for (const ref of this.isOn ? refs : []) {
       const isRemoved = host.namespaces.pathOf(namespaceOf(ref)) === undefined;
       if (isRemoved || !isNewTopic(model.catalog.find(ref))) continue;
-      // The call that follows fails in the same way, and reports it.
+      // Errors are ignored, because the caller's next step fails in the same way and reports them.
       orUndefined(() => this.#create(ref, settings));
     }
     await this.settled(refs);
   }
 
-  /** Resolves when those that exist are on their shards, and the caller's process knows that. */
+  /**
+   * Resolves when the existing topics among `refs` are on their shards, and the caller's process
+   * knows their locations.
+   */
   async settled(refs: readonly TopicRef[]): Promise<void> {
     const { model, routes, clock } = this.#parts;
     const ids = refs.flatMap((ref) => model.catalog.find(ref)?.id ?? []);
@@ -101,12 +119,14 @@ export class NewTopics {
     if (moves.length > 0) await within(clock, WAIT_MS_MAX, Promise.all(moves));
   }
 
-  /** An operator has chosen its shard. */
+  /**
+   * Stops the automatic placement of a topic, for example because an operator has chosen its shard.
+   */
   forget(topicId: number): void {
     if (this.#waiting.delete(topicId)) this.#parts.places.changed(topicId);
   }
 
-  /** To be called now and then: repeats the moves that have failed. */
+  /** Retries the moves that have failed. It must be called periodically. */
   look(): void {
     this.#counts.clear();
     for (const id of this.#waiting.keys()) void this.#place(id);

@@ -28,7 +28,7 @@ async function started(world: TopicShards, onFailure: "continue" | "cancel-rest"
   );
 }
 
-/** Children of a die, and those of b succeed. */
+/** Children in topic a become dead letters, and children in topic b succeed. */
 async function endOne({ events }: TopicShards, topic: string): Promise<void> {
   // Deliveries pause during a move.
   const options = { topic, group: "workers", count: 1, waitMs: 1_000 };

@@ -22,9 +22,12 @@ import type { SharedPlaces } from "./shared-places.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
-/** How long a read waits for the messages that are on their way. */
+/** How long a read waits for outbox messages in flight. */
 const CATCH_UP_MS_MAX = 2_000;
-/** Held by a prepared round, whose rows are still there. No topic has the id 0. */
+/**
+ * The lock that keeps a round from resending the messages of a round that is still prepared. It
+ * cannot collide with an event, because no topic has id 0.
+ */
 const outboxName = nameOfEvent(0, "outbox");
 
 interface Calls {
@@ -42,7 +45,10 @@ export class OutboxSender {
   readonly #service: Service<Calls>;
   #round: Promise<void> | undefined;
   #isAwake = false;
-  /** Of the next round. A small message can cause a large write. */
+  /**
+   * The maximum number of messages in the next round. It adapts, because a small message can cause
+   * a large write.
+   */
   #limit: number = ROUND.messages;
 
   constructor(parts: SenderParts) {
@@ -52,7 +58,7 @@ export class OutboxSender {
     this.#wake();
   }
 
-  /** On the meta shard: resolves when all shards have delivered the messages that they have now. */
+  /** Resolves when all shards have delivered their current messages. Runs on the meta shard. */
   async flushAll(): Promise<void> {
     const { host, links } = this.#parts;
     const others = host.routes.map.shards.filter((shard) => shard !== META);
@@ -60,7 +66,9 @@ export class OutboxSender {
     await this.#flushOn(others);
   }
 
-  /** The same for the shards that are running, as far as that is possible soon. */
+  /**
+   * Like flushAll(), but skips shards that are down, ignores errors, and gives up after a timeout.
+   */
   async catchUp(): Promise<void> {
     const { clock, links } = this.#parts;
     await within(
@@ -73,7 +81,7 @@ export class OutboxSender {
   async #flushOn(shards: readonly number[]): Promise<void> {
     const upgraded = shards.filter((shard) => !this.#parts.places.runsEarlierRelease(shard));
     await allEnded(upgraded.map((shard) => this.#service.call(shard, "flush")));
-    // Their messages can cause further ones here.
+    // Flush the local outbox last, because the other shards' messages can add to it.
     await this.#flush();
   }
 
@@ -109,7 +117,8 @@ export class OutboxSender {
     found.topics = { names, ready: async () => links.whenUp(META) };
     try {
       for (;;) {
-        // It uses no keys, so it need not lock any, however often it begins again.
+        // The round uses no keys, so it avoids FoundLocks.addTo(), which locks all keys after a few
+        // restarts.
         const plan = new KeyPlan(coordinator);
         plan.addShard(links.own);
         plan.addTopics(found.topics);
@@ -136,7 +145,8 @@ export class OutboxSender {
     for (const [key, value] of rows) {
       const message = readJson<OutboxMessage>(value);
       const namespaceId = "topic" in message ? message.namespaceId : globalTopics;
-      // A copy would create its topic in a namespace that was removed.
+      // Drop a "copy" message for a removed namespace, because applying it would create a topic
+      // there.
       const isOrphan = message.kind === "copy" && host.namespaces.pathOf(namespaceId) === undefined;
       if (!isOrphan) changes.add({ kind: "message", namespaceId, message });
       tx.checkRow(key);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 
-test("a topic that remembers no ids stores an id under each of its keys", async (t) => {
+test("a topic without deduplication stores the same id under each partition key", async (t) => {
   const world = await TopicShards.start(t);
   await world.divide("t", [0, 1, 2]);
   const stored = async (key: number) => {

@@ -1,4 +1,4 @@
-/** What the meta shard asks of the shards that have parts of a divided topic. */
+/** The calls that the meta shard makes to the shards of a divided topic. */
 import type { Service } from "../../cluster/links.ts";
 import type { Origin } from "../../models/events/dedup/known-id.ts";
 import type { Group } from "../../models/events/groups/group.ts";
@@ -6,27 +6,30 @@ import { movedAway } from "../../models/events/topics/topic.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
-/** Ids of events, as UTF-8 one after the other. */
+/** Event ids, concatenated as UTF-8, with the end offset of each. */
 export interface PackedIds {
   readonly bytes: Buffer;
   readonly ends: Uint32Array;
 }
 
-/** What must be the same on all shards, because ids of deliveries have it. */
+/** The fields of a group that must be equal on all shards, because delivery ids contain them. */
 export type GroupIdentity = Pick<Group, "id" | "moves">;
 
 export interface PartCalls {
-  /** The positions of the ids that would be duplicates. Undefined: the topic remembers none. */
+  /**
+   * Returns the positions of the ids that would be duplicates, or undefined if the topic does not
+   * deduplicate.
+   */
   known(topicId: number, ids: PackedIds): readonly number[] | undefined;
-  /** For each id, the event whose receipt a duplicate would get on this shard. */
+  /** Returns, for each id, the event whose receipt a duplicate would get on this shard. */
   origins(topicId: number, ids: PackedIds): readonly (Origin | undefined)[];
   /** The ids that have no event on this shard. */
   unknownIds(topicId: number, ids: readonly string[]): readonly string[];
-  /** Those that are not private, by name. */
+  /** Returns the topic's groups by name, without private groups. */
   groups(topicId: number): ReadonlyMap<string, GroupIdentity>;
-  /** Creates it if need be, without positions. */
+  /** Creates the group if it is missing, without positions in the partitions. */
   putGroup(topicId: number, name: string, group: GroupIdentity): void;
-  /** See GroupAdmin.refuseMistyped(). */
+  /** Throws if a new group's name looks like a typo. See GroupAdmin.refuseMistyped(). */
   refuseMistyped(topicId: number, name: string): void;
 }
 
@@ -38,7 +41,7 @@ export function offerParts({ links, model, shard, events }: TopicParts): Service
   };
   return links.offer<PartCalls>("topic parts", {
     known: async (_from, topicId, { bytes, ends }) => {
-      // Behind publishes that wait for the same.
+      // Queue behind the publishes that are waiting for backpressure, so that their ids are seen.
       const room = shard.room();
       if (room !== undefined) await room;
       const { ref, settings } = open(topicId);

@@ -1,7 +1,8 @@
 /**
- * A transaction's changes of events, on the shard of their topics. The model changes its memory
- * along with its rows, so they cannot be prepared as mutations. Preparing runs and undoes them,
- * to find errors. They are stored, and run again when the transaction is finished.
+ * Prepares and commits a transaction's event changes on the shard of their topics. The events model
+ * updates in-memory state along with its rows, so the changes cannot be prepared as mutations.
+ * Instead, preparing runs and undoes them to detect errors, and stores them. They run again when
+ * the transaction is finished.
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
@@ -33,19 +34,22 @@ const FINISHER = "events";
 const endOfTrial = new Error("The changes were only tried");
 
 export interface ChangeRequest {
-  /** The number of the coordinator in the process of the caller. */
+  /** The id of the coordinator within the calling process. */
   readonly client: number;
   readonly changes: readonly ShardChange[];
-  /** See Branch.tryClaim(). */
+  /**
+   * Whether the transaction already holds locks, and so must not wait for events. See
+   * Branch.tryClaim().
+   */
   readonly isLocked: boolean;
-  /** The caller gets applied(). */
+  /** Whether the results should be sent to the caller with applied(). */
   readonly wantsResults?: boolean;
 }
 
 export interface ChangeAnswer {
-  /** Of the transaction. */
+  /** The transaction's id. */
   readonly id: string;
-  /** The names that were not free. Nothing was done then. */
+  /** The locks that the transaction needs, if some were not free. In that case nothing was done. */
   readonly busy: StoredArea | undefined;
   readonly result?: ChangeResult | undefined;
 }
@@ -56,9 +60,9 @@ export interface ChangeCalls {
   /** Returns the result that the last change will have, and holds its topic. */
   foresee(request: ChangeRequest): ChangeAnswer;
   isKnown(topic: TopicRef, id: string): boolean;
-  /** To the coordinator, when the changes are durable. */
+  /** Sends the results to the coordinator once the changes are durable. */
   applied(id: string, results: readonly ChangeResult[]): void;
-  /** To the meta shard. */
+  /** Sends an audit entry to the meta shard. */
   audit(actor: Actor, entry: AuditEntry): void;
 }
 
@@ -70,7 +74,7 @@ export interface PreparingParts extends TopicParts {
 
 export class PreparedEvents {
   readonly service: Service<ChangeCalls>;
-  /** By shard and transaction: who waits for results in this process. */
+  /** The callbacks in this process that are waiting for results, by shard and transaction id. */
   readonly listeners = new Map<string, (results: readonly ChangeResult[]) => void>();
   readonly #parts: PreparingParts;
   readonly #trials = new Trials();
@@ -182,7 +186,10 @@ export class PreparedEvents {
     return results;
   }
 
-  /** Throws unless the result is what the client was told. */
+  /**
+   * Applies a change. Throws if its result differs from the result that the client has already
+   * received.
+   */
   #apply(tx: Transaction, change: ShardChange): ChangeResult {
     const { namespaceId: id, namespace: name, expected, foreseen } = change;
     if (name !== undefined) this.#parts.host.namespaces.check(tx, { id, name });
@@ -219,7 +226,10 @@ export class PreparedEvents {
   }
 }
 
-/** Without what changes as time passes, such as the state of a replaced event. */
+/**
+ * Returns a comparable form of a result, without fields that change over time, such as the state of
+ * a replaced event.
+ */
 function gist({ receipt, count, error }: ChangeResult): string {
   return String([receipt?.partition, receipt?.offset, receipt?.duplicate, count, error?.code]);
 }

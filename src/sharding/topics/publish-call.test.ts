@@ -22,7 +22,7 @@ test("the topics of a request are found in events and in their bytes", () => {
   assert.throws(() => topicsOf({ call: "publishBatchEncoded", args: [Buffer.from([0xff])] }));
 });
 
-test("shares have their events in order, and the options of the whole", () => {
+test("the parts of a split request keep the order of the events and the options", () => {
   const request = batchOf(events);
   const shares = sharesOf(request, eventsOf(request, 0), [1, 1, 2, 0, 1, 2]);
   assert.deepEqual(
@@ -34,7 +34,7 @@ test("shares have their events in order, and the options of the whole", () => {
   }
 });
 
-test("errors get their positions in the whole batch, and a failure fails it", async () => {
+test("errors get their positions in the whole batch, and a failed part fails the batch", async () => {
   const receipt = (index: number) => {
     const errors = [{ index, code: "INVALID_ARGUMENT", message: "" } as const];
     return Promise.resolve({ published: 1, duplicates: 0, errors, firstOffset: 3, lastOffset: 3 });

@@ -1,4 +1,4 @@
-/** A publish as plain data, whatever its form, and how it is divided among shards. */
+/** Represents any kind of publish request as plain data, and splits it among shards. */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { pushTo } from "../../base/maps.ts";
 import { allApplied } from "../../base/outcome.ts";
@@ -26,17 +26,20 @@ export type PublishCall = {
 
 export type Receipt = PublishReceipt | BatchReceipt;
 
-/** Events of a request that go to one place. */
+/** The events of a request that go to the same target. */
 export interface Share<Target> {
   readonly target: Target;
-  /** In the whole request. */
+  /** The positions of these events in the whole request. */
   readonly positions: readonly number[];
   readonly request: PublishCall;
 }
 
 const list = new EventList();
 
-/** Each once; what is no name is among them. Throws INVALID_ARGUMENT. */
+/**
+ * Returns the distinct topics of a request, including values that are not valid names. Throws
+ * INVALID_ARGUMENT.
+ */
 export function topicsOf({ call, args }: PublishCall): readonly unknown[] {
   if (call === "publish") return [args[0]?.topic];
   if (call === "publishBatch") {
@@ -74,12 +77,15 @@ function topicIn(event: FieldReader): readonly [start: number, end: number] {
       }
     }
   } catch {
-    // Whichever shard gets it says what is wrong with it.
+    // The shard that receives the malformed event reports the error.
   }
   return [start, end];
 }
 
-/** Its events, until the next call. Throws as the publish would. */
+/**
+ * Parses the request's events into a shared list, which is valid until the next call. Throws the
+ * errors that the publish would.
+ */
 export function eventsOf({ call, args }: PublishCall, now: number): EventList {
   if (call === "publish") list.encodeAll([args[0]], now);
   else if (call === "publishBatch") list.encodeAll(args[0], now);
@@ -93,7 +99,7 @@ export function eventsOf({ call, args }: PublishCall, now: number): EventList {
   return list;
 }
 
-/** `events` are those of the request, and `targets` has an entry for each. */
+/** Splits a request by target. `targets` has one entry for each of the request's `events`. */
 export function sharesOf<Target>(
   request: PublishCall,
   events: EventList,
@@ -123,7 +129,7 @@ function cut(request: PublishCall, events: EventList, positions: readonly number
 function batchOf(events: EventList, positions: readonly number[], options: Buffer): Buffer {
   const { bytes, start, end } = events;
   const sizeOf = (at: number): number => (end[at] as number) - (start[at] as number);
-  // A tag, and a length of up to five bytes.
+  // Each event needs a tag byte and a length of up to five bytes.
   const sizeMax = positions.reduce((sum, at) => sum + 6 + sizeOf(at), options.length);
   const batch = Buffer.allocUnsafe(sizeMax);
   batch.set(options);
@@ -138,7 +144,7 @@ function batchOf(events: EventList, positions: readonly number[], options: Buffe
   return batch.subarray(0, length);
 }
 
-/** The outcome of the whole request, once all shares have ended. */
+/** Waits for all parts of a split request, and merges their receipts. */
 export async function joinShares(
   shares: readonly Pick<Share<unknown>, "positions">[],
   sent: readonly Promise<Receipt>[],

@@ -1,6 +1,7 @@
 /**
- * In each process: sends events to the shards of their partitions. Those of a divided topic go
- * through the meta shard if their ids could be on another shard: see checked-publishes.ts.
+ * Sends published events from any process to the shards of their partitions. Events of a divided
+ * topic go through the meta shard if their ids could exist on another shard (see
+ * checked-publishes.ts).
  */
 import { META } from "../../cluster/slot-map.ts";
 import { eventError } from "../../models/events/messages/event-error.ts";
@@ -15,14 +16,14 @@ import { isNewTopic, shardOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
-/** A shard, or a topic whose events the meta shard is to check. */
+/** A shard number, or a topic whose events the meta shard must check for duplicates. */
 type Target = number | TopicPlace;
 
 export interface RouterParts {
   readonly clock: Clock;
   readonly routes: TopicRoutes;
   readonly places: SharedPlaces;
-  /** See NewTopics.create(). */
+  /** Creates missing topics. See NewTopics.create(). */
   readonly create: (refs: readonly TopicRef[]) => Promise<void>;
   readonly check: (topic: TopicPlace, request: PublishCall) => Promise<Receipt>;
 }
@@ -34,9 +35,15 @@ export interface Sender {
 
 export class PublishRouter {
   readonly #parts: RouterParts;
-  /** By topic: requests that are being checked. Later ones must not overtake them. */
+  /**
+   * The number of requests that the meta shard is checking, by topic id. Later requests must not
+   * overtake them.
+   */
   readonly #checking = new Map<number, number>();
-  /** By namespace and name: the last request that waits for new topics, for the same reason. */
+  /**
+   * The last request that is waiting for a topic to be created, by namespace and topic name. Later
+   * requests must not overtake it.
+   */
   readonly #waiting = new Map<string, Promise<unknown>>();
 
   constructor(parts: RouterParts) {
@@ -85,7 +92,8 @@ export class PublishRouter {
         return typeof target === "number" ? send(target, own) : this.#check(target, own);
       });
       (receipt = joinShares(shares, sent)).catch(() => {});
-      // A check may need a move, which waits for the calls that run.
+      // Leave out the checked parts: a check may need a move, which waits for running calls and
+      // would deadlock.
       return Promise.allSettled(sent.filter((_, at) => typeof shares[at]?.target === "number"));
     });
     return receipt as Promise<Receipt>;
@@ -111,7 +119,7 @@ export class PublishRouter {
     return sharesOf(request, events, targets);
   }
 
-  /** Undefined: it depends on the event. */
+  /** Returns the target for all events of the topic, or undefined if it depends on the event. */
   #targetOf(topic: TopicPlace | undefined): Target | undefined {
     if (topic !== undefined && this.#checking.has(topic.id)) return topic;
     if (topic?.homes === undefined) return shardOf(topic);
@@ -133,7 +141,7 @@ export class PublishRouter {
   }
 }
 
-/** The topic of each event. Undefined: it is new, or the event is not valid. */
+/** Returns the topic of each event, or undefined for an invalid event or a new topic. */
 function topicsOfEvents(events: EventList, topics: readonly (TopicPlace | undefined)[]) {
   const { bytes, count, error, topicStart, topicEnd } = events;
   const byName = new Map(topics.map((topic) => [topic?.name, topic]));

@@ -1,9 +1,10 @@
 /**
- * The changes of events in one transaction, in the process of its coordinator. They are routed only
- * at commit, which a move waits for, so a move causes no conflict.
+ * Collects the event changes of one transaction, in its coordinator's process. They are routed only
+ * at commit, and topic moves wait for commits, so a move causes no conflict.
  *
- * A transaction that holds locks must not wait for a move or for held events: their end may depend
- * on its keys. It begins again instead, and waits before it takes its locks (found-locks.ts).
+ * A transaction that holds key locks must not wait for a move or for held events, because these may
+ * in turn be waiting for its keys. It restarts instead, and waits before it takes its locks
+ * (found-locks.ts).
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -41,7 +42,7 @@ import type { TopicPlace } from "./topic-place.ts";
 import type { PlacementCalls } from "./topic-placer.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
-/** As for the writes of any interactive transaction. */
+/** The maximum size of the changes, which equals the write limit of any interactive transaction. */
 const BYTES_MAX = 64 * 1024 * 1024;
 
 export interface ChangesParts extends TopicParts {
@@ -53,10 +54,10 @@ export interface ChangesParts extends TopicParts {
 
 export interface AddedChange {
   readonly change: TopicChange;
-  /** The commit waits for its results. */
+  /** Whether the commit waits for this change's results. */
   wantsResult?: boolean;
   isForeseen?: boolean;
-  /** By shard. */
+  /** The result from each shard. */
   readonly results: Map<number, ChangeResult>;
 }
 
@@ -69,9 +70,9 @@ export class RoutedChanges implements Deferred {
   readonly #isUpgrading: boolean;
   readonly #names: TopicNeeds["names"];
   readonly #added: AddedChange[] = [];
-  /** Their topics must be in place too, but they are not sent. */
+  /** Changes that are not sent, but whose topics must also be ready at commit. */
   readonly #mentioned: TopicChange[] = [];
-  /** The rows that name its new batches. */
+  /** The keys of the name rows of the batches that this transaction creates. */
   readonly #batches = new Set<Key>();
   readonly #awaited: { shard: number; link: unknown; name: string; heard: Promise<true> }[] = [];
   #bytes = 0;
@@ -95,7 +96,7 @@ export class RoutedChanges implements Deferred {
     return added;
   }
 
-  /** On the meta shard. Does nothing if the batch exists. */
+  /** Adds the changes that create a batch, unless it already exists. Runs on the meta shard. */
   addBatch(namespaceId: number, batch: BatchInput): void {
     const {
       shard: { tip, now },
@@ -136,7 +137,10 @@ export class RoutedChanges implements Deferred {
     return (await asked.catch((error: unknown) => this.#fail(error))).includes(true);
   }
 
-  /** Finds the results of the newest change now. The commit fails unless they stay true. */
+  /**
+   * Computes the results of the newest change before the commit. The commit fails if the actual
+   * results differ.
+   */
   async foresee(added: AddedChange): Promise<void> {
     const name = topicNameOf(added.change);
     const related = this.#added.filter(({ change }) => (topicNameOf(change) ?? name) === name);
@@ -189,7 +193,7 @@ export class RoutedChanges implements Deferred {
     const sent = Array.from(shares, async ([shard, own]) => {
       if (this.#isLocked) await this.#coordinator.join(shard);
       const answer = this.#call(shard, "atCommit", own);
-      // The request to prepare can follow at once.
+      // Do not wait for the reply, so that the prepare request can follow immediately.
       if (!this.#isLocked) return void answer.catch(() => {});
       const name = `${shard} ${(await answer).id}`;
       if (!own.some(([{ wantsResult }]) => wantsResult)) return undefined;
@@ -223,7 +227,10 @@ export class RoutedChanges implements Deferred {
     );
   }
 
-  /** Offsets are assigned only when a shard finishes, so they can be lost with its process. */
+  /**
+   * Waits for the shards' results. Offsets are assigned only when a shard finishes the transaction,
+   * so they can be lost if its process stops.
+   */
   async #results(): Promise<void> {
     const { clock, links } = this.#parts;
     for (const { shard, link, heard } of this.#awaited) {
@@ -233,7 +240,10 @@ export class RoutedChanges implements Deferred {
     }
   }
 
-  /** Undefined: a topic must first come to one shard. */
+  /**
+   * Groups the changes by shard. Returns undefined if a topic must first be consolidated on one
+   * shard.
+   */
   #shares(some: readonly AddedChange[]): Shares | undefined {
     const shares: Shares = new Map();
     for (const added of some) {

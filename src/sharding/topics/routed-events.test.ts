@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 import { bytesField, varintField } from "../../base/protobuf.ts";
 
-test("a batch of bytes is divided among the shards, with its options", async (t) => {
+test("an encoded batch is split among the shards, with its options", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("a", 1);
   await world.create("b", 2);
@@ -41,7 +41,7 @@ test("a batch of bytes is divided among the shards, with its options", async (t)
   ]);
 });
 
-test("lists and figures have only the topics of the namespace that may be seen", async (t) => {
+test("lists and statistics include only the visible topics of the namespace", async (t) => {
   const world = await TopicShards.start(t);
   const engine = world.all.engine(0);
   await world.done(engine.namespaces.create("shop"));

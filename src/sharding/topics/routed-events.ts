@@ -1,4 +1,4 @@
-/** The operations on events that need code to be routed from the meta shard. */
+/** Implements the event operations that need custom routing on the meta shard. */
 import { allApplied } from "../../base/outcome.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { awaitResult, endsWait } from "../../engine/events/await-result.ts";
@@ -32,12 +32,15 @@ export interface RoutingParts extends DirectParts, Pick<DividedParts, "topicPart
   readonly outboxes: Pick<OutboxSender, "catchUp">;
 }
 
-/** A signal cannot reach another process, so a wait there ends by itself. */
+/**
+ * The longest single wait on another shard. An abort signal cannot reach another process, so the
+ * wait must time out.
+ */
 const REMOTE_WAIT_MS_MAX = 5_000;
 
 type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
 
-/** Has a method for each operation whose row says `at: "custom"`. */
+/** Has a method for each operation that the operation table marks with `at: "custom"`. */
 export class RoutedEvents extends DirectEvents {
   readonly #parts: RoutingParts;
 
@@ -56,17 +59,18 @@ export class RoutedEvents extends DirectEvents {
 
   async deleteTopic(name: string) {
     const isElsewhere = this.#find(name)?.isWhole === false;
-    // Children of batches that have ended must not count as deleted.
+    // Deliver the outboxes first, so that finished children of batches are not counted as deleted.
     if (isElsewhere) await this.#parts.outboxes.catchUp();
     const wasThere = await this.local.deleteTopic(name);
-    // No process may send the events of its successor to its shards.
+    // Wait until all processes know of the deletion, so that none routes a new topic of this name
+    // to the old shards.
     if (isElsewhere) await this.#parts.links.heard();
     return wasThere;
   }
 
   async limitGroup(...args: ArgumentsOf<"limitGroup">) {
     const topic = this.#find(args[1]);
-    // Limits are for all partitions together.
+    // Group limits apply across all partitions, so they need the topic on one shard.
     const isLimited = Object.keys(args[2] ?? {}).length > 0;
     if (topic?.homes !== undefined && isLimited) await this.#parts.placer.gather(topic);
     return this.at(args[1], "limitGroup", args);
@@ -104,7 +108,10 @@ export class RoutedEvents extends DirectEvents {
     return this.at(name, "configureTopic", [name, settings]);
   }
 
-  /** A client that has seen the end of a child must find it counted. */
+  /**
+   * Delivers the outboxes first, so that a client that has seen a child finish finds it counted in
+   * the batch.
+   */
   async getBatch(...args: ArgumentsOf<"getBatch">) {
     await this.#parts.outboxes.catchUp();
     return this.local.getBatch(...args);
@@ -116,7 +123,10 @@ export class RoutedEvents extends DirectEvents {
     return this.local.listBatchChildren(...args);
   }
 
-  /** Only the read is a routed call: a move waits for those, but ends the wait. */
+  /**
+   * Waits for an event's result. Only the reads count as routed calls, which a move waits for; a
+   * move ends the wait instead.
+   */
   result(...[name, id, options = {}]: ArgumentsOf<"result">) {
     const read = () => this.at(name, "result", [name, id]);
     return awaitResult(this.scope.parts.options.clock, options, async (leftMs) => {
@@ -189,7 +199,10 @@ export class RoutedEvents extends DirectEvents {
     return this.scope.namespaceId();
   }
 
-  /** What is no name is refused on the meta shard. */
+  /**
+   * Looks up a topic. An invalid name returns undefined, so the call runs on the meta shard, which
+   * rejects it.
+   */
   #find(name: unknown): Topic | undefined {
     if (typeof name !== "string") return undefined;
     return this.#parts.model.catalog.find(topicRef(this.#namespaceId, name));
@@ -208,7 +221,10 @@ export class RoutedEvents extends DirectEvents {
     return done.finally(() => this.#parts.placer.settled([ref]));
   }
 
-  /** `own` has checked the options, and says so if the topic does not exist. */
+  /**
+   * Returns a routed replay. The local replay `own` has validated the options, and reports the
+   * error if the topic does not exist.
+   */
   #replay<Event>(
     own: AsyncIterable<Event>,
     options: ReplayOptions,
@@ -222,7 +238,10 @@ export class RoutedEvents extends DirectEvents {
     };
   }
 
-  /** Of the meta shard, and of the others for the topics there that may be seen. */
+  /**
+   * Runs a call on the meta shard, and on every other shard that has visible topics of the
+   * namespace.
+   */
   #everywhere<Name extends CallName>(name: Name, args: ArgumentsOf<Name>) {
     const { routes, model, calls, links } = this.#parts;
     return routes.run({ topics: () => undefined }, async () => {
@@ -246,7 +265,10 @@ export class RoutedEvents extends DirectEvents {
     });
   }
 
-  /** In the order of the topics on the meta shard; of a divided one each part by itself. */
+  /**
+   * Collects a listing from all shards, in the meta shard's order of topics. The parts of a divided
+   * topic are not merged.
+   */
   async #list<Name extends Listing>(name: Name, args: ArgumentsOf<Name>) {
     type Item = ResultOf<Name>[number];
     const [own, others] = await this.#everywhere(name, args);
@@ -263,7 +285,9 @@ export class RoutedEvents extends DirectEvents {
   }
 }
 
-/** The others are known to the meta shard. */
+/**
+ * The counts that are summed over all shards. The meta shard knows the remaining counts by itself.
+ */
 export const countsOfShards = [
   "subscriptions",
   "schedules",

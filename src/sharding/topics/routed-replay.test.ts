@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 
-test("a replay comes in pages, and says so if its topic moves", async (t) => {
+test("a replay arrives in pages, and fails with a clear error if its topic moves", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   await world.publish("t", 2_500);
@@ -23,7 +23,7 @@ test("a replay comes in pages, and says so if its topic moves", async (t) => {
   await assert.rejects(world.done(paused), /Replay ended: its topic has moved/);
 });
 
-test("the partitions of a divided topic come in the order of time, and at one pace", async (t) => {
+test("the partitions of a divided topic are replayed in time order, at a common pace", async (t) => {
   const world = await TopicShards.start(t);
   await world.divide("t", [0, 1, 2, 1]);
   const { time } = world.all;

@@ -1,6 +1,7 @@
 /**
- * A replay of a topic on any shards. Those of a divided topic are merged here, and paced here. It
- * fails if its topic moves, which none does by itself meanwhile.
+ * Replays a topic from any shards. The events of a divided topic are merged and paced in this
+ * process. A replay fails if its topic moves, so the balancer does not move topics that are being
+ * replayed.
  */
 import { CronosError } from "../../base/errors.ts";
 import { scheduleTime } from "../../models/events/messages/schedule-time.ts";
@@ -11,7 +12,7 @@ import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import type { StreamParts } from "./routed-subscription.ts";
 import { homesOf, shardsOf } from "./topic-place.ts";
 
-/** What a shard has sent. An empty page is its end. */
+/** The current page from one shard. An empty page means that the shard has no more events. */
 interface Source {
   readonly shard: number;
   page: readonly EncodedEvent[];
@@ -25,11 +26,11 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
   readonly #options: ReplayOptions;
   readonly #convert: (event: EncodedEvent) => Event;
   readonly #id: number;
-  /** From the first page to the end. */
+  /** The topic and its location when the replay began. It is set only while the replay runs. */
   #begun: (Pick<Topic, "homes"> & { topic: Topic; shards: readonly number[] }) | undefined;
   #sources: Source[] = [];
   #left: number;
-  /** With a pace: when the first event came, and its schedule time. */
+  /** The time at which a paced replay returned its first event, and that event's schedule time. */
   #start: { readonly monotonic: number; readonly time: number } | undefined;
   #wakeUp: (() => void) | undefined;
   #isOver = false;
@@ -104,7 +105,7 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
     const begun = this.#begun;
     const now = begun && model.catalog.byId(begun.topic.id);
     if (now === undefined || (now === begun?.topic && now.homes === begun.homes)) return;
-    // A follower reads its catalog again and again.
+    // A follower keeps reloading its catalog, so compare the locations by value.
     if (isCopy === true && String(homesOf(now)) === String(begun && homesOf(begun.topic))) return;
     throw new CronosError("UNAVAILABLE", "Replay ended: its topic has moved to another shard");
   }

@@ -4,7 +4,7 @@ import { TopicShards } from "../../../test/support/spread-topics.ts";
 
 const idsOf = (count: number, from = 0) => Array.from({ length: count }, (_, n) => `t-${from + n}`);
 
-test("a consumer notices no move: it keeps what it has, and its credits", async (t) => {
+test("a consumer keeps its deliveries and its credits across a move", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 0);
   await world.publish("t", 12);
@@ -24,12 +24,12 @@ test("a consumer notices no move: it keeps what it has, and its credits", async 
   await world.pass(20);
   assert.deepEqual([inbox.ids, other.inbox.ids], [[...idsOf(3), ...idsOf(3, 4)], ["t-3"]]);
   assert.deepEqual([...inbox.told, ...other.inbox.told], []);
-  // Only what a handler has can time out.
+  // Only a delivery that a handler is processing can time out.
   await world.pass(31_000);
   assert.equal(inbox.told.filter((each) => each.endsWith("acknowledged in time")).length, 1);
 });
 
-test("a delivery of several events that is still out is taken back, and comes again", async (t) => {
+test("an unsettled delivery of several events is revoked and redelivered", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   await world.publish("t", 4);
@@ -46,7 +46,7 @@ test("a delivery of several events that is still out is taken back, and comes ag
   assert.equal(await world.done(subscription.ack(inbox.deliveries[1]?.deliveryId ?? "")), 4);
 });
 
-test("a private subscription goes on behind what it got, after a move or a kill", async (t) => {
+test("a private subscription resumes after its last event, after a move or a kill", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 0);
   await world.publish("t", 1);
@@ -65,7 +65,7 @@ test("a private subscription goes on behind what it got, after a move or a kill"
   assert.deepEqual((await world.subscribe({ topic: "t", resumeId })).inbox.ids, ["t-7"]);
 });
 
-test("a consumer that can come back is told to; others if the shard stays away", async (t) => {
+test("a consumer that can reconnect is asked to; others end only if the shard stays down", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   const returning = await world.subscribe({
@@ -85,7 +85,7 @@ test("a consumer that can come back is told to; others if the shard stays away",
   assert.match(plain.inbox.told.join(), /^paused: Shard 1 is not running/);
 });
 
-test("a subscription that is closed during a move is no member afterwards", async (t) => {
+test("a subscription that is closed during a move is not a member afterwards", async (t) => {
   const world = await TopicShards.start(t, { delayMsMax: 2 });
   await world.create("t", 1);
   for (let ms = 0; ms < 30; ms++) {
@@ -101,7 +101,7 @@ test("a subscription that is closed during a move is no member afterwards", asyn
   }
 });
 
-test("what is said about deliveries during a move finds them with their consumer", async (t) => {
+test("calls on deliveries during a move still find the deliveries", async (t) => {
   const world = await TopicShards.start(t, { delayMsMax: 2 });
   const { events } = world;
   await world.done(events.configureTopic("t", { partitions: 1, retryBackoffMs: 0 }));
@@ -131,7 +131,7 @@ test("what is said about deliveries during a move finds them with their consumer
   }
 });
 
-test("a private subscriber keeps its deliveries, and each keeps its time", async (t) => {
+test("a private subscriber keeps its deliveries and their deadlines", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 0);
   await world.publish("t", 3);

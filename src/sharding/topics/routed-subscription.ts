@@ -1,9 +1,9 @@
 /**
- * A subscription to a topic on any shards, with a *leg* on each. It goes on where the topic is:
- * after a move with all that its consumer has, and after the end of a process as a consumer that
- * connects again would.
+ * A subscription to a topic on any shards, made of one per-shard subscription on each. It follows
+ * the topic: after a move it keeps all of its consumer's deliveries, and after a process restart it
+ * resumes like a consumer that reconnects.
  *
- *   joining ──▶ joined ──partitions move, or a link ends──▶ joining … ──▶ over
+ *   joining ──▶ joined ──partitions move, or a link closes──▶ joining … ──▶ ended
  */
 import { toCronosError } from "../../base/errors.ts";
 import { shardDown } from "../../cluster/links.ts";
@@ -45,7 +45,7 @@ interface Wanted {
   readonly options: EncodedSubscribeOptions;
   readonly subscriber: EncodedSubscriber;
   readonly events: Pick<EncodedEventsApi, "settleEncoded">;
-  /** It takes the warning of its leg. */
+  /** Whether a warning from a shard is passed on to the subscriber. */
   readonly isWarned: boolean;
 }
 
@@ -54,11 +54,11 @@ export class RoutedSubscription implements EncodedSubscription {
   warning?: string;
   readonly #parts: StreamParts;
   readonly #wanted: Wanted;
-  /** By shard. */
+  /** The per-shard subscriptions, by shard. */
   readonly #legs = new Map<number, Leg>();
   readonly #queue: DeliveryQueue;
   #joining: Promise<void> | undefined;
-  /** What legs had whose shards have closed the topic. */
+  /** The combined member state from the shards that have closed the topic for a move. */
   #moved: MovedMember | undefined;
   #topicId: number | undefined;
   #isOver = false;
@@ -119,7 +119,10 @@ export class RoutedSubscription implements EncodedSubscription {
     return this.#queue.passedId;
   }
 
-  /** A meta shard of the earlier release must be the only leg, and finds the topic itself. */
+  /**
+   * Whether this process subscribes directly on the topic's shards. A meta shard of the previous
+   * release must route the subscription itself.
+   */
   get #isDirect(): boolean {
     return !this.#parts.places.runsEarlierRelease(META);
   }
@@ -150,11 +153,11 @@ export class RoutedSubscription implements EncodedSubscription {
     });
   }
 
-  /** On the shards that lack one. */
+  /** Opens a per-shard subscription on each of the topic's shards that has none yet. */
   async #addLegs(options: EncodedSubscribeOptions): Promise<void> {
     const topic = this.#topic();
     const { moved } = options;
-    // Without it no topic is known here.
+    // Without a link to the meta shard, this process knows no topics.
     if (!this.#parts.links.to(META)) throw shardDown(META);
     if (this.#isDirect && this.#topicId !== undefined && topic?.id !== this.#topicId) {
       return this.#end(`Topic ${options.topic} was deleted`);
@@ -216,7 +219,10 @@ export class RoutedSubscription implements EncodedSubscription {
     return this.#queue.hear(from, news);
   }
 
-  /** A move closes the topic on its source and its target, before either opens it again. */
+  /**
+   * Saves the state of a per-shard subscription that a move has closed, and schedules one rejoin. A
+   * move closes the topic on both its source and its target before either reopens it.
+   */
   #hasMoved(leg: Leg, member: MovedMember): void {
     const before = this.#moved;
     const { routes, links } = this.#parts;
@@ -231,7 +237,7 @@ export class RoutedSubscription implements EncodedSubscription {
       const moved = this.#moved;
       this.#moved = undefined;
       if (moved === undefined) return undefined;
-      // A process may have ended meanwhile; the move does not wait for the next one.
+      // A process may have stopped meanwhile, and the move must not wait for its restart.
       const down = shardsOf(this.#topic(), options.partition).find((shard) => !links.to(shard));
       return down === undefined ? this.#addLegs({ ...options, moved }) : this.#lost(down);
     };
@@ -240,12 +246,13 @@ export class RoutedSubscription implements EncodedSubscription {
 
   #lost(shard: number): void {
     const { heldIds, resumeId } = this.#wanted.options;
-    // Such a consumer connects again, and knows better what its handlers have, or have had.
+    // A consumer that passes these options reconnects by itself, and knows best which events its
+    // handlers have received.
     const comesBack = heldIds !== undefined || resumeId !== undefined;
     if (comesBack || this.#isOver || this.#parts.links.isClosed) {
       return this.#end(`The process of shard ${shard} has ended`, { isPassing: true });
     }
-    // A restart forgets a topic that only consumers have named.
+    // A restart of the meta shard loses a topic that has only consumers, so its id may change.
     if (shard === META) this.#topicId = undefined;
     this.#dropLegs();
     this.#queue.clear();
@@ -257,7 +264,7 @@ export class RoutedSubscription implements EncodedSubscription {
     this.#isOver = true;
     this.#queue.close();
     const { service } = this.#parts.streams;
-    // If the topic moves just now, it is left where it arrives.
+    // If the topic is moving, the subscription must also be closed on the new shard.
     for (const left = new Set<Leg>(); ;) {
       while (this.#joining !== undefined) await this.#joining;
       const legs = [...this.#legs.values()].filter((leg) => !left.has(leg));

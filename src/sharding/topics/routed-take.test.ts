@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 
-test("a take waits through moves, and what it took stays with its client", async (t) => {
+test("a take keeps waiting across moves, and its deliveries stay with its client", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 0);
   const take = (waitMs: number) =>
@@ -24,7 +24,7 @@ test("a take waits through moves, and what it took stays with its client", async
   );
 });
 
-test("of a divided topic it takes from all shards, and never more than it asks for", async (t) => {
+test("a take from a divided topic uses all shards, and never exceeds its count", async (t) => {
   const world = await TopicShards.start(t);
   await world.divide("t", [0, 1, 2]);
   const take = (count: number, waitMs: number) => {

@@ -11,7 +11,10 @@ import type { TopicPlace } from "./topic-place.ts";
 
 const notNow = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
 
-/** Undefined: the topic was closed before anything came. */
+/**
+ * The deliveries of a take, or undefined if the topic moved first and the take must be routed
+ * again.
+ */
 type Taken = readonly EncodedDelivery[] | undefined;
 
 export function routedTake(parts: StreamParts, options: TakeOptions): EncodedTake {
@@ -24,7 +27,7 @@ class RoutedTake implements EncodedTake {
   readonly #options: TakeOptions;
   readonly #id: number;
   readonly #until: number;
-  /** Those that are asked now. */
+  /** The shards with a request in flight. */
   readonly #shards = new Set<number>();
   #isCancelled = false;
 
@@ -60,7 +63,10 @@ class RoutedTake implements EncodedTake {
     }
   }
 
-  /** What the shards of a divided topic have now. Each has its turn to be the first. */
+  /**
+   * Takes the events that are ready on the shards of a divided topic. It starts at a random shard
+   * for fairness.
+   */
   async #collect(topic: TopicPlace | undefined): Promise<Taken> {
     if (topic?.homes === undefined) return undefined;
     const { count, group } = this.#options;
@@ -79,7 +85,10 @@ class RoutedTake implements EncodedTake {
     return taken;
   }
 
-  /** Waits on all of them. What comes at once from several, and is too much, goes back. */
+  /**
+   * Waits on all of the topic's shards for the first event. If several deliver at once, the excess
+   * events are returned.
+   */
   async #first(topic: TopicPlace): Promise<Taken> {
     const { calls, namespaceId } = this.#parts;
     const shards = shardsOf(topic);
@@ -91,7 +100,7 @@ class RoutedTake implements EncodedTake {
       if (taken.length < this.#options.count) taken.push(delivery);
       else {
         const place = { shard: shards[at] as number, namespaceId };
-        // Otherwise it comes again when its time is over.
+        // If this call fails, the event is redelivered after its acknowledgement timeout.
         calls.call(place, "settleEncoded", [delivery.deliveryId, notNow]).catch(() => {});
       }
     }

@@ -4,7 +4,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { StreamParts } from "./routed-subscription.ts";
 import { shardsOf } from "./topic-place.ts";
 
-/** The result ends it. */
+/** Starts the watch, and returns a function that stops it. */
 export function routedWatch(
   { routes, streams, model, links }: Omit<StreamParts, "namespaceId">,
   topicId: number,

@@ -16,7 +16,10 @@ export function offerWebhooks({ links, webhooks: { own } }: TopicParts): Service
   });
 }
 
-/** On the meta shard. */
+/**
+ * Returns the meta shard's webhook store, which routes each call to the shard of the webhook's
+ * topic.
+ */
 export function routedWebhooks(parts: RoutingParts, service: Service<WebhookStore>): WebhookStore {
   const { routes, places, placer, links } = parts;
   const finder = (place: WebhookPlace) => () => places.find(place.namespaceId, place.topic);

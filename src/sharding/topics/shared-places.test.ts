@@ -4,7 +4,7 @@ import { TopicShards } from "../../../test/support/spread-topics.ts";
 
 const event = (id: string) => ({ topic: "t", id, payload: "x" });
 
-test("any process publishes to a topic wherever that is, also while it moves", async (t) => {
+test("any process publishes to a topic on any shard, even while the topic moves", async (t) => {
   const world = await TopicShards.start(t, { delayMsMax: 3 });
   await world.create("t", 0);
   const offsets: Promise<{ offset: number }>[] = [];
@@ -22,7 +22,7 @@ test("any process publishes to a topic wherever that is, also while it moves", a
   assert.deepEqual(stored, [...offsets.keys()]);
 });
 
-test("a topic that is made again gets its events, and not its deleted namesake", async (t) => {
+test("events go to a recreated topic, not to the deleted topic of the same name", async (t) => {
   const world = await TopicShards.start(t, { delayMsMax: 5 });
   await world.create("t", 1);
   const again = world.events.deleteTopic("t").then(() => world.eventsAt(2).publish(event("1")));
@@ -31,7 +31,7 @@ test("a topic that is made again gets its events, and not its deleted namesake",
   assert.equal(world.shardOf("t"), 0);
 });
 
-test("a process that starts again learns the places, and waits for the meta shard", async (t) => {
+test("a restarted process learns the topic locations, and waits for the meta shard", async (t) => {
   const world = await TopicShards.start(t);
   await world.divide("t", [1, 2]);
   await world.all.restart(2);

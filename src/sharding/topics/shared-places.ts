@@ -1,8 +1,9 @@
 /**
- * Lets all processes know the topics and their places, so that each can send its clients' events
- * straight to their shards. The meta shard tells the others, and holds their calls during a move.
+ * Copies the names and locations of all topics to every process, so that each can send its clients'
+ * events directly to the right shard. The meta shard announces changes, and holds the processes'
+ * calls during a move.
  *
- * A process that has missed something is refused by the shard that it asks: see movedAway().
+ * A process that has missed an update is refused by the shard that it calls: see movedAway().
  */
 import { outcomeOf } from "../../base/outcome.ts";
 import type { Service } from "../../cluster/links.ts";
@@ -15,20 +16,23 @@ import { placeOf, shardsOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";
 import type { Held, TopicRoutes } from "./topic-routes.ts";
 
-/** How long a process that does not answer is waited for. */
+/** How long a move waits for a process that does not reply. */
 const DRAIN_MS_MAX = 2_000;
 
 type Hold = readonly [topicId: number, what: Held] | undefined;
 
 interface Calls {
-  /** The earlier release sends no key of delivery ids, and gets no upgraded() in return. */
+  /**
+   * Replaces all locations. `key` is the key for delivery ids; the previous release omits it, and
+   * gets no upgraded() in return.
+   */
   all(places: readonly TopicPlace[], key?: Uint8Array): void;
   upgraded(): void;
   put(place: TopicPlace): void;
   remove(topicId: number): void;
   hold(hold: Hold): void;
   drained(topicId: number): void;
-  /** These shards had closed the topic that is held, and have opened it again. */
+  /** Makes subscriptions rejoin the held topic, which these shards have closed and reopened. */
   rejoin(shards: readonly number[]): void;
   ping(): void;
   /** Resolves when the caller knows the topic, if it exists. */
@@ -41,10 +45,10 @@ export class SharedPlaces {
   readonly #parts: TopicParts;
   readonly #routes: TopicRoutes;
   readonly #service: Service<Calls>;
-  /** The copies; the meta shard has its catalog instead. */
+  /** This process's copy of the locations. The meta shard uses its catalog instead. */
   readonly #byId = new Map<number, TopicPlace>();
   readonly #byName = new Map<string, TopicPlace>();
-  /** The copies from before the meta shard went down, until it sends new ones. */
+  /** The locations from before the meta shard went down, kept until it sends new ones. */
   readonly #former = new Map<number, TopicPlace>();
   readonly #upgraded = new Set<number>();
   #hold: Hold;
@@ -68,7 +72,8 @@ export class SharedPlaces {
       hold: (_from, hold) => (hold === undefined ? routes.release() : routes.hold(...hold)),
       drained: (_from, topicId) => routes.drained(topicId),
       rejoin: async (_from, shards) => {
-        // Their notices to the subscriptions come over other links than this call.
+        // Ping the shards first, because their "moved" messages travel on other links and may not
+        // have arrived yet.
         await Promise.allSettled(shards.map((each) => this.#service.call(each, "ping")));
         await routes.runAhead();
       },
@@ -105,29 +110,37 @@ export class SharedPlaces {
     return links.own === META ? model.catalog.byId(topicId) : this.#byId.get(topicId);
   }
 
-  /** For checking permissions, also while the meta shard restarts. */
+  /** Returns a topic's name for permission checks, even while the meta shard restarts. */
   lastKnown(topicId: number): Pick<TopicPlace, "name" | "namespaceId"> | undefined {
     return this.byId(topicId) ?? this.#former.get(topicId);
   }
 
-  /** During a rolling upgrade. Known only between the meta shard and another shard. */
+  /**
+   * Returns whether a shard still runs the previous release. Either this shard or `shard` must be
+   * the meta shard.
+   */
   runsEarlierRelease(shard: number): boolean {
     const { links, isCopy } = this.#parts;
     if (shard === links.own || isCopy === true) return false;
     return links.to(shard) !== undefined && !this.#upgraded.has(shard);
   }
 
-  /** Some node runs the earlier release, and could become the leader of any shard. */
+  /**
+   * Whether some node runs the previous release. Such a node could become the leader of any shard.
+   */
   get isUpgrading(): boolean {
     return this.#parts.links.olderNode !== undefined || this.runsEarlierRelease(META);
   }
 
-  /** Resolves when this process has heard all that the meta shard has told until now. */
+  /** Resolves when this process has received everything that the meta shard has sent so far. */
   async catchUp(): Promise<void> {
     await this.#service.call(META, "ping");
   }
 
-  /** Whether a call on an unknown topic was refused because that was created on another shard. */
+  /**
+   * Returns whether a call on an unknown topic was refused because the topic has just been created
+   * on another shard.
+   */
   async wasCreated(ref: TopicRef, error: unknown): Promise<boolean> {
     const isRefused = outcomeOf(error) === "moved";
     if (!isRefused || this.isUpgrading) return false;
@@ -135,7 +148,7 @@ export class SharedPlaces {
     return this.find(namespaceOf(ref), nameOf(ref)) !== undefined;
   }
 
-  /** This and the rest are for the meta shard. */
+  /** Announces a topic's new location or its removal to all processes. Runs on the meta shard. */
   changed(topicId: number): void {
     const topic = this.byId(topicId);
     this.version++;
@@ -145,14 +158,17 @@ export class SharedPlaces {
     }
   }
 
-  /** In all processes; undefined ends it. */
+  /**
+   * Makes all processes hold calls on a topic, or releases the hold if `hold` is undefined. Runs on
+   * the meta shard.
+   */
   hold(hold: Hold): void {
     if (String(hold) === String(this.#hold)) return;
     this.#hold = hold;
     for (const each of [META, ...this.#parts.links.others]) this.#service.tell(each, "hold", hold);
   }
 
-  /** Resolves when the calls about the topic are over that run now, in all processes. */
+  /** Resolves when the calls that are now running on the topic have finished in all processes. */
   async drained(topicId: number): Promise<void> {
     const { links, clock } = this.#parts;
     const others = links.others.map((other) => this.#service.call(other, "drained", topicId));
@@ -160,7 +176,10 @@ export class SharedPlaces {
     await Promise.all([own, within(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
   }
 
-  /** Resolves when the subscriptions of all processes have followed the topic that is held. */
+  /**
+   * Resolves when the subscriptions of all processes have rejoined the held topic at its new
+   * location.
+   */
   async rejoined(shards: readonly number[]): Promise<void> {
     const { links, clock } = this.#parts;
     const others = links.others.map((other) => this.#service.call(other, "rejoin", shards));
@@ -198,7 +217,7 @@ export class SharedPlaces {
   }
 }
 
-/** Another shard than the meta shard has something of it. */
+/** Returns whether any part of the topic is outside of the meta shard. */
 export function isElsewhere(topic: TopicPlace): boolean {
   return shardsOf(topic).some((shard) => shard !== META);
 }

@@ -1,19 +1,22 @@
 /**
- * What the consumer of a divided topic has from all shards. Each shard takes it to have its credits
- * and its handlers for that shard alone; this shares them out.
+ * Tracks the deliveries that a consumer of a divided topic has from all shards. Each shard assumes
+ * that it has all of the consumer's credits and handlers, so this class divides them among the
+ * shards.
  */
 
 interface Held {
   shard: number;
   readonly events: number;
-  /** False: it waits here. */
+  /**
+   * Whether the delivery was passed to the consumer. Otherwise it is still queued in this process.
+   */
   isPassed: boolean;
 }
 
 export class SharedWindow {
   readonly #credits: number;
   readonly #handlers: number;
-  /** By the id of the delivery, in the order in which the consumer gets them. */
+  /** The unsettled deliveries by id, in the order in which the consumer gets them. */
   readonly #held = new Map<string, Held>();
   #passedEvents = 0;
 
@@ -30,14 +33,16 @@ export class SharedWindow {
     return this.#passedEvents >= this.#credits;
   }
 
-  /** One that is known keeps its turn. */
+  /** Adds a delivery. A delivery that is already known keeps its position. */
   add(id: string, shard: number, events: number): void {
     const known = this.#held.get(id);
     if (known === undefined) this.#held.set(id, { shard, events, isPassed: false });
     else known.shard = shard;
   }
 
-  /** False: the consumer has no credits for it now. */
+  /**
+   * Marks a delivery as passed to the consumer. Returns false if the consumer lacks the credits.
+   */
   pass(id: string, { isForced } = { isForced: false }): boolean {
     const held = this.#held.get(id);
     if (held === undefined || held.isPassed) return true;
@@ -52,15 +57,16 @@ export class SharedWindow {
     this.#held.delete(id);
   }
 
-  /** Of what has come from the shard, only these are left. */
+  /** Removes all of the shard's deliveries except `ids`. */
   keep(shard: number, ids: readonly string[]): void {
     const kept = new Set(ids);
     for (const [id, held] of this.#held) if (held.shard === shard && !kept.has(id)) this.remove(id);
   }
 
   /**
-   * How many handlers are not to be had for events of the shard; `occupied` work on revoked ones.
-   * So the time to acknowledge runs only for what a handler has.
+   * Returns the number of handlers that are unavailable to the shard, so that its acknowledgement
+   * timeouts run only for deliveries in progress. `occupied` handlers are busy with revoked
+   * deliveries.
    */
   occupiedFor(shard: number, occupied: number): number {
     let free = this.#handlers - occupied;

@@ -32,7 +32,7 @@ async function allPages<Item>(
   }
 }
 
-test("a monitor shows the same wherever the topics are", async (t) => {
+test("the monitor's results do not depend on the topics' shards", async (t) => {
   const world = await filled(t);
   const monitor = world.all.engine(0).monitors.of("global");
   const now = world.all.time.now();
@@ -87,7 +87,7 @@ test("jobs work on the topics of other shards, and their rates are recorded", as
   assert.match(JSON.stringify(await world.done(sum)), /\b7\b/);
 });
 
-test("a job counts the events of a step whose answer was lost", async (t) => {
+test("a job counts the events of a step whose reply was lost", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   await world.publish("t", 700, { in: 1e7 });

@@ -1,4 +1,4 @@
-/** What a monitor reads of topics, from all shards that have some. */
+/** Runs the monitor's topic queries on the shards that have the topics, and merges the results. */
 import { keyU48, keyU48Max } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -40,7 +40,10 @@ import { stepOnShard } from "./step-on-shard.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { byShard, shardOf, shardsOf } from "./topic-place.ts";
 
-/** A search goes on to the topics of the next shard for so long. */
+/**
+ * A search without results continues on further shards for this long before it returns an empty
+ * page.
+ */
 const SEARCH_MS = 200;
 const POINTS_MS_MAX = 2_000;
 
@@ -94,7 +97,7 @@ export class SpreadReads implements TopicReads, AwayReads {
   async timeline(ids: Ids, { from, to, bins, scale }: TimeAxis) {
     const axis = { from, to, bins, scale };
     const now = this.#parts.clock.now();
-    // A shard may have had no time for the rest of its topics.
+    // A shard may run out of time before it has read all its topics.
     const unread = new Set<number>();
     const read = await this.#each(ids, async (shard, own) => {
       const lines = await this.#read(shard, "timeline", own, axis, now);
@@ -241,7 +244,10 @@ export class SpreadReads implements TopicReads, AwayReads {
     return this.#parts.reads.call(shard, "read", name, args) as Promise<Result<Read>>;
   }
 
-  /** Asks each shard about its topics among these; the meta shard if there are none. */
+  /**
+   * Calls `ask` for each shard with its subset of `ids`, or once for the meta shard if none of the
+   * topics exist.
+   */
   #each<T>(ids: Ids, ask: (shard: number, ids: Ids) => Promise<T>): Promise<T[]> {
     return this.#parts.routes.run({ topics: () => this.#find(ids) }, () => {
       const asked = Array.from(byShard(this.#find(ids)), ([shard, own]) => ask(shard, idsOf(own)));
@@ -250,7 +256,7 @@ export class SpreadReads implements TopicReads, AwayReads {
   }
 }
 
-/** What several shards have said about one thing is joined. */
+/** Merges the results that several shards have returned for the same key. */
 function joined<Of, Part>(
   parts: readonly (readonly [Of, Part | undefined])[],
   join: (one: Part, other: Part) => Part,
@@ -263,13 +269,13 @@ function joined<Of, Part>(
   return all;
 }
 
-/** Of several events with one id, the newest that is not done comes first. */
+/** Orders events with the same id: unfinished events first, and then the newest first. */
 function byRelevance(a: EventWhereabouts, b: EventWhereabouts): number {
   const open = Number(isUnfinished(b.state)) - Number(isUnfinished(a.state));
   return open || b.event.createdAt - a.event.createdAt;
 }
 
-/** Topics that follow each other and are on the same shard; a divided one is alone. */
+/** Groups consecutive topics that are on the same shard. A divided topic forms its own group. */
 function runsOf(topics: readonly Topic[]): Topic[][] {
   const runs: Topic[][] = [];
   for (const topic of topics) {
@@ -281,7 +287,9 @@ function runsOf(topics: readonly Topic[]): Topic[][] {
   return runs;
 }
 
-/** One page of those of several shards: it ends where the first of them does. */
+/**
+ * Merges the shards' pages of dead letters. The result ends at the earliest end of an input page.
+ */
 export function mergeDeadPages(pages: readonly DeadPage[], query: DeadQuery): DeadPage {
   const placeOf = (cursor: DeadCursor) => {
     const parts = cursor.map((each) => keyU48(query.order === "oldest" ? each : keyU48Max - each));

@@ -68,7 +68,7 @@ test("neither a single command nor a transaction of the library moves a topic", 
   assert.equal(world.shardOf("t"), 1);
 });
 
-test("the figures of a shard that is down are its last ones", async (t) => {
+test("a shard that is down is reported with its last statistics", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   await world.publish("t", 3, { in: 60_000 });
@@ -87,7 +87,7 @@ for (const isOldRouter of [false, true]) {
     for (const shard of [0, 1, 2]) {
       Object.defineProperty(all.shards(shard).links, "olderNode", { value: "n2" });
     }
-    // It then sends its commands as the earlier release does.
+    // The process then sends its commands as the previous release does.
     if (isOldRouter) all.shards(1).topics.places.runsEarlierRelease = () => true;
     const publish = (topic: string): string => `EVENT.PUBLISH ${topic} 1 IN 0 x`;
     const commands = [

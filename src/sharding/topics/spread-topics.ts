@@ -1,4 +1,7 @@
-/** Lets topics be on any shard. docs/design/shards.md says how. */
+/**
+ * Gives one process access to the topics of all shards, by connecting the components in this
+ * folder. See docs/design/shards.md.
+ */
 import { META } from "../../cluster/slot-map.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -42,9 +45,12 @@ type SpreadParts = PreparingParts &
   Pick<DirectParts, "checkCurrent">;
 
 export class SpreadTopics {
-  /** On the meta shard all calls reach their topics; on others those of DirectEvents. */
+  /**
+   * The routed events API. The meta shard supports all calls, and other shards only the calls of
+   * DirectEvents.
+   */
   readonly events: ScopedEvents;
-  /** On the meta shard. */
+  /** Only the meta shard has a placer. */
   readonly placer: TopicPlacer | undefined;
   readonly places: SharedPlaces;
   readonly counts: TopicCounts["read"];
@@ -106,7 +112,10 @@ export class SpreadTopics {
     parts.monitors.spreadOver(new SpreadReads({ ...routing, reads }));
   }
 
-  /** The changes of events in the coordinator's transaction. */
+  /**
+   * Returns the event changes of the coordinator's transaction, and creates the collection on first
+   * use.
+   */
   readonly changesOf = (coordinator: Coordinator, found?: FoundLocks): RoutedChanges => {
     const { deferred } = coordinator;
     if (deferred instanceof RoutedChanges) return deferred;
@@ -123,14 +132,14 @@ export class SpreadTopics {
     return !topic.isWhole || this.#routes.held(topic.id) !== undefined;
   }
 
-  /** The same for the topic of a delivery. */
+  /** Applies isAway() to the topic of a delivery. */
   isDeliveryAway(deliveryId: string): boolean {
     const topic = this.places.byId(claimedOrigin(deliveryId)?.topicId ?? 0);
     if (topic === undefined) return this.#parts.links.own !== META;
     return this.isAway(topicRef(topic.namespaceId, topic.name));
   }
 
-  /** The shard that has all of a topic, or else the meta shard. */
+  /** Returns the topic's shard, or the meta shard if the topic is divided or unknown. */
   ownerOf(namespaceId: number, name: string): number {
     const topic = this.places.find(namespaceId, name);
     const isDirect = topic?.homes === undefined && !this.places.runsEarlierRelease(META);
@@ -142,17 +151,17 @@ export class SpreadTopics {
     return shardOf(this.places.byId(topicId), partition);
   }
 
-  /** See TopicPlacer.place(). Throws NOT_FOUND, too. */
+  /** Starts moving a topic (see TopicPlacer.place()). Throws NOT_FOUND if it does not exist. */
   place(ref: TopicRef, shard: number, partitions?: readonly number[]): void {
     this.placer?.place(this.#parts.model.catalog.get(ref), shard, partitions);
   }
 
-  /** On the meta shard. */
+  /** Returns the number of topics on a shard. Runs on the meta shard. */
   countOn(shard: number): number {
     return this.placer?.countOn(shard) ?? 0;
   }
 
-  /** Resolves when the calls are over that run now. */
+  /** Resolves when the calls that are now running have finished. */
   callsDone(): Promise<void> {
     return this.#routes.drained();
   }
