@@ -1,4 +1,4 @@
-/** A job about a divided topic works through its shards one after the other. */
+/** Runs one step of a bulk job. A job on a divided topic processes its shards one after another. */
 import type { JobStep } from "../../engine/monitor/job-step.ts";
 import type { JobRow } from "../../engine/monitor/job.ts";
 import { shardsOf } from "./topic-place.ts";
@@ -14,7 +14,8 @@ export async function stepOnShard(
   step: (shard: number, job: JobRow) => Promise<Step>,
 ): Promise<Step> {
   const homes = topic?.homes;
-  // Its cursor is of no use when partitions have moved. What it has changed matches no more.
+  // The job starts over if partitions have moved, because its cursor is then invalid. Events that
+  // it has already changed no longer match.
   const counts = job.dryRun === true ? { scanned: 0, matched: 0, sample: [] } : {};
   const anew = { ...job, ...atStart, ...counts, parts: homes && { homes, done: 0 } };
   const own = String(job.parts?.homes) === String(homes) ? job : anew;

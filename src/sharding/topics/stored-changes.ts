@@ -1,4 +1,6 @@
-/** The changes of events in the row of a prepared transaction: JSON, with payloads in base64. */
+/**
+ * Encodes the event changes that a prepared transaction stores, as JSON with payloads in base64.
+ */
 import { isBytes } from "../../base/any-realm.ts";
 import { textOfNumber } from "../../base/number-text.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
@@ -7,14 +9,14 @@ import type { ChangeResult, ShardChange } from "./topic-change.ts";
 
 export type StoredChange = ShardChange & {
   readonly topicId?: number | undefined;
-  /** Of a delivery of several events: see OpenDeliveries.singleIds(). */
+  /** The per-event ids of a delivery of several events. See OpenDeliveries.singleIds(). */
   readonly singleIds?: readonly string[] | undefined;
-  /** Its result when it was prepared. */
+  /** The result that the change had when it was prepared. */
   readonly tried?: ChangeResult | undefined;
 };
 
 export interface StoredChanges {
-  /** Of the transaction. */
+  /** The transaction's id. */
   readonly id: string;
   /** The process that waits for the results. */
   readonly replyTo: number | undefined;

@@ -1,4 +1,4 @@
-/** The calls of the events interface, made on the shard that has their topic. */
+/** Sends calls of the events API to the shard that has their topic, and runs them there. */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
@@ -11,7 +11,10 @@ import type { EventsService, ScopedEvents } from "../../engine/events/events-ser
 import { RowsLocked } from "../../shard/spread.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
-/** Those whose arguments and results are plain data. */
+/**
+ * The names of the events API's asynchronous methods, whose arguments and results can be sent
+ * between processes.
+ */
 export type CallName = {
   [Name in keyof EventsService]: EventsService[Name] extends (...args: never) => infer Result
     ? Promise<never> extends Result
@@ -25,7 +28,7 @@ export type ResultOf<Name extends CallName> = Awaited<ReturnType<EventsService[N
 
 export interface CallScope {
   readonly namespaceId: number;
-  /** Lists and figures are about these. Absent: all. */
+  /** The topics to include in lists and statistics. By default all are included. */
   readonly topics?: readonly string[];
 }
 
@@ -36,14 +39,15 @@ interface Calls {
 }
 
 export class TopicCalls {
-  /** On the meta shard: the events of all shards. */
+  /** The events API that routes to all shards. Only the meta shard has it. */
   routed: ScopedEvents | undefined;
   readonly #service: Service<Calls>;
   readonly #parts: TopicParts;
 
   constructor(parts: TopicParts) {
     const { links, events } = (this.#parts = parts);
-    // The caller may not have heard of its end yet, and a publish would make a topic there.
+    // The caller may not know yet that the namespace was removed, and a publish would create a
+    // topic in it.
     const stillThere = (id: number): number => {
       if (id === globalTopics || events.scope.parts.options.namespaceName(id) !== undefined)
         return id;
@@ -74,11 +78,15 @@ export class TopicCalls {
     return this.#service.call(place.shard, "call", place, name, args) as Promise<ResultOf<Name>>;
   }
 
-  /** Runs a call on this shard, behind the prepared transactions of its topics. */
+  /**
+   * Runs a call on this shard, after the transactions that are prepared on its topics have
+   * finished.
+   */
   here(events: EventsService, name: CallName, args: readonly unknown[]): unknown {
     const { heldTopics, model } = this.#parts;
     const call = (): unknown => Reflect.apply(events[name], events, args);
-    // A publish that has begun can still meet a transaction: see HeldTopics.requireOffsets().
+    // A publish that has begun can still be blocked by a transaction: see
+    // HeldTopics.requireOffsets().
     const publish = (): Promise<unknown> => {
       return Promise.resolve(call()).catch((error: unknown) => {
         return error instanceof RowsLocked ? error.rerun(publish) : Promise.reject(error);
@@ -93,12 +101,12 @@ export class TopicCalls {
     return heldTopics.whenFree(ids, run);
   }
 
-  /** Lets the meta shard find the topic. */
+  /** Sends a call to the meta shard, which routes it to the topic. */
   route<Name extends CallName>(namespaceId: number, name: Name, args: ArgumentsOf<Name>) {
     return this.#service.call(META, "route", namespaceId, name, args) as Promise<ResultOf<Name>>;
   }
 
-  /** Of all namespaces. */
+  /** Returns a shard's event counts over all namespaces. */
   counts(shard: number): Promise<ReturnType<EventsService["counts"]>> {
     return this.#service.call(shard, "counts");
   }

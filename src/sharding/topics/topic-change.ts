@@ -1,4 +1,7 @@
-/** A change of events in a transaction over shards: plain data, for the shard of its topic. */
+/**
+ * Describes an event change in a cross-shard transaction as plain data, which is sent to the shard
+ * of its topic.
+ */
 import { must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { pushTo } from "../../base/maps.ts";
@@ -24,21 +27,29 @@ import type { TopicPlace } from "./topic-place.ts";
 
 export interface ChangeOptions {
   readonly namespaceId: number;
-  /** The transaction fails unless this is still the name of that namespace. */
+  /** The namespace's name. The transaction fails if it no longer resolves to `namespaceId`. */
   readonly namespace?: string | undefined;
-  /** What the client was told about the id of a published event. */
+  /**
+   * The duplicate status that was already reported to the client for a published event. The commit
+   * checks it.
+   */
   readonly expected?: Expectation | undefined;
-  /** Its error is its result, and the transaction goes on. */
+  /**
+   * Whether an invalid change returns its error as a result instead of aborting the transaction.
+   */
   readonly mayFail?: boolean;
-  /** Its transaction changes namespaces, which on the meta shard would happen before it. */
+  /**
+   * Whether the change must not run on the meta shard, where its transaction's namespace changes
+   * would be applied before it.
+   */
   readonly avoidsMeta?: boolean;
-  /** For the audit log. */
+  /** The actor to record in the audit log. */
   readonly actor?: Actor;
 }
 
 export type TopicChange = (Exclude<EventChange, { kind: "batch" }> | BatchChange) & ChangeOptions;
 
-/** The parts of a new batch, and a message from the outbox of a shard. */
+/** One of the steps that create a batch, or a message from a shard's outbox. */
 export type BatchChange =
   | ({ readonly kind: "children"; readonly topic: string } & NewChildren)
   | { readonly kind: "join"; readonly event: AnyEventInput }
@@ -51,15 +62,18 @@ export interface ChangeResult {
   readonly error?: Pick<CronosError, "code" | "message">;
 }
 
-/** What one shard gets of a change. */
+/** The part of a change that is sent to one shard. */
 export type ShardChange = TopicChange & {
-  /** Of a divided topic: the partitions that the shard must have. */
+  /** The partitions that the shard must have, if the topic is divided. */
   readonly partitions?: readonly number[] | undefined;
-  /** A script has seen this result. */
+  /** The result that a script has already seen, which the commit must reproduce. */
   readonly foreseen?: ChangeResult | undefined;
 };
 
-/** Undefined: it names a delivery, or is for the meta shard. */
+/**
+ * Returns the change's topic, or undefined if it refers to a delivery id or belongs on the meta
+ * shard.
+ */
 export function topicNameOf(change: TopicChange): string | undefined {
   if ("event" in change) return change.event.topic;
   if ("selector" in change) return change.selector.topic;
@@ -67,7 +81,10 @@ export function topicNameOf(change: TopicChange): string | undefined {
   return "topic" in named ? named.topic : undefined;
 }
 
-/** Undefined: it may concern any event of its topic. */
+/**
+ * Returns the ids of the events that the change affects, or undefined if it may affect any event of
+ * its topic.
+ */
 export function eventIdsOf(model: EventsModel, change: TopicChange): readonly string[] | undefined {
   if ("event" in change) return [change.event.id];
   if ("selector" in change) return change.selector.ids;
@@ -95,7 +112,7 @@ export function applyTopicChange(
   return {};
 }
 
-/** What the shards get of a change. Undefined: it needs its topic on one shard. */
+/** Splits a change by shard. Returns undefined if it needs its topic consolidated on one shard. */
 export function changeByShard(
   change: TopicChange,
   topic: TopicPlace | undefined,
@@ -127,7 +144,10 @@ function publishCallOf(change: TopicChange): PublishCall | undefined {
   return { call: "publishEncoded", args: [Buffer.from(change.message.event, "base64")] };
 }
 
-/** A batch has a part for each of its topics, and its record on the meta shard. */
+/**
+ * Returns the changes that create a batch: the children of each topic, the join event, and the
+ * batch's record on the meta shard.
+ */
 export function batchChanges(
   { id, children, join, onFailure }: BatchInput,
   { namespaceId, number, now }: Record<"namespaceId" | "number" | "now", number>,

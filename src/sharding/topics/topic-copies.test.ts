@@ -14,7 +14,7 @@ test("groups that are made on different shards have different ids", async (t) =>
   assert.equal(new Set(Array.from(groups.of(catalog.get("t")).values(), ({ id }) => id)).size, 4);
 });
 
-test("a move to a full disk fails, and the topic goes on where it was", async (t) => {
+test("a move to a full disk fails, and the topic keeps working on its source", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   const { inbox } = await world.subscribe({ topic: "t", group: "g" });
@@ -26,7 +26,7 @@ test("a move to a full disk fails, and the topic goes on where it was", async (t
   assert.deepEqual([world.shardOf("t"), inbox.ids], [1, ["t-0"]]);
 });
 
-test("only the meta shard makes topics", async (t) => {
+test("only the meta shard creates topics", async (t) => {
   const world = await TopicShards.start(t);
   const published = world.all
     .engine(1)
@@ -34,7 +34,7 @@ test("only the meta shard makes topics", async (t) => {
   await assert.rejects(world.done(published), /Topic t is moving between shards/);
 });
 
-test("a shard in the wrong place is refused with its topics untouched", async (t) => {
+test("a shard in the wrong directory is refused with its topics untouched", async (t) => {
   const world = await TopicShards.start(t);
   const other = await TopicShards.start(t, { seed: 2 });
   await world.create("t", 1);

@@ -1,8 +1,8 @@
 /**
- * What a shard does for a move of a topic, as its source or its target: see topic-mover.ts.
+ * Implements the source and target sides of a topic move, which topic-mover.ts controls.
  *
- * A copy is not in use until the meta shard commits the move: it is a closed topic, or rows of
- * partitions that an open topic does not hold. keep() ends every move, successful or not: it opens
+ * A copy is unused until the meta shard commits the move: it is either a closed topic, or rows of
+ * partitions that an open topic does not own. keep() ends every move, successful or not. It opens
  * the topics that the shard should have, and removes the rest.
  */
 import { isDeepStrictEqual } from "node:util";
@@ -43,24 +43,27 @@ import type { CopyProgress, Piece } from "../moves/row-sender.ts";
 import { topicRows } from "./moving-topic.ts";
 import type { MovingTopic } from "./moving-topic.ts";
 
-/** How long deliveries that cannot move are waited for. */
+/** How long a move waits for deliveries that it would have to revoke. */
 const QUIET_MS_MAX = 1_000;
 const QUIET_LOOK_MS = 5;
-/** Ids of groups are unique over all shards: the meta shard has those below the others' ranges. */
+/**
+ * Each shard has its own range of group ids, which makes them unique across shards. The meta shard
+ * uses the ids below this value.
+ */
 const GROUP_IDS_FROM = 2 ** 31;
 const GROUP_IDS_PER_SHARD = 2 ** 25;
 
-/** What a target needs if it has no partition of the topic yet. */
+/** The data with which a shard creates a topic of which it has no partition yet. */
 export interface NewTopic {
   readonly ref: TopicRef;
   readonly row: TopicRow;
-  /** The key of delivery ids. */
+  /** The key for delivery ids, which all shards share. */
   readonly key: Buffer;
 }
 
-/** What a shard is to have of a topic. */
+/** A topic, or the partitions of a topic, that a shard should have. */
 export interface KeptTopic extends Pick<TopicRow, "id" | "homes" | "held" | "keyless"> {
-  /** The shard may have missed create(). */
+  /** The data for creating the topic, in case the shard has missed create(). */
   readonly ifMissing?: NewTopic;
 }
 
@@ -69,23 +72,36 @@ type NamedGroups = ReadonlyMap<string, GroupRow>;
 export interface CopyCalls {
   /** Opens a topic that has no rows anywhere yet. */
   create(topic: NewTopic): void;
-  /** On the source. */
+  /** Makes this shard the source of a move. */
   send(moving: MovingTopic): void;
   groups(topicId: number): NamedGroups;
   suspendWebhooks(topicId: number): void;
-  /** Stops deliveries, also on a target. False: some that would be lost are still out. */
+  /**
+   * Stops new deliveries, on the source or a target. Returns false if deliveries that cannot
+   * survive the move are still unsettled.
+   */
   quiet(topicId: number): boolean;
-  /** See EventsModel.closeTopic(). */
+  /**
+   * Closes the topic, and returns the time left for each delivery. See EventsModel.closeTopic().
+   */
   close(topicId: number): ReadonlyMap<string, number>;
-  /** On the target: begins the copy. */
+  /** Makes this shard the target of a move, and begins the copy. */
   receive(source: number, moving: MovingTopic, topic: NewTopic | undefined): void;
-  /** Copies one piece. It is final when the source has closed the topic. */
+  /** Copies one piece. `isFinal` is set once the source has closed the topic. */
   pull(source: number, isFinal: boolean): CopyProgress & { readonly state: TopicRow };
-  /** With a part, when the topic is closed. */
+  /**
+   * Adds the groups that the target lacks. A move of only some partitions calls this after it has
+   * closed the topic.
+   */
   addGroups(topicId: number, groups: NamedGroups): void;
-  /** Where the topic is open again, with what close() has returned. */
+  /**
+   * Restores the deliveries' remaining times, as returned by close(), once the topic is open again.
+   */
   giveTimes(times: ReadonlyMap<string, number>): void;
-  /** The topics that the shard has, as far as that is durable. One that moves is left alone. */
+  /**
+   * Makes the shard keep exactly the `topics` that the meta shard has durably assigned to it. The
+   * topic `moving` is left unchanged.
+   */
   keep(whose: Identity, topics: readonly KeptTopic[], moving: number | undefined): void;
 }
 
@@ -93,9 +109,12 @@ export class TopicCopies {
   readonly service: Service<CopyCalls>;
   readonly #parts: TopicParts;
   readonly #rows: RowMover<MovingTopic, TopicRow>;
-  /** This shard sends some partitions of a topic. */
+  /** Whether this shard is sending only some partitions of a topic. */
   #sendsPart = false;
-  /** The topic that arrives or leaves: the index of ids has all that was written of it. */
+  /**
+   * The id of the topic that is arriving or leaving. Its event ids are fully indexed, so reopening
+   * it needs no rebuild.
+   */
   #moving: number | undefined;
   /** The topic whose deliveries were stopped. */
   #quieted: Topic | undefined;
@@ -141,7 +160,8 @@ export class TopicCopies {
       },
       giveTimes: (_from, times) => times.forEach((ms, id) => model.consumers.giveTime(id, ms)),
       keep: (...[, whose, topics, moving]) => {
-        // The directory of another shard or database is about to be refused, and must stay whole.
+        // A directory of another shard or database is about to be refused, and must not be
+        // modified.
         const isMeant = isDeepStrictEqual(readIdentity(shard.tip), whose);
         return isMeant ? this.#keep(topics, moving) : undefined;
       },
@@ -169,7 +189,8 @@ export class TopicCopies {
     const { model, shard } = this.#parts;
     const { catalog, groups } = model;
     model.openTopic(topic.ref, row, this.#moving === topic.id);
-    // The shard may have had another directory when it made some of these groups.
+    // Some groups may have been created by an earlier shard with this number, so skip past their
+    // ids.
     const first = catalog.firstGroupId ?? Infinity;
     for (const { id } of groups.of(catalog.get(topic.ref)).values()) {
       if (id < first || id >= first + GROUP_IDS_PER_SHARD) continue;
@@ -177,7 +198,7 @@ export class TopicCopies {
     }
   }
 
-  /** No move is in progress: this shard is not its source or target any more. */
+  /** Ends this shard's role as the source or target of a move, and resumes deliveries. */
   end(): void {
     const topic = this.#quieted;
     const { groups, dispatcher } = this.#parts.model;
@@ -311,7 +332,7 @@ export class TopicCopies {
     await this.#parts.shard.execute(operation);
   }
 
-  /** Topics are open when it returns: calls for them may be right behind it. */
+  /** Opens the topics synchronously, because calls for them may directly follow on the link. */
   #keep(topics: readonly KeptTopic[], moving: number | undefined): Promise<void> {
     const { model, shard } = this.#parts;
     const byId = new Map(topics.map((each) => [each.id, each]));
@@ -328,7 +349,10 @@ export class TopicCopies {
   }
 }
 
-/** Why an open topic cannot be divided, if so: these would need a round between its shards. */
+/**
+ * Returns the reason why a topic cannot be divided, if any. Each of these features would need round
+ * trips between its shards.
+ */
 export function whyWhole({ model, shard }: TopicParts, topic: Topic): string | undefined {
   const has = (prefix: Key): boolean => {
     return [...shard.tip.range(prefix, prefixEnd(prefix), { limit: 1 })].length > 0;

@@ -1,4 +1,7 @@
-/** The figures of events of all shards: a backlog must not seem to be gone because its shard is. */
+/**
+ * Sums the event statistics of all shards. A shard that is down contributes its last known values,
+ * so that its backlog does not seem to vanish.
+ */
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import { within } from "../../ports/sleep.ts";
 import { addedUp } from "./join-parts.ts";
@@ -7,7 +10,7 @@ import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
-/** Then the figures of a process are those of its last answer. */
+/** The timeout after which a shard's last known counts are used. */
 const COUNTS_MS_MAX = 1_000;
 
 interface CountsParts extends Pick<TopicParts, "clock" | "events"> {

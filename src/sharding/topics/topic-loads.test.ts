@@ -5,7 +5,7 @@ import { sleep } from "../../ports/sleep.ts";
 import { ROUND_MS } from "../placement/load-balancer.ts";
 import { KeptMetrics } from "./topic-loads.ts";
 
-test("KeptMetrics keeps those of events until they are taken, and lags in few classes", () => {
+test("KeptMetrics buffers event metrics until they are taken, and rounds the lags", () => {
   const metrics = new KeptMetrics();
   metrics.count("eventsPublished", 2);
   metrics.count("eventsPublished");

@@ -1,4 +1,4 @@
-/** What a shard tells the meta shard now and then: which topics are busy, and its metrics. */
+/** Periodically collects each shard's publish counts and metrics on the meta shard. */
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
@@ -13,11 +13,14 @@ const keptCounters = /^(?:events|scheduleRuns|documents|indexKeys)/;
 
 interface Kept {
   readonly counts: ReadonlyMap<EngineCounter, number>;
-  /** Events by how many ms late they were. */
+  /** The number of events for each firing lag in ms. */
   readonly lags: ReadonlyMap<number, number>;
 }
 
-/** For a shard whose process nobody asks for metrics: keeps some of them for the meta shard. */
+/**
+ * Buffers some metrics until the meta shard collects them, in a process that does not serve metrics
+ * itself.
+ */
 export class KeptMetrics implements EngineMetrics {
   #counts = new Map<EngineCounter, number>();
   #lags = new Map<number, number>();
@@ -45,14 +48,14 @@ export interface Published {
 }
 
 interface Calls {
-  /** Since the last call. */
+  /** Returns the publish counts and metrics since the last report. */
   report(): { readonly published: readonly Published[]; readonly kept: Kept | undefined };
 }
 
 export class TopicLoads {
   readonly #parts: TopicParts;
   readonly #service: Service<Calls>;
-  /** On the meta shard, by topic: what all shards have reported since take(). */
+  /** The publish counts that all shards have reported since the last take(), by topic id. */
   readonly #published = new Map<number, Published>();
   #timer: Timer | undefined;
 
@@ -67,7 +70,8 @@ export class TopicLoads {
         const report = {
           published: Array.from(published, ([topicId, events]) => {
             const topic = model.catalog.byId(topicId);
-            // With partition keys, the checks of ids cost the meta shard what a division saves.
+            // With partition keys, checking the ids would cost the meta shard as much as dividing
+            // the topic saves.
             const isDivisible = topic?.isKeyless === true && whyWhole(parts, topic) === undefined;
             return { topicId, events, isDivisible };
           }),
@@ -79,7 +83,7 @@ export class TopicLoads {
     });
   }
 
-  /** On the meta shard: the topics that got events since the last call. */
+  /** Returns the topics that have received events since the last call. Runs on the meta shard. */
   take(): Published[] {
     const published = [...this.#published.values()];
     this.#published.clear();
@@ -100,7 +104,7 @@ export class TopicLoads {
     this.#timer = clock.after(REPORT_MS, () => void collect());
   }
 
-  /** The shard's metrics are added to those of the meta shard. */
+  /** Fetches a shard's report, and adds its metrics to the meta shard's metrics. */
   async #collect(shard: number): Promise<void> {
     const { metrics, events } = this.#parts;
     const { published, kept } = await this.#service.call(shard, "report");

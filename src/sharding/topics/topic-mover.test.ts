@@ -51,7 +51,7 @@ test("publishes wait for a copy that falls behind, and none is lost", async (t) 
   assert.equal((await world.publish("t", count)).duplicates, count);
 });
 
-test("whoever is killed at whichever moment of a move, one shard has the topic", async (t) => {
+test("exactly one shard has the topic after any process is killed at any step of a move", async (t) => {
   for (const [from, to] of [
     [0, 1],
     [1, 2],
@@ -73,7 +73,7 @@ test("whoever is killed at whichever moment of a move, one shard has the topic",
   }
 });
 
-test("a topic that is deleted is removed from its shard, also if that is down then", async (t) => {
+test("a deleted topic is removed from its shard, even if the shard was down", async (t) => {
   const world = await TopicShards.start(t);
   for (const [topic, shard] of [
     ["a", 1],
@@ -92,7 +92,7 @@ test("a topic that is deleted is removed from its shard, also if that is down th
   assert.equal((await world.publish("b", 1)).published, 1);
 });
 
-test("whoever is killed while partitions join others, each is on one shard", async (t) => {
+test("each partition is on one shard after a kill during a move to a shard with other partitions", async (t) => {
   for (const [from, to] of [
     [0, 1],
     [1, 2],

@@ -1,12 +1,12 @@
 /**
- * On the meta shard: moves a topic, or partitions of it, from one shard to another while it is in
- * use. One move at a time. A target that has partitions of the topic closes it, too.
+ * Moves a topic, or some of its partitions, to another shard while it is in use. It runs on the
+ * meta shard, one move at a time, with the steps in run-move.ts.
  *
- * The sequence is in run-move.ts. To hold a topic, its deliveries are stopped, its calls wait, it
- * is closed, and its last changes are copied.
+ * The hold step stops the topic's deliveries, holds its calls, closes it, and copies its last
+ * changes. A target that already has other partitions closes the topic too.
  *
- * The commit is the topic's row on the meta shard. Until then the source has the topic, and a move
- * that fails or is cut off leaves only a closed copy, which is removed.
+ * A move commits by updating the topic's row on the meta shard. Until then the source owns the
+ * topic, and a failed or interrupted move leaves only a closed copy, which is removed.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -30,27 +30,27 @@ const DRAIN_MS = { optional: 500, needed: 10_000 } as const;
 export interface Move {
   readonly topicId: number;
   readonly to: number;
-  /** Absent: all. */
+  /** The partitions to move. If it is omitted, the whole topic moves. */
   readonly partitions?: readonly number[] | undefined;
-  /** It is made even if consumers notice it. */
+  /** Whether the move is required, and so proceeds even if it interrupts consumers. */
   readonly isNeeded: boolean;
-  /** Throws if it is not wanted any more. */
+  /** Throws if the move should be cancelled. */
   readonly check: () => void;
 }
 
-/** The partitions of a move that one shard has. */
+/** The part of a move that has one source shard. */
 interface Leg extends Move {
   readonly from: number;
   readonly moving: readonly number[];
-  /** Of all partitions, afterwards. */
+  /** The shard of every partition after this part of the move. */
   readonly homes: readonly number[];
-  /** The target already has other partitions of the topic. */
+  /** Whether the target already has other partitions of the topic. */
   readonly joinsOthers: boolean;
 }
 
 export interface MovedTopic {
   readonly topic: string;
-  /** Absent: all. */
+  /** The partitions that moved. It is absent if the whole topic moved. */
   readonly partitions?: readonly number[];
   readonly to: number;
 }
@@ -71,7 +71,7 @@ export class TopicMover {
   readonly #times = new Map<string, number>();
   /** Shards that have confirmed, over their present link, that they have all their topics. */
   readonly #complete = new Set<number>();
-  /** Moves that must be made, and are not over. */
+  /** The number of required moves that are queued or running. */
   #needed = 0;
 
   constructor(parts: MoverParts) {
@@ -92,10 +92,13 @@ export class TopicMover {
     };
   }
 
-  /** Resolves when the topic is there, or does not exist. Rejects if it stays where it is. */
+  /**
+   * Queues a move. Resolves when the topic is on the target or no longer exists, and rejects if the
+   * move fails.
+   */
   move(move: Move): Promise<void> {
     const check = (): void => {
-      // A transaction may be waiting for the other one.
+      // An optional move yields to a required move, which a transaction may be waiting for.
       if (!move.isNeeded && this.#needed > 0) throw inUse();
       move.check();
     };
@@ -105,12 +108,15 @@ export class TopicMover {
     return done;
   }
 
-  /** Resolves when the moves are over that were asked for until now. */
+  /** Resolves when all moves that have been requested so far have finished. */
   async idle(): Promise<void> {
     await Promise.all([this.#last, ...this.#parts.routes.creating.values()]);
   }
 
-  /** The row of a new topic names that shard. If the shard misses this, it gets it with keep(). */
+  /**
+   * Creates a new topic on the shard that its row names. A shard that misses this call creates the
+   * topic in keep().
+   */
   createOn(to: number, topicId: number): void {
     const { model, shard, routes, places, copies } = this.#parts;
     const created = model.catalog.byId(topicId);
@@ -181,7 +187,10 @@ export class TopicMover {
     });
   }
 
-  /** Consumers resubscribe before held calls continue, so answers find their deliveries. */
+  /**
+   * Releases the hold. Consumers resubscribe first, so that held acknowledgements find their
+   * deliveries.
+   */
   async #resume({ from, to }: Leg): Promise<void> {
     const { clock, places, copies } = this.#parts;
     const times = new Map(this.#times);
@@ -238,7 +247,7 @@ export class TopicMover {
     const { model, shard, routes, places, copies } = this.#parts;
     const topic = model.catalog.byId(topicId);
     if (topic === undefined) return;
-    // Of a divided topic, only the meta shard hears of all partition keys.
+    // For a divided topic, only the meta shard knows whether any event had a partition key.
     const keyless = topic.homes === undefined ? given.keyless : topic.isKeyless;
     const homes = new Set(all).size > 1 ? all : undefined;
     const row = { ...given, keyless, homes, held: undefined, away: all[0] };
@@ -258,7 +267,7 @@ export class TopicMover {
     places.changed(topicId);
   }
 
-  /** Undoes what a move that was not committed has left on the meta shard. */
+  /** Removes the leftovers of an uncommitted move from the meta shard. */
   async #tidyUp(topicId: number): Promise<void> {
     const { model, shard, copies } = this.#parts;
     const tidy = async (): Promise<void> => {

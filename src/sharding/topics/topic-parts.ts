@@ -1,4 +1,7 @@
-/** What the parts of this folder know of the open database, and of the other shards. */
+/**
+ * The dependencies of the topic routing code: the local engine's services and the links to other
+ * shards.
+ */
 import type { Links } from "../../cluster/links.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -13,7 +16,7 @@ import type { HeldTopics } from "./held-topics.ts";
 export interface EventParts {
   readonly shard: Shard;
   readonly model: EventsModel;
-  /** Those of this shard alone. */
+  /** The local events service, which does not route to other shards. */
   readonly events: EventsService;
   readonly monitors: Pick<Monitors, "own" | "spreadOver">;
   readonly webhooks: Pick<Webhooks, "own" | "store" | "suspend" | "resume">;
@@ -24,9 +27,9 @@ export interface TopicParts extends EventParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly links: Links;
-  /** The links are those between the copies of a node. */
+  /** Whether `links` connects the replicas of one node, for stale reads. */
   readonly isCopy?: boolean;
-  /** Absent on such copies. */
+  /** The topics that prepared transactions hold. Replicas that serve stale reads have none. */
   readonly heldTopics?: HeldTopics;
   readonly warn: (message: string) => void;
 }

@@ -1,36 +1,39 @@
-/** Where a topic is: on one shard, or divided among several by its partitions. */
+/** Describes a topic's location: one shard, or a shard for each partition if it is divided. */
 import { pushTo } from "../../base/maps.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 
-/** What all processes know of a topic. */
+/** The name and location of a topic, which all processes know. */
 export type TopicPlace = Readonly<
   Pick<Topic, "id" | "namespaceId" | "name" | "away" | "homes" | "isKeyless" | "awaited">
 >;
 
-/** A copy, which is plain. */
+/** Copies a topic's location into a plain object that can be sent to other processes. */
 export function placeOf(topic: TopicPlace): TopicPlace {
   const { id, namespaceId, name, away, homes, isKeyless, awaited } = topic;
   return { id, namespaceId, name, away, homes, isKeyless, awaited };
 }
 
-/** It gets its shard with its first event or setting. */
+/** Returns whether the topic has no shard yet. It gets one with its first event or setting. */
 export function isNewTopic(topic: TopicPlace | undefined): boolean {
   return topic === undefined || topic.awaited !== undefined;
 }
 
-/** The shard of a partition. What does not exist is refused where the first one is. */
+/**
+ * Returns the shard of a partition. An unknown partition maps to the shard of partition 0, and an
+ * unknown topic to the meta shard.
+ */
 export function shardOf(topic: TopicPlace | undefined, partition = 0): number {
   return topic?.homes?.[partition] ?? topic?.homes?.[0] ?? topic?.away ?? META;
 }
 
-/** Each once, in the order of their first partitions. */
+/** Returns the topic's distinct shards in partition order, or only the shard of `partition`. */
 export function shardsOf(topic: TopicPlace | undefined, partition?: number): readonly number[] {
   const homes = partition === undefined ? topic?.homes : undefined;
   return homes === undefined ? [shardOf(topic, partition)] : [...new Set(homes)];
 }
 
-/** The shard of each partition, also if all are on one. */
+/** Returns the shard of each partition, even if the topic is not divided. */
 export function homesOf(topic: Topic): readonly number[] {
   return Array.from({ length: topic.settings.partitions }, (_, at) => shardOf(topic, at));
 }
@@ -39,7 +42,9 @@ export function partitionsOn(homes: readonly number[], shard: number): number[] 
   return homes.flatMap((home, partition) => (home === shard ? [partition] : []));
 }
 
-/** The topics by the shards that have something of them, in order. */
+/**
+ * Groups topics by shard, keeping their order. A divided topic is listed under each of its shards.
+ */
 export function byShard<Place extends TopicPlace>(topics: Iterable<Place>): Map<number, Place[]> {
   const shards = new Map<number, Place[]>();
   for (const topic of topics) {

@@ -29,7 +29,7 @@ test("busy topics go to the other shards, but not those that must stay", async (
   await assert.rejects(world.move("quiet", 5), /one of 0, 1, 2, got 5/);
 });
 
-test("a binding brings a topic back, but a schedule, a quota or RESP does not", async (t) => {
+test("a binding moves a topic back to shard 0, but a schedule, a quota or RESP does not", async (t) => {
   const world = await TopicShards.start(t);
   const engine = world.all.engine(0);
   const client = world.all.connect(2);
@@ -60,7 +60,7 @@ test("a binding brings a topic back, but a schedule, a quota or RESP does not", 
   await assert.rejects(world.publish("bound", 1, { in: 1e6 }), { code: "LIMIT_EXCEEDED" });
 });
 
-test("a shard that is drained gives its topics away, at last to shard 0", async (t) => {
+test("topics leave a drained shard, and finally end up on shard 0", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("other", 0);
   await world.create("t", 2);

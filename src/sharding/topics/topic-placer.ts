@@ -1,6 +1,6 @@
 /**
- * On the meta shard: moves topics for the balancer, for operators and for drains, and brings a
- * topic to its bindings, which run here.
+ * Starts topic moves for the load balancer, for operators and for drains. It runs on the meta
+ * shard, and also moves topics with bindings there, because bindings run only on that shard.
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
@@ -22,7 +22,7 @@ import { topicUnits } from "./topic-units.ts";
 
 const LOOK_MS = 1_000;
 
-/** What other processes ask of the placer. */
+/** The calls that other processes make to the topic placer. */
 export interface PlacementCalls extends Pick<NewTopics, "create" | "settled"> {
   gather(topicId: number): void;
 }
@@ -35,22 +35,28 @@ export interface PlacerParts extends TopicParts {
   readonly host: NewTopicsParts["host"];
   readonly outboxes: { flushAll(): Promise<void> };
   readonly loadBalancer: LoadBalancer;
-  /** The shards that have slots, and are to keep some. */
+  /** Returns the shards that own slots both now and in the plan. */
   readonly owners: () => readonly number[];
 }
 
 export class TopicPlacer {
   readonly newTopics: NewTopics;
   readonly #parts: PlacerParts;
-  /** Ids of the topics that bindings have joined. One may have left its group for a while. */
+  /**
+   * The ids of the topics that have bindings. They are remembered because a binding can leave its
+   * group temporarily.
+   */
   readonly #bound = new Set<number>();
-  /** Ids of the topics that the balancer does not divide, because they would be gathered again. */
+  /**
+   * The ids of the topics that the balancer must not divide, because they would be consolidated
+   * again.
+   */
   readonly #gathered = new Set<number>();
   /** Moves that calls wait for, by topic and target. */
   readonly #coming = new Map<string, Promise<void>>();
   #timer: Timer;
   #asked = 0;
-  /** Why the last move that an operator has asked for was not made. */
+  /** The reason why the last manual move failed, if it did. */
   problem: string | undefined;
 
   constructor(parts: PlacerParts) {
@@ -69,24 +75,28 @@ export class TopicPlacer {
     model.consumers.claim = (topic, group = "") => {
       return this.#hasWebhook(topic, group) ? undefined : this.#bind(topic);
     };
-    // The earlier release sends all changes of its transactions here.
+    // The previous release sends all event changes of its transactions to the meta shard, so their
+    // topics must move here.
     model.catalog.onAway = ({ id }) => {
       if (parts.places.isUpgrading) this.#bring(id, META).catch(() => {});
     };
   }
 
-  /** A move that an operator has asked for is not over. */
+  /** Whether a manual move is in progress. */
   get isMoving(): boolean {
     return this.#asked > 0;
   }
 
-  /** Keeps the topic on the meta shard. What is returned resolves when it is here. */
+  /** Pins the topic to the meta shard. Returns a promise if it has to move here first. */
   #bind({ id, isWhole }: Topic): Promise<void> | undefined {
     this.#bound.add(id);
     return isWhole && !this.#parts.routes.held(id) ? undefined : this.#bring(id, META);
   }
 
-  /** Keeps a topic on one shard, whichever. What is returned resolves when it is there. */
+  /**
+   * Consolidates a topic on any one shard, and keeps the balancer from dividing it. Returns a
+   * promise if it has to move.
+   */
   gather({ id }: Pick<Topic, "id">): Promise<void> | undefined {
     const { model, links, routes } = this.#parts;
     const topic = model.catalog.byId(id);
@@ -101,7 +111,7 @@ export class TopicPlacer {
     return this.#bring(id, homes.find((shard) => shard !== META) ?? META);
   }
 
-  /** For an operator; it goes on after this returns. Throws INVALID_ARGUMENT. */
+  /** Starts a manual move, which continues in the background. Throws INVALID_ARGUMENT. */
   place(topic: Topic, to: number, partitions?: readonly number[]): void {
     const { mover, routes, model, warn } = this.#parts;
     const { id: topicId } = topic;
@@ -134,10 +144,13 @@ export class TopicPlacer {
       .finally(() => this.#asked--);
   }
 
-  /** Moves the topics of all other shards to these. Rejects if that is not possible now. */
+  /**
+   * Moves all topics off the shards that are not in `shards`, except the meta shard. Rejects if
+   * that is not possible now.
+   */
   async gatherOn(shards: readonly number[]): Promise<void> {
     const { routes, mover, loadBalancer } = this.#parts;
-    // A move that has begun may be to a shard that is to be left.
+    // A move in progress may have a drained shard as its target.
     await mover.idle();
     for (const { id: topicId, homes, away = META } of Array.from(routes.placed.values())) {
       for (const shard of new Set(homes ?? [away])) {
@@ -148,7 +161,7 @@ export class TopicPlacer {
         await mover.move({ topicId, to, partitions, isNeeded: true, check });
       }
     }
-    // Another move may have come between these.
+    // Another move may have run in between and put a topic on a drained shard.
     const isLeft = routes.others.some((shard) => !shards.includes(shard));
     if (isLeft) throw new CronosError("UNAVAILABLE", "Topics are still moving");
     await this.#parts.outboxes.flushAll();

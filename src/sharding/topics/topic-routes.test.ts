@@ -4,7 +4,7 @@ import { TopicShards } from "../../../test/support/spread-topics.ts";
 import { must } from "../../base/assert.ts";
 import { TopicRoutes } from "./topic-routes.ts";
 
-test("a hold lets calls of its topic wait, in order, and can wait for the others", async (t) => {
+test("a hold delays new calls on its topic in order, and can wait for running calls", async (t) => {
   const world = await TopicShards.start(t, { count: 2 });
   await world.create("a", 0);
   await world.create("b", 0);

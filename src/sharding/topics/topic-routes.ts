@@ -1,7 +1,7 @@
 /**
- * Lets the calls of one process reach the shards that have their topics. All processes know where
- * these are (shared-places.ts), so a move needs no more than to hold new calls and wait for those
- * that run.
+ * Synchronizes one process's topic calls with moves and restarts. All processes know the topics'
+ * locations (shared-places.ts), so a move only has to hold new calls and wait for the running
+ * calls.
  */
 import { META } from "../../cluster/slot-map.ts";
 import type { TopicParts } from "./topic-parts.ts";
@@ -12,7 +12,7 @@ export type Held = "publishes" | "all";
 
 interface Hold {
   readonly topicId: number;
-  /** False: only publishes wait. */
+  /** Whether all calls wait. Otherwise only publishes do. */
   isForAll: boolean;
   readonly over: Promise<void>;
   readonly end: () => void;
@@ -20,22 +20,31 @@ interface Hold {
 }
 
 export interface CallPlace {
-  /** The topics that it is about, as they are now. Undefined: any. */
+  /**
+   * Returns the current locations of the call's topics, or undefined if the call may use any topic.
+   */
   readonly topics: () => readonly (TopicPlace | undefined)[] | undefined;
   readonly isPublish?: boolean;
-  /** It may wait for ever, and ends by itself when its topic is closed. */
+  /**
+   * Whether the call may block indefinitely. A move does not wait for such a call, which ends when
+   * its topic is closed.
+   */
   readonly isWait?: boolean;
 }
 
 export class TopicRoutes {
-  /** The topics that other shards than the meta shard have something of, as far as is durable. */
+  /**
+   * The durably stored locations of the topics that are at least partly outside of the meta shard.
+   */
   readonly placed = new Map<number, TopicPlace>();
-  /** On the meta shard, by id: new topics that their shards do not have yet. */
+  /**
+   * The pending creations of new topics on other shards, by topic id. Only the meta shard has any.
+   */
   readonly creating = new Map<number, Promise<void>>();
-  /** Replays that are open, by topic. */
+  /** The number of open replays, by topic id. */
   readonly readers = new Map<number, number>();
   readonly #parts: Pick<TopicParts, "links">;
-  /** With the id of their topic, if they have one. */
+  /** The running calls, each with its topic's id if it uses exactly one topic. */
   readonly #running = new Map<Promise<unknown>, number | undefined>();
   #hold: Hold | undefined;
 
@@ -43,12 +52,15 @@ export class TopicRoutes {
     this.#parts = parts;
   }
 
-  /** The shards beside the meta shard that have topics. */
+  /** The shards other than the meta shard that have topics. */
   get others(): readonly number[] {
     return [...byShard(this.placed.values()).keys()].filter((shard) => shard !== META);
   }
 
-  /** Runs work as soon as its topics stay where they are until it is done; mostly at once. */
+  /**
+   * Runs `work` once its topics are available, which is usually immediately, and keeps them from
+   * moving until it ends.
+   */
   async run<T>(place: CallPlace, work: () => Promise<T>): Promise<T> {
     let topics = place.topics();
     for (let wait = this.#wait(place, topics); wait; wait = this.#wait(place, topics)) {
@@ -65,7 +77,7 @@ export class TopicRoutes {
     }
   }
 
-  /** The same for one topic, or none. */
+  /** Calls run() for a single topic, which may not exist. */
   at<Found extends TopicPlace | undefined, T>(
     find: () => Found,
     work: (topic: Found) => Promise<T>,
@@ -84,14 +96,19 @@ export class TopicRoutes {
     this.#hold.isForAll = what === "all";
   }
 
-  /** Runs work that the calls which are held must not overtake; at once if there are none. */
+  /**
+   * Queues `work` to run before the topic's held calls resume. It runs immediately if the topic is
+   * not held.
+   */
   ahead(topicId: number, work: () => Promise<void>): Promise<void> {
     const hold = this.#hold;
     if (hold?.topicId !== topicId) return work();
     return new Promise((resolve, reject) => hold.first.push(() => work().then(resolve, reject)));
   }
 
-  /** The topic is open again, but calls are still held. */
+  /**
+   * Runs the work that ahead() has queued, when the topic is open again but calls are still held.
+   */
   async runAhead(): Promise<void> {
     await Promise.all(this.#hold?.first.splice(0).map((work) => work()) ?? []);
   }
@@ -102,12 +119,15 @@ export class TopicRoutes {
     this.#hold = undefined;
   }
 
-  /** What to wait for while the topic is about to be somewhere else. */
+  /** Returns a promise for the end of the topic's hold, or undefined if it is not held. */
   held(topicId: number): Promise<void> | undefined {
     return this.#hold?.topicId === topicId ? this.#hold.over : undefined;
   }
 
-  /** Resolves when the calls are over that may be about the topic, or about any. */
+  /**
+   * Waits for the running calls that may use the topic, or for all running calls if no topic is
+   * given.
+   */
   async drained(topicId?: number): Promise<void> {
     const calls = [...this.#running].filter(([, id]) => (id ?? topicId) === (topicId ?? id));
     await Promise.allSettled(calls.map(([call]) => call));

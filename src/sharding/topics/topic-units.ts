@@ -4,7 +4,7 @@ import type { Unit } from "../placement/next-move.ts";
 import { homesOf, partitionsOn, shardsOf } from "./topic-place.ts";
 
 export interface BusyTopic {
-  /** Events per second. Its partitions are taken to have equal shares. */
+  /** The number of events per second, which is assumed to be spread evenly over the partitions. */
   readonly load: number;
   readonly isDivisible: boolean;
   readonly mayMove: () => boolean;

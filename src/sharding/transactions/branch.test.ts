@@ -39,7 +39,7 @@ test("BEGIN EXCLUSIVE holds the keys of all shards, until it is idle for too lon
   assert.equal(await set, "OK");
 });
 
-test("a transaction does not take a key that has just arrived for missing", async (t) => {
+test("a transaction does not treat a key that has just moved here as missing", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2, spread: 1 });
   const client = all.connect(0);
   await client.call("SET a 1");

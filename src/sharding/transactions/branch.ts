@@ -1,11 +1,12 @@
 /**
- * What one client has on one shard: a session, and in it this shard's part of its transaction.
- * coordinator.ts drives it.
+ * A *branch* is one client's session on one shard, with that shard's part of the client's
+ * transaction. coordinator.ts drives it.
  *
  *   idle ── begin() ──▶ open ── prepare(), commit() or rollback() ──▶ idle
  *
- * A transaction whose keys are known at the beginning, such as EXEC, has its lock from then on and
- * meets no conflicts. Any other takes it at the end, and is checked then.
+ * A transaction whose keys are known in advance, such as EXEC, takes its lock in begin() and never
+ * conflicts. Any other transaction is optimistic: it takes its lock at the end, and is validated
+ * then.
  */
 import { assert, must } from "../../base/assert.ts";
 import { keySlot } from "../../base/crc16.ts";
@@ -39,36 +40,47 @@ import type { Placement } from "../../engine/layout/placement.ts";
 import type { Prepared } from "./prepared.ts";
 import { allDocumentRows, RowFootprint } from "./row-footprint.ts";
 
-/** How long a lock is kept for a coordinator that says nothing. */
+/** How long a branch keeps its lock without a message from the coordinator. */
 const LOCK_MS_MAX = 10_000;
 const allKeys: LockRequest = { names: undefined, isWrite: true };
 
 export interface BeginRequest {
-  /** Of the transaction, on all shards. */
+  /** The transaction's id, which is the same on all shards. */
   readonly id: string;
-  /** Of the map that it goes by. */
+  /** The version of the slot map that the transaction uses. */
   readonly version: number;
   readonly lock?: LockRequest | undefined;
   readonly isExclusive?: boolean;
-  /** Of one with a lock: it also uses documents or events here, perhaps only at commit. */
+  /**
+   * Whether to claim all documents and events along with `lock`, because the transaction may use
+   * them on this shard.
+   */
   readonly claimsAll?: boolean;
-  /** Of one with a lock: names that it will hold(), and has had to wait for before. */
+  /**
+   * The names to claim along with `lock`. An earlier attempt passed them to hold() and found them
+   * taken.
+   */
   readonly names?: StoredArea | undefined;
-  /** Of one with a lock: it is an EXEC, or it moves keys to their owner. */
+  /**
+   * The purpose of a transaction with `lock`, if it is an EXEC or moves keys to their new owner.
+   */
   readonly purpose?: "exec" | "move" | undefined;
 }
 
 export interface CommitRequest {
   readonly token?: Key | undefined;
-  /** Other shards have prepared it, or it only reads on several; absent: it is only here. */
+  /**
+   * "writers" if other shards have prepared the transaction, and "readers" if this shard only
+   * validates its reads. It is absent if no other shard takes part.
+   */
   readonly among?: "writers" | "readers" | undefined;
-  /** It only reads, and has one snapshot of all shards. */
+  /** Whether the transaction is read-only and has a consistent snapshot of all shards. */
   readonly isAligned?: boolean;
-  /** The best that those shards have. */
+  /** The stamp with the highest claim among the prepared shards. */
   readonly stamp?: ClaimedStamp | undefined;
 }
 
-/** The stamp that a transaction has on a shard: see stampClaims. */
+/** A transaction's stamp on one shard, with its priority. See `stampClaims`. */
 export interface ClaimedStamp {
   readonly bytes: Uint8Array;
   readonly claim: number;
@@ -76,22 +88,22 @@ export interface ClaimedStamp {
 
 export interface Committed {
   readonly place: CommitPlace | undefined;
-  /** See `results`. */
+  /** The replies of the commands that ran at commit. */
   readonly results: readonly Buffer[];
 }
 
-/** What a command is about. */
+/** The keys and ordered map entries that a command uses. */
 export interface KeyNeed {
-  /** In the session's namespace. Undefined: all keys. */
+  /** The keys in the session's namespace, or undefined for all keys. */
   readonly keys: readonly Key[] | undefined;
-  /** Other numbered databases in which it uses the same keys. */
+  /** Other numbered databases in which the command uses the same keys. */
   readonly databases?: readonly number[];
-  /** Header rows that a transaction with a lock adds to it: see found-locks.ts. */
+  /** The header rows to add to the lock that the transaction already holds. See found-locks.ts. */
   readonly further?: readonly Key[];
-  /** Of its ordered map. */
+  /** The entries of the namespace's ordered map. */
   readonly entries?: Entries | undefined;
   readonly isWrite: boolean;
-  /** Of the map that it was routed by. */
+  /** The version of the slot map with which the command was routed. */
   readonly version: number;
 }
 
@@ -100,9 +112,12 @@ export interface BranchHost extends OwnShard {
   readonly decisions: Decisions;
   /** The branches that are open, by the ids of their transactions. */
   readonly open: Map<string, Branch>;
-  /** What to wait for until these keys of a namespace are here, if they exist: see mover.ts. */
+  /**
+   * Fetches keys that are still on their former shards, or returns undefined if there are none. See
+   * mover.ts.
+   */
   fetch(namespaceId: number, keys: readonly Key[]): Promise<void> | undefined;
-  /** The same for ordered maps: see map-mover.ts. */
+  /** Fetches ordered maps that are still on their former shards. See map-mover.ts. */
   readonly maps: {
     readonly awaited: readonly number[];
     fetch(namespaceId: number): Promise<void> | undefined;
@@ -111,45 +126,56 @@ export interface BranchHost extends OwnShard {
 
 interface Open extends Omit<BeginRequest, "lock"> {
   lock: KeyLock | undefined;
-  /** Complete at the end. See held-rows.ts. */
+  /**
+   * The documents and events that the transaction uses. The set is complete only at prepare or
+   * commit. See held-rows.ts.
+   */
   readonly rows: RowFootprint;
   claim: Claim | undefined;
   timer: Timer | undefined;
-  /** Keys may arrive that its snapshot does not have. */
+  /**
+   * Whether slots were moving when the snapshot was taken, so that keys may arrive which it lacks.
+   */
   mayMiss: boolean;
-  /** The shards whose ordered maps its snapshot does not have. */
+  /** The source shards whose ordered maps had not arrived when the snapshot was taken. */
   awaited: readonly number[];
   doubts: Doubts | undefined;
-  /** As it was when the lock was granted. */
+  /** The slot map at the time the lock was granted. */
   placement: Placement | undefined;
-  /** Set if it was needed before the end. */
+  /** The transaction's stamp, if it was requested before the commit. */
   stamp: Uint8Array | undefined;
   isEnding: boolean;
 }
 
 const bySession = new WeakMap<Session, Branch>();
 
-/** Of a session whose command was routed to this shard. */
+/** Returns the branch of a session whose command was routed to this shard. */
 export function branchOf(session: Session): Branch {
   return must(bySession.get(session));
 }
 
 export class Branch {
   readonly session: Session;
-  /** Replies of what runs at commit; they go to the coordinator then. */
+  /** The replies of the commands that run at commit, which commit() returns to the coordinator. */
   results: Buffer[] = [];
-  /** Resolves when the last prepare() only waits for the disk; with false if it failed before. */
+  /**
+   * Resolves with true when the last prepare() has its locks and only waits for the disk, or with
+   * false if it fails before that.
+   */
   holdsLocks: Promise<boolean> | undefined;
-  /** Called when the client is gone. */
+  /** Called when the client has disconnected. */
   onClose: (() => void) | undefined;
-  /** Called when the transaction with this id has ended here because slots move. */
+  /** Called when this shard has aborted the transaction because slots have moved. */
   onMoved: ((id: string) => void) | undefined;
-  /** In the process of the coordinator: see BranchCalls.enlist(). */
+  /** Handles BranchCalls.enlist(). It is set only on the branch in the coordinator's process. */
   onEnlist: ((id: string, shard: number, isWrite: boolean) => void) | undefined;
   readonly #host: BranchHost;
   readonly #coordinator: number;
   #open: Open | undefined;
-  /** Of the last transaction, if it met a conflict: the next one has a turn. */
+  /**
+   * The rows of the last transaction, if it had a conflict. The next transaction is then a retry
+   * with priority.
+   */
   #failedRows: Footprint | undefined;
 
   constructor(host: BranchHost, session: Session, coordinator: number) {
@@ -172,14 +198,14 @@ export class Branch {
     if (id !== undefined && id !== this.#open?.id) throw ended();
   }
 
-  /** This shard, and the map that the branch goes by. */
+  /** This shard's number, and the slot map that the branch uses. */
   get place(): { readonly own: number; readonly map: Placement } {
     const open = this.#open;
     const { routes, links } = this.#host;
     return { own: links.own, map: (open?.lock && open.placement) ?? routes.map };
   }
 
-  /** Whether a command needs no admit(). */
+  /** Returns whether a command can skip admit(), because nothing is locked or moving. */
   isCalm(version: number): boolean {
     const {
       locks,
@@ -188,7 +214,10 @@ export class Branch {
     return locks.isEmpty && !map.isMoving && map.version === version && !this.#open?.mayMiss;
   }
 
-  /** Runs a command when its keys are here and nobody else holds them; mostly at once. */
+  /**
+   * Runs a command once its keys are on this shard and not locked by others, which is usually
+   * immediately.
+   */
   admit<T>(need: KeyNeed, run: () => T): T | Promise<Awaited<T>> {
     const open = this.#open;
     if (open?.lock !== undefined) {
@@ -212,15 +241,16 @@ export class Branch {
       if (open?.mayMiss === true) this.#checkSeen(headers);
       return run();
     };
-    // A snapshot does not change.
+    // A transaction that reads from its snapshot need not wait for locks.
     const isFree = (open !== undefined && !open.mayMiss) || locks.isFree(lock);
     if (fetched === undefined && isFree) return go();
     return Promise.resolve(fetched).then(() => locks.inTurn(lock, go)) as Promise<Awaited<T>>;
   }
 
   /**
-   * As admit(), for a command of a script, which cannot wait. Throws RowsLocked if another holds a
-   * key, and UNAVAILABLE if one may still be on its former shard. `admitted` keys were fetched.
+   * Performs the checks of admit() for a command in a script, which cannot wait. Throws RowsLocked
+   * if a key is locked, and UNAVAILABLE if a key may still be on its former shard. The `admitted`
+   * keys were already fetched.
    */
   require(need: KeyNeed, admitted: readonly Key[]): void {
     const { keys, entries, isWrite } = need;
@@ -238,13 +268,16 @@ export class Branch {
     locks.require({ names: headers?.concat(stripesOf(space.namespaceId, entries)), isWrite });
   }
 
-  /** The session's keyspace comes first. */
+  /** Returns the keyspaces that a command uses, with the session's keyspace first. */
   #spacesOf({ databases = [] }: KeyNeed) {
     const keys = this.session.keys();
     return [...new Set([keys.space, ...databases.map((each) => keys.inDatabase(each).space)])];
   }
 
-  /** Resolves with whether something that the session watches has changed, for an EXEC. */
+  /**
+   * Begins the transaction. For an EXEC, it returns whether a key that the session watches has
+   * changed.
+   */
   async begin(request: BeginRequest): Promise<boolean> {
     const { routes, locks, shard } = this.#host;
     this.rollback();
@@ -272,7 +305,7 @@ export class Branch {
     open.lock = wanted && locks.take(wanted);
     await open.lock?.granted;
     this.#stillOpen(open);
-    // Now, because it must not wait here once it has locks on lower shards.
+    // Claim now, because waiting here later, with locks on lower shards, could deadlock.
     if (open.claimsAll === true || open.isExclusive === true) await this.#claim(open, everything);
     else if (open.names !== undefined) await this.#claim(open, open.rows);
     routes.check(open.version);
@@ -299,11 +332,14 @@ export class Branch {
     this.#stillOpen(open);
     transaction?.checkAtCommit(() => this.#checkMap(open.version, open));
     if (open.isExclusive !== true) return this.#awaitPredecessor(open);
-    // It has taken too long, and goes on as any other.
+    // An exclusive transaction that times out loses its lock, and continues optimistically.
     void shard.turns.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
   }
 
-  /** The previous turn ends when its transaction is prepared, before its writes are here. */
+  /**
+   * Makes a retry wait for prepared transactions on its rows, and then renews its snapshot. The
+   * preceding retry gives up its priority when it prepares, before its writes are visible.
+   */
   async #awaitPredecessor(open: Open): Promise<void> {
     const rows = this.#failedRows;
     const { held } = this.#host;
@@ -313,7 +349,10 @@ export class Branch {
     this.#stillOpen(open);
   }
 
-  /** See consistent-snapshots.ts. Undefined: the coordinator no longer waits for this. */
+  /**
+   * Replaces the snapshot with the current state (see consistent-snapshots.ts). Returns undefined
+   * if the transaction has ended or has already used its snapshot.
+   */
   renewSnapshot(): InteractiveTransaction | undefined {
     const open = this.#open;
     const { transaction } = this.session;
@@ -322,15 +361,19 @@ export class Branch {
     return transaction;
   }
 
-  /** Other transactions that use the same name, or range, wait while this one is prepared. */
+  /**
+   * Adds a lock name or range. Other transactions that use it wait while this transaction is
+   * prepared.
+   */
   hold(name: Key, end?: Key): void {
     if (end === undefined) this.#open?.rows.writes.put(name);
     else this.#open?.rows.writes.deleteRange(name, end);
   }
 
   /**
-   * Claims the names of hold() for a transaction with locks, which could deadlock if it waited now.
-   * Returns them if they are not free: the transaction must begin again with them.
+   * Claims the names passed to hold() without waiting, because a transaction that has key locks
+   * could deadlock. Returns the names if they are not free; the transaction must then restart and
+   * claim them in begin().
    */
   tryClaim(): StoredArea | undefined {
     const open = must(this.#open);
@@ -341,7 +384,7 @@ export class Branch {
     return isFree ? undefined : open.rows.writes.toJSON();
   }
 
-  /** The client is at work on another shard. */
+  /** Resets the idle timeouts, because the client is active, possibly on another shard. */
   keepAlive(): void {
     const { transaction } = this.session;
     if (transaction?.endedBy === undefined) transaction?.savepoint(() => {});
@@ -354,7 +397,7 @@ export class Branch {
     });
   }
 
-  /** Runs operations beside the transaction, on keys that it holds. */
+  /** Runs operations outside of the transaction, on keys that the transaction has locked. */
   whileLocked<T>(run: () => T): T {
     const lock = this.#open?.lock;
     if (lock === undefined) throw voided("it held its keys for too long");
@@ -363,8 +406,9 @@ export class Branch {
   }
 
   /**
-   * Promises to commit if `decider` does. Rejects with CONFLICT as a commit does. It can wait for
-   * the turns of others only while it holds nothing on any shard, because they may need that.
+   * Prepares the transaction, which promises to commit if the commit-point shard `decider` does.
+   * Rejects with CONFLICT if validation fails. It yields to retries with priority only if it
+   * `holdsNothing` on any shard, because they may need its locks.
    */
   prepare(decider: number, holdsNothing = false): Promise<ClaimedStamp | undefined> {
     let report!: (holdsLocks: boolean) => void;
@@ -402,7 +446,8 @@ export class Branch {
     const isAlone = among === undefined && open.lock === undefined;
     const isInDoubt = (): boolean => open.doubts?.concern(transaction, open.rows) === true;
     if (isAlone && (transaction.hasWrites || request.isAligned === true || !isInDoubt())) {
-      // What it has read must not be prepared, which nothing ever is on the meta shard.
+      // The rows that it has read must not be held by a prepared transaction. The meta shard never
+      // has any.
       if (transaction.hasWrites && links.own !== META) {
         const needed = footprintOf(transaction);
         transaction.checkAtCommit(() => {
@@ -416,11 +461,12 @@ export class Branch {
     if (among === "writers") transaction.atCommit((tx) => decisions.commit(tx, open.id));
     const { hasWrites } = transaction;
     const { place } = await this.#end(request, (operation, _open, lock) => {
-      // What only reads is done on a full disk, too.
+      // A read-only branch writes no record, so it succeeds even on a full disk.
       if (hasWrites) locks.as(lock, () => shard.run(operation));
       const durable = hasWrites ? shard.tipDurable() : this.#host.prepared.tryOut(operation);
       if (open.purpose === "move") {
-        // Until then readers see what was there, which for a key that moves here is wrong.
+        // Keep the lock until the write is durable. Readers would otherwise find a moved key
+        // missing.
         open.lock = undefined;
         durable.then(lock.release, lock.release);
       }
@@ -430,7 +476,7 @@ export class Branch {
     return { place: hasWrites ? place : undefined, results };
   }
 
-  /** Harmless without a transaction. */
+  /** Rolls back the open transaction, if there is one. */
   rollback(): void {
     const { transaction } = this.session;
     if (transaction !== undefined) this.session.rollback(transaction);
@@ -473,7 +519,10 @@ export class Branch {
     }
   }
 
-  /** Nothing is ever prepared on the meta shard, so its rows are always free. */
+  /**
+   * Collects the document rows that the transaction has used. The meta shard skips this, because
+   * nothing is ever prepared there.
+   */
   #noteRows(): void {
     if (this.#host.links.own === META) return;
     const { open, transaction } = this.#ending();
@@ -502,7 +551,10 @@ export class Branch {
     return { open, transaction };
   }
 
-  /** After a change of the map, keys that were not locked may have left. */
+  /**
+   * Adds keys to the lock, or aborts. No keys can be added after the slot map has changed, because
+   * they may have moved.
+   */
   #extend(lock: KeyLock, names: readonly Key[], version: number): void {
     const { locks, routes } = this.#host;
     if (version === routes.map.version && locks.extend(lock, names)) return;
@@ -519,7 +571,10 @@ export class Branch {
     else if (open.version !== routes.map.version) this.#fail();
   }
 
-  /** A name may have got another namespace since the command was routed. */
+  /**
+   * Throws unless the namespace's ordered map is on this shard. The namespace's name may refer to
+   * another id than when the command was routed.
+   */
   #checkHasMap(namespaceId: number): void {
     const open = this.#open;
     const { links, maps } = this.#host;
@@ -531,7 +586,10 @@ export class Branch {
     throw notRun(voided("its ordered map is on another shard now"));
   }
 
-  /** A key that has arrived since the beginning would look as if it did not exist. */
+  /**
+   * Aborts if one of the keys arrived after the snapshot was taken, because it would appear not to
+   * exist.
+   */
   #checkSeen(names: readonly Key[] | undefined): void {
     const { transaction } = this.session;
     const { tip } = this.#host.shard;

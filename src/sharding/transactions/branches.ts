@@ -1,4 +1,7 @@
-/** The branches of the clients of all processes on this shard, and the calls that reach them. */
+/**
+ * Keeps this shard's branches for the clients of all processes, and serves the calls that
+ * coordinators make to them.
+ */
 import type { Service } from "../../cluster/links.ts";
 import type { Key } from "../../base/key.ts";
 import { byProcess } from "../../cluster/links.ts";
@@ -33,47 +36,56 @@ export interface WatchRequest extends Pick<OperationRequest, "namespace" | "vers
   readonly key: Key;
 }
 
-/** Names the branches of one transaction, on any shard. */
+/** Identifies a transaction's branch on any shard. */
 export interface BranchAddress {
   readonly process: number;
   readonly client: number;
   readonly id: string;
 }
 
-/** `client` is the number that a coordinator has in its process. */
+/** In these calls, `client` identifies a coordinator within its process. */
 export interface BranchCalls {
   begin(client: number, request: BeginRequest): boolean;
   keepAlive(client: number): void;
   operate(client: number, request: OperationRequest): unknown;
-  /** Ends when an entry of an ordered map has changed, or the client is gone. */
+  /** Returns when an entry of an ordered map has changed, or the client has disconnected. */
   watch(client: number, request: WatchRequest): void;
-  /** Lets the commit fail unless that is true behind what runs at commit so far. */
+  /**
+   * Makes the commit fail unless the namespaces have these ids after the commit-time operations
+   * that were queued so far.
+   */
   assume(client: number, namespaces: readonly AssumedNamespace[]): void;
   prepare(client: number, decider: number, holdsNothing?: boolean): ClaimedStamp | undefined;
-  /** After prepare(): see Branch.holdsLocks. */
+  /** Waits until the preceding prepare() has its locks. See Branch.holdsLocks. */
   holdsLocks(client: number): boolean;
   commit(client: number, request: CommitRequest): Committed;
   rollback(client: number): void;
   close(client: number): void;
-  /** To the coordinator: a command of the transaction needs the documents of a shard. */
+  /** Asks the coordinator to add a shard whose documents the transaction needs. */
   enlist(address: BranchAddress, shard: number, isWrite: boolean): void;
-  /** To the coordinator: a shard has ended the transaction because slots move. */
+  /** Notifies the coordinator that a shard has aborted the transaction because slots have moved. */
   moved(id: string): void;
-  /** Of a transaction that is prepared; undefined: only its decider knows the outcome. */
+  /**
+   * Commits or aborts a prepared transaction. If `isCommitted` is undefined, the shard asks the
+   * commit-point shard.
+   */
   finish(id: string, isCommitted: boolean | undefined): void;
-  /** Takes those of the keys from their sources that are still there. */
+  /** Fetches those of the keys that are still on their former shards. */
   fetch(namespaceId: number, keys: readonly Key[], version: number): void;
   fetchMap(namespaceId: number, version: number): void;
-  /** Of a client's token: the stamp of its commit, if it was done. */
+  /** Returns the stamp of the commit with this client token, if it has committed. */
   stampOf(token: Key): Uint8Array | undefined;
 }
 
 export class Branches {
   readonly service: Service<BranchCalls>;
   readonly #host: BranchHost;
-  /** By process and client. */
+  /** The branches, by process and client. */
   readonly #all: Map<number, Branch>[];
-  /** Whose operations these are: see KeyChange.by. */
+  /**
+   * Maps a session's context objects to its process and client, to attribute operations. See
+   * KeyChange.by.
+   */
   readonly #clients = new WeakMap<object, readonly [process: number, client: number]>();
 
   constructor(host: BranchHost) {
@@ -119,7 +131,9 @@ export class Branches {
     return this.#all[process]?.get(client);
   }
 
-  /** It is made when it is needed first. Clients of this process bring their sessions. */
+  /**
+   * Returns a client's branch, and creates it on first use. Local clients pass their own session.
+   */
   of(process: number, client: number, session?: Session): Branch {
     const known = this.find(process, client);
     if (known !== undefined) return known;
@@ -141,7 +155,7 @@ export class Branches {
     return id === undefined ? undefined : { process, client, id };
   }
 
-  /** This shard's part of a transaction. Throws CONFLICT if that has ended. */
+  /** Returns this shard's part of a transaction. Throws CONFLICT if the transaction has ended. */
   transactionAt({ id }: BranchAddress): InteractiveTransaction {
     const transaction = this.#host.open.get(id)?.session.transaction;
     if (transaction === undefined) throw voided(processGone);
@@ -197,7 +211,7 @@ async function watch(
   const gone = new Promise<void>((resolve) => (branch.onClose = resolve));
   await routes.reached(version);
   branch.session.enterNamespace(namespace);
-  // What was written before is then part of the durable value that the watch begins with.
+  // Wait until earlier writes are durable, so that they are part of the watch's initial value.
   const need = { keys: [], entries: [key], isWrite: false, version };
   await branch.admit(need, () => shard.tipDurable());
   const { changed, cancel } = branch.session.watchZMap(key);

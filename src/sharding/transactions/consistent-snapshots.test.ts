@@ -31,7 +31,7 @@ async function transact(db: BucketShards, session: Plain, commands: readonly Pla
   return answers;
 }
 
-/** What three readers see of the counters while `write` is repeated. */
+/** Returns the counter values that three readers see while `write` runs repeatedly. */
 async function seenDuring(db: BucketShards, write: (number: number) => Promise<unknown>) {
   const seen: number[][] = [];
   const { time, random } = db.all;

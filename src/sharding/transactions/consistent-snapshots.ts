@@ -1,12 +1,14 @@
 /**
- * Gives transactions one snapshot of all shards, so that they never see half of another, and need
- * no validation if they only read. The meta shard runs one round at a time, for all who wait:
+ * Gives transactions a consistent snapshot of all shards, so that they never see half of another
+ * transaction, and need no validation if they only read. The meta shard runs one round at a time,
+ * for all transactions that are waiting:
  *
  *   1. Each shard takes a snapshot, and delays the acknowledgement of later writes.
- *   2. When all have done so, the delay ends. So no snapshot has an effect of a write that another
- *      lacks. The delay overlaps with the writes' sync to disk.
- *   3. A transaction that is prepared in one snapshot, and committed in that of its decider, is
- *      added to the former. It holds its rows until it finishes, so its writes are valid there.
+ *   2. When all shards have done so, the delay ends. So no snapshot contains an effect of a write
+ *      that another snapshot lacks. The delay overlaps with the writes' sync to disk.
+ *   3. If a transaction is prepared in one snapshot, and committed in the snapshot of its
+ *      commit-point shard, its writes are added to the first. They are valid there, because it
+ *      holds its rows until it finishes.
  */
 import { must } from "../../base/assert.ts";
 import { pushTo } from "../../base/maps.ts";
@@ -27,15 +29,18 @@ const DELAYS_MS = [100, 400, 1_600];
 const USABLE_PART = 0.9;
 
 type InDoubt = readonly [id: string, decider: number];
-/** By shard: the transactions that are prepared in its snapshot. */
+/** The transactions that are prepared in each shard's snapshot. */
 type Taken = ReadonlyMap<number, readonly InDoubt[]>;
 
 interface Calls {
-  /** To the meta shard. The shards on which the transaction has the common snapshot now. */
+  /**
+   * Adds a transaction to the meta shard's next round. Returns the shards on which it got the
+   * consistent snapshot.
+   */
   join(id: string): readonly number[];
   take(round: number, ids: readonly string[], delayMs: number): readonly InDoubt[];
   resume(): void;
-  /** Those of the transactions that are committed in the snapshot. */
+  /** Returns the subset of `ids` that are committed in this shard's snapshot. */
   committed(round: number, ids: readonly string[]): readonly string[];
   add(round: number, ids: readonly string[]): void;
   end(round: number): void;
@@ -43,7 +48,7 @@ interface Calls {
 
 /** One shard's part of a round. */
 interface Part {
-  /** Stays readable when members end. */
+  /** The round's own snapshot, which stays readable after the member transactions end. */
   readonly state: InteractiveTransaction;
   readonly members: readonly InteractiveTransaction[];
 }
@@ -51,7 +56,9 @@ interface Part {
 type Host = Pick<BranchHost, "shard" | "links" | "clock" | "keys" | "open" | "prepared">;
 
 export class ConsistentSnapshots {
-  /** See Spread.copying(). */
+  /**
+   * Delays the acknowledgement of writes while a round takes its snapshots. See Spread.copying().
+   */
   delay: (() => Promise<void>) | undefined;
   readonly #host: Host;
   readonly #service: Service<Calls>;
@@ -73,14 +80,15 @@ export class ConsistentSnapshots {
       end: (_from, round) => this.#end(round),
     });
     host.links.onDown((shard) => {
-      // The delay runs out by itself: the meta shard may not have noticed yet.
+      // The delay is left to time out, because the meta shard may not have noticed the lost link
+      // and may still rely on it.
       if (shard === META) for (const round of this.#parts.keys()) this.#end(round);
     });
   }
 
   /**
-   * For a transaction that has begun on these shards, and has not read yet. False: a shard is down
-   * or too slow, so its snapshots may differ in time.
+   * Gives a consistent snapshot to a transaction that has begun on `shards` and has not read yet.
+   * Returns false if a shard is down or too slow, in which case the snapshots may be inconsistent.
    */
   async align(id: string, shards: readonly number[]): Promise<boolean> {
     const aligned = await this.#service.call(META, "join", id).catch(noShards);
@@ -171,7 +179,8 @@ export class ConsistentSnapshots {
     const { state } = this.#partOf(round);
     const { current } = this.#host.shard;
     const found = ids.filter((id) => !state.lacks(decisionKind + id));
-    // Readers on other shards would not learn that a decision was lost.
+    // Wait until the decisions are durable, because readers on other shards would not learn of a
+    // rollback here.
     const isDurable = found.every((id) => current.get(decisionKind + id) !== undefined);
     if (!isDurable) await state.pending?.settled;
     return found;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { must } from "../../base/assert.ts";
 
-test("a transaction has keys of all shards and other data, or nothing", async (t) => {
+test("a transaction commits keys of all shards and other data atomically", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
   const client = all.connect(2);
@@ -29,7 +29,7 @@ test("a transaction on one shard writes one record there, and none elsewhere", a
   );
 });
 
-test("a transaction that a shard has lost with its process does not go on there", async (t) => {
+test("a transaction cannot continue on a shard that has restarted", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
   const client = all.connect(1);
@@ -52,7 +52,7 @@ test("COMMIT succeeds although a shard that it has not used loses a write", asyn
   const lost = all.connect(1).call(`SET ${b} 1`);
   assert.equal(await all.waits(lost), true);
 
-  // Its snapshot of shard 1 contains that write.
+  // The transaction's snapshot of shard 1 contains the write that will be lost.
   const client = all.connect(1);
   await client.pipeline("BEGIN", `SET ${a} 1`, `SET ${c} 1`);
   const committing = client.call("COMMIT");

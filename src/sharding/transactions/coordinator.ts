@@ -1,17 +1,18 @@
 /**
- * The transactions of one client over all shards, by two-phase commit.
+ * Runs one client's transactions across shards, with two-phase commit.
  *
- *   1. All of its shards but the lowest *prepare*: they lock its keys, check what it has read, and
- *      store what it writes.
- *   2. The lowest *decides*: it commits its own part, with a row that says so. From then on the
- *      transaction is committed, whatever process ends.
- *   3. The others *finish*. The client is answered then.
+ *   1. All of the transaction's shards but the lowest *prepare*: they lock its keys, validate its
+ *      reads, and store its writes.
+ *   2. The lowest shard, the *commit-point shard*, commits its own part together with a decision
+ *      row. From then on the transaction is committed, whichever process crashes.
+ *   3. The other shards *finish* by applying the writes. The client then gets its reply.
  *
- * The coordinator stores nothing: a shard that does not hear from it asks the decider. Points
- * and namespaces are never prepared: they are written on the meta shard, which is the lowest.
+ * The coordinator stores nothing: a shard that gets no outcome from it asks the commit-point shard.
+ * Points and namespaces are never prepared, because they are written on the meta shard, which is
+ * the lowest.
  *
- * A transaction that has used one shard commits there as if there were no others. One that only
- * reads is checked on each, unless it has one snapshot of all (consistent-snapshots.ts).
+ * A transaction that has used one shard commits there directly. A read-only transaction is
+ * validated on each shard, unless it has a consistent snapshot (consistent-snapshots.ts).
  */
 import { assert } from "../../base/assert.ts";
 import { keySlot } from "../../base/crc16.ts";
@@ -44,7 +45,7 @@ import type { OwnShard } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 import { Trials } from "./prepared-writes.ts";
 
-/** How often shards hear that a transaction is not idle. */
+/** The minimum interval between keep-alive messages to the shards of an active transaction. */
 const KEEP_ALIVE_MS = 250;
 const trials = new Trials();
 
@@ -53,16 +54,16 @@ export interface CoordinatorHost extends OwnShard {
   readonly snapshots: ConsistentSnapshots;
   /** Whether any documents are outside of the meta shard. */
   hasSpreadDocuments(): boolean;
-  /** Not used before by any process. */
+  /** Returns an id that no process has used before. */
   newId(): string;
   newClient(): number;
 }
 
-/** What an operation is about. */
+/** The shard, keys and ordered map entries that an operation uses. */
 export interface KeysUse {
   readonly shard: number;
   readonly namespace: string;
-  /** Undefined: all of the shard. */
+  /** The keys, or undefined for all keys of the shard. */
   readonly keys: readonly Key[] | undefined;
   readonly entries?: Entries;
   readonly further?: readonly Key[];
@@ -71,11 +72,17 @@ export interface KeysUse {
 
 export interface LockOptions extends Pick<BeginRequest, "purpose"> {
   readonly map: Placement;
-  /** All other writes to the meta shard and the claimed ones wait, as for BEGIN EXCLUSIVE. */
+  /**
+   * Whether to block all other writes on the meta shard and the `claimed` shards, as BEGIN
+   * EXCLUSIVE does.
+   */
   readonly holdsMeta?: boolean;
-  /** The shards on which it uses documents or events. They must have locks, if only empty ones. */
+  /**
+   * The shards on which the transaction uses documents or events. Each needs a lock request, which
+   * may be empty.
+   */
   readonly claimed?: readonly number[];
-  /** By shard: see BeginRequest.names. */
+  /** The names to claim on each shard. See BeginRequest.names. */
   readonly names?: ReadonlyMap<number, StoredArea>;
 }
 
@@ -87,9 +94,9 @@ export interface Deferred {
 interface Open {
   readonly id: string;
   readonly map: Placement;
-  /** It has held its locks from the beginning. */
+  /** Whether the transaction took its locks when it began. */
   readonly isLocked: boolean;
-  /** The shards on which it has begun, each with its link of then. */
+  /** The shards with an open branch, each with the link on which the branch began. */
   readonly links: Map<number, object | undefined>;
   readonly used: Set<number>;
   isAligned: boolean;
@@ -102,16 +109,19 @@ interface Open {
 }
 
 export class Coordinator implements Transactions {
-  /** Its number in this process. */
+  /** The coordinator's id within this process. */
   readonly client: number;
-  /** On the shard of this process. */
+  /** The client's branch on the local shard. */
   readonly branch: Branch;
   readonly #host: CoordinatorHost;
   readonly #service: Service<BranchCalls>;
-  /** Those on which it may have a branch. */
+  /** The shards on which the client may have a branch. */
   readonly #reached = new Set<number>();
   #open: Open | undefined;
-  /** Where the last transaction met a conflict: the next one waits for its turn there. */
+  /**
+   * The shards on which the last transaction had a conflict. The next transaction waits for retry
+   * priority there.
+   */
   readonly #failedAt = new Set<number>();
   #isClosed = false;
 
@@ -127,7 +137,7 @@ export class Coordinator implements Transactions {
     };
   }
 
-  /** That of the transaction, which keeps it to its end. */
+  /** The slot map with which the open transaction began, or else the current slot map. */
   get map(): Placement {
     return this.#open?.map ?? this.#host.routes.map;
   }
@@ -140,22 +150,22 @@ export class Coordinator implements Transactions {
     return this.#open !== undefined;
   }
 
-  /** It has held its locks from the beginning. */
+  /** Whether the open transaction took its locks when it began. */
   get isLocked(): boolean {
     return this.#open?.isLocked === true;
   }
 
-  /** Its snapshots show all shards at the same moment. */
+  /** Whether the open transaction has a consistent snapshot of all shards. */
   get isAligned(): boolean {
     return this.#open?.isAligned === true;
   }
 
-  /** Why the transaction cannot go on, if so. */
+  /** The error that has aborted the open transaction, if any. */
   get failure(): unknown {
     return this.#open && (this.#open.failure ?? this.branch.session.transaction?.endedBy);
   }
 
-  /** They end with the transaction. */
+  /** The changes that the open transaction sends at commit. */
   get deferred(): Deferred | undefined {
     return this.#open?.deferred;
   }
@@ -173,24 +183,33 @@ export class Coordinator implements Transactions {
     return this.map.ownerOf(keySlot(keyToBytes(key)));
   }
 
-  /** The shard of a namespace's ordered map. Any shard can say that there is no such namespace. */
+  /**
+   * Returns the shard of a namespace's ordered map. An unknown namespace maps to the local shard,
+   * which reports the error.
+   */
   ownerOfMap(namespace: string): number {
     const id = this.idOf(namespace);
     return id === undefined ? this.#host.links.own : this.map.ownerOfMap(id);
   }
 
-  /** Undefined: there is no such namespace. */
+  /** Returns a namespace's id, or undefined if it does not exist. */
   idOf(namespace: string): number | undefined {
     return orUndefined(() => this.branch.session.findNamespace(namespace).id);
   }
 
-  /** To be called before anything is sent to a branch. */
+  /**
+   * Records that close() must close a branch on this shard. Must be called before anything is sent
+   * to the branch.
+   */
   reach(shard: number): void {
     if (this.#isClosed) throw voided("its client has disconnected");
     this.#reached.add(shard);
   }
 
-  /** Makes a shard part of the transaction, if there is one. Throws why that has ended. */
+  /**
+   * Adds a shard to the open transaction, if there is one. Throws if the transaction has been
+   * aborted.
+   */
   use(shard: number, isWrite: boolean): void {
     this.reach(shard);
     const open = this.#open;
@@ -209,7 +228,7 @@ export class Coordinator implements Transactions {
     }
   }
 
-  /** Ends the transaction because of something that it cannot go on after, and throws that. */
+  /** Aborts the transaction with `error`, and throws the error. */
   fail(error: unknown): never {
     if (this.#open !== undefined) this.#open.failure ??= error;
     this.branch.session.transaction?.end(toCronosError(error));
@@ -231,8 +250,9 @@ export class Coordinator implements Transactions {
   }
 
   /**
-   * Begins on all shards, so that its reads show the time of now on each. Aligning the snapshots
-   * costs a round trip. Queries need it: they read too much to pass a check beside busy writers.
+   * Begins an interactive transaction with a snapshot on every shard. `aligns` makes the snapshots
+   * consistent, which costs a round trip. Document queries need that, because they read too much to
+   * pass validation while others write.
    */
   begin(wantsExclusive = false, aligns = this.#host.hasSpreadDocuments()): Promise<void> {
     const { links, routes, snapshots } = this.#host;
@@ -241,7 +261,8 @@ export class Coordinator implements Transactions {
       const open = this.#start(routes.map, false);
       const all = new Set([...open.map.shards, links.own].toSorted((a, b) => b - a));
       const shards = [...all].filter((shard) => links.to(shard) !== undefined);
-      // Keys that have not arrived could not be fetched.
+      // While slots move, an exclusive lock would block the fetching of keys from their former
+      // shards.
       const isExclusive = wantsExclusive && !open.map.isMoving;
       const first = isExclusive ? shards : shards.filter((shard) => this.#failedAt.has(shard));
       this.#failedAt.clear();
@@ -255,8 +276,8 @@ export class Coordinator implements Transactions {
   }
 
   /**
-   * Begins a transaction whose keys are known, by shard. Resolves when all are locked; for an EXEC
-   * with whether one that the client watches has changed. Keys that move must have been fetched.
+   * Begins a transaction whose keys are known, and locks them shard by shard. For an EXEC, it
+   * returns whether a watched key has changed. Keys of moving slots must already have been fetched.
    */
   async lock(
     locks: ReadonlyMap<number, LockRequest>,
@@ -280,19 +301,19 @@ export class Coordinator implements Transactions {
     return hasChanged;
   }
 
-  /** Adds a shard to a transaction that began with lock(). It has no keys there yet. */
+  /** Adds a shard, with an empty lock, to a transaction that began with lock(). */
   async join(shard: number): Promise<void> {
     const open = this.#open;
     const { links, routes } = this.#host;
     if (open?.isLocked !== true || open.links.has(shard)) return;
-    // It must not wait for a shard while it holds locks.
+    // The transaction must not wait for a shard while it holds locks, so it restarts.
     if (links.whenUp(shard) !== undefined || open.map !== routes.map) throw voided(locksNeeded);
     await this.#beginOn(open, shard, { lock: { names: [], isWrite: open.hasWriteLocks } });
   }
 
   /**
-   * Checks and ends the parts on all other shards, which were only read. That is serializable once
-   * the transaction holds all its locks, and lets a single writer commit without preparing.
+   * Validates and ends the branches on all shards except `writers`. This is serializable once the
+   * transaction holds all its locks, and lets a single writer commit without preparing.
    */
   async keepOnly(writers: Pick<ReadonlySet<number>, "has">): Promise<void> {
     const open = this.#open;
@@ -311,25 +332,25 @@ export class Coordinator implements Transactions {
     return this.#host.shard.tip;
   }
 
-  /** Runs an operation on the shard of this process, and forgets what it writes. */
+  /** Runs an operation on the local shard, and discards its writes. */
   tryOut(change: (tx: Transaction) => void): void {
     const { now, tip } = this.#host.shard;
     trials.run(now, tip, change);
   }
 
-  /** See BranchCalls.assume(). */
+  /** Makes the commit fail unless the namespaces get the assumed ids. See BranchCalls.assume(). */
   async assume(namespaces: readonly AssumedNamespace[]): Promise<void> {
     this.use(META, true);
     await this.#service.call(META, "assume", this.client, namespaces);
   }
 
-  /** Resolves when keys of slots that move are with their owner. */
+  /** Makes `shard` fetch those of the keys that are still on their former shards. */
   async fetch(shard: number, namespaceId: number, keys: readonly Key[]): Promise<void> {
     await this.#host.links.whenUp(shard);
     await this.#service.call(shard, "fetch", namespaceId, keys, this.map.version);
   }
 
-  /** The same for an ordered map. */
+  /** Makes `shard` fetch the namespace's ordered map if it is still on its former shard. */
   async fetchMap(shard: number, namespaceId: number): Promise<void> {
     await this.#host.links.whenUp(shard);
     await this.#service.call(shard, "fetchMap", namespaceId, this.map.version);
@@ -347,7 +368,10 @@ export class Coordinator implements Transactions {
     return (await this.end(token)).place;
   }
 
-  /** The same, with what has run at commit. Rejects with `isAnswerLost` if nobody knows yet. */
+  /**
+   * Commits, and also returns the replies of commands that ran at commit. If the outcome is
+   * unknown, the error has the detail `isAnswerLost`.
+   */
   end(token?: Key): Promise<Committed> {
     return this.deferred?.committing(() => this.#end(token)) ?? this.#end(token);
   }
@@ -406,7 +430,10 @@ export class Coordinator implements Transactions {
     return committed;
   }
 
-  /** Only waits until what it has read is durable. */
+  /**
+   * Ends a read-only transaction with a consistent snapshot. It only waits until the data that it
+   * has read is durable.
+   */
   async #endReading(open: Open, shards: readonly number[]): Promise<Committed> {
     const ends = shards.map((shard) => {
       const call = this.#service.call(shard, "commit", this.client, { isAligned: true });
@@ -416,7 +443,10 @@ export class Coordinator implements Transactions {
     return { place: undefined, results: [] };
   }
 
-  /** A shard that does not get the outcome asks for it, so only a failed assertion is an error. */
+  /**
+   * Sends the outcome to the prepared shards. A shard that misses it asks for it, so errors other
+   * than failed assertions are ignored.
+   */
   async #finish({ id }: Open, shards: readonly number[], isCommitted: boolean | undefined) {
     const calls = shards.map((shard) => this.#service.call(shard, "finish", id, isCommitted));
     for (const outcome of await Promise.allSettled(calls)) {
@@ -424,12 +454,16 @@ export class Coordinator implements Transactions {
     }
   }
 
-  /** Locks that are taken only now must be taken in order. Resolves with the best stamp. */
+  /**
+   * Prepares the shards, in order if they still have to take their locks. Returns the stamp with
+   * the highest claim.
+   */
   async #prepare(open: Open, shards: readonly number[], decider: number) {
     const stamps: (ClaimedStamp | undefined)[] = [];
     let preparedCount = 0;
     const prepare = async (shard: number): Promise<void> => {
-      // The decider locks last. Any other order than from the highest shard down can deadlock.
+      // The commit-point shard locks last. Locks must be taken from the highest shard down to avoid
+      // deadlocks.
       assert(shard > decider, "The lowest shard of a transaction must decide");
       const holdsNothing = !open.isLocked && shard === shards[0];
       const call = this.#service.call(shard, "prepare", this.client, decider, holdsNothing);
@@ -450,7 +484,10 @@ export class Coordinator implements Transactions {
     return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];
   }
 
-  /** The next shard need not wait for this one's disk. False: it has failed to prepare. */
+  /**
+   * Waits until a preparing shard has its locks, but not for its disk. Returns false if the prepare
+   * has failed.
+   */
   async #holdsLocks(shard: number, prepared: Promise<void>): Promise<boolean> {
     const isPrepared = prepared.then(
       () => true,
@@ -461,7 +498,7 @@ export class Coordinator implements Transactions {
     return (await asked.catch(() => false)) || isPrepared;
   }
 
-  /** A call after which the branch has no transaction, whatever the answer. */
+  /** Awaits a call that ends the shard's branch, whether it succeeds or fails. */
   async #ending<T>(open: Open, shard: number, call: Promise<T>): Promise<T> {
     try {
       return await call;
@@ -484,7 +521,7 @@ export class Coordinator implements Transactions {
     return { stamp: await this.#service.call(META, "stampOf", token) };
   }
 
-  /** The client is gone. */
+  /** Closes the client's branches on all shards, which rolls back any open transaction. */
   close(): void {
     this.#isClosed = true;
     this.#open = undefined;
@@ -538,7 +575,10 @@ export function isAnswerLost(error: unknown): boolean {
   return outcomeOf(error) === "unknown";
 }
 
-/** Before the decision, a lost answer is one of a transaction that will not commit. */
+/**
+ * Converts an unknown outcome into an abort. This is valid only before the decision, when a lost
+ * reply means that the transaction will not commit.
+ */
 export function notDone(error: unknown): unknown {
   return isAnswerLost(error) ? voided(processGone) : error;
 }

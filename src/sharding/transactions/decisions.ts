@@ -1,9 +1,10 @@
 /**
- * Which transactions over several shards this shard has committed. The row of a decision is written
- * together with this shard's part; a transaction without one is not committed.
+ * Records the cross-shard transactions that this shard has committed as their commit-point shard. A
+ * decision row is written together with this shard's writes; a transaction without one is not
+ * committed.
  *
- * A row is needed until no other shard has the transaction prepared, which is looked at from time
- * to time, for many at once.
+ * A row is needed until no other shard has the transaction prepared. A periodic sweep checks this
+ * for many rows at once.
  */
 import { must } from "../../base/assert.ts";
 import type { Service } from "../../cluster/links.ts";
@@ -21,9 +22,9 @@ interface Calls {
 }
 
 export interface DecisionsHost {
-  /** From now on this transaction cannot commit here. */
+  /** Rolls back the transaction's local branch, so that it can no longer commit. */
   abort(id: string): void;
-  /** Ids of those that are prepared here. */
+  /** Returns the ids of the transactions that are prepared on this shard. */
   prepared(): readonly string[];
 }
 
@@ -52,7 +53,10 @@ export class Decisions {
     this.#sweepSoon();
   }
 
-  /** Whether the shard that decides has committed it. If not, it never will. */
+  /**
+   * Asks the commit-point shard whether the transaction has committed. If it has not, it never
+   * will.
+   */
   outcomeOf(id: string, decider: number): Promise<boolean> {
     return this.#service.call(decider, "outcome", id);
   }

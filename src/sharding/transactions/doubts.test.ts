@@ -4,8 +4,8 @@ import type { TestContext } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
 /**
- * `before` runs on shard 2. Then a transaction is committed on shard 1, where it can be seen, and
- * shard 2 does not hear of that: the coordinator is paused.
+ * Runs `before` on shard 2. Then commits a transaction that is visible on shard 1 but stays
+ * prepared on shard 2, because its coordinator is paused.
  */
 async function halfSeen(t: TestContext, before: (key: string) => string[]) {
   const all = await SimulatedShards.start(t, { count: 4, spread: 3, delayMsMax: 1 });
@@ -26,7 +26,7 @@ async function halfSeen(t: TestContext, before: (key: string) => string[]) {
   return { all, c, client, commit };
 }
 
-test("a transaction of one shard that writes waits for what it has read", async (t) => {
+test("a single-shard transaction with writes waits for prepared rows that it has read", async (t) => {
   const { all, client, commit } = await halfSeen(t, (key) => ["BEGIN", `GET ${key}`]);
   await client.call(`SET ${all.keyOn(2, "other")} 1`);
   assert.match(await commit(), /^-NOT_COMMITTED /);
@@ -36,7 +36,7 @@ for (const [prefix, outcome] of [
   ["k", /^-NOT_COMMITTED /],
   ["other", /^OK$/],
 ] as const) {
-  test(`one that reads is checked only if its keys were prepared: ${prefix}`, async (t) => {
+  test(`a read-only transaction is validated only if its keys were prepared: ${prefix}`, async (t) => {
     const { all, client, commit } = await halfSeen(t, () => ["PING"]);
     const key = all.keyOn(2, prefix);
     assert.deepEqual(await all.until(client.pipeline("BEGIN", `GET ${key}`)), ["OK", undefined]);

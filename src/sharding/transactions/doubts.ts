@@ -1,7 +1,8 @@
 /**
- * A snapshot lacks what is prepared on its shard. That may be committed, and seen on the shard that
- * has decided. So a transaction that has read such rows must not commit as if it were alone, even
- * if it has used no other shard.
+ * Detects in-doubt reads. A snapshot lacks the writes of transactions that are prepared on its
+ * shard, although they may already be committed and visible on their commit-point shard. So a
+ * transaction that has read such rows must be validated at commit, even if it has used no other
+ * shard.
  */
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Footprint } from "../../shard/turns.ts";
@@ -11,7 +12,7 @@ import type { LockRequest } from "./key-locks.ts";
 import { footprintOf } from "./lock-names.ts";
 import type { Prepared } from "./prepared.ts";
 
-/** Made before the snapshot is taken. */
+/** Records which rows are prepared. It must be created before the snapshot is taken. */
 export class Doubts {
   readonly #prepared: Prepared;
   readonly #locks: readonly LockRequest[];
@@ -27,9 +28,10 @@ export class Doubts {
     this.#index = shard.lastIndex;
   }
 
-  /** Whether it may have read what was prepared. */
+  /** Returns whether the transaction may have read rows that a prepared transaction writes. */
   concern(transaction: InteractiveTransaction, rows: Footprint): boolean {
-    // One that has waited for its turn, or is long, has a newer snapshot than these locks.
+    // A transaction that has waited for retry priority, or runs long, has a snapshot that is newer
+    // than the recorded locks.
     const hasMovedOn = transaction.readVersion > this.#index;
     if (hasMovedOn && this.#prepared.count > this.#preparedCount) return true;
     if (this.#held.some((each) => conflicts(each, rows))) return true;

@@ -9,7 +9,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { seeds } from "../../../test/support/torture.ts";
 
 type Fields = Record<string, unknown>;
-/** That of shard 2. */
+/** The bucket on shard 2. */
 const bucket = "accounts2";
 
 /** The shard's own bucket, without any routing. */
@@ -58,7 +58,7 @@ async function begin(all: SimulatedShards) {
   return { at, commit: () => coordinator.end().finally(() => coordinator.close()) };
 }
 
-/** Shard 2 has prepared; shard 1, which decides, is paused before it can. */
+/** Shard 2 has prepared. Shard 1, the commit-point shard, is paused before it commits. */
 async function inDoubt(all: SimulatedShards) {
   const { at, commit } = await all.until(begin(all));
   await at(1).add(1, -5);
@@ -114,7 +114,7 @@ test("an aborted transaction leaves no documents, counts or locks", async (t) =>
   assert.equal((await documents.stats(session.context, bucket)).documents, 4);
 });
 
-test("a feed that starts in the past has the unwatched writes of a prepared one", async (t) => {
+test("a feed that starts in the past has the unwatched writes of a prepared transaction", async (t) => {
   const all = await start(t);
   await all.time.advance(10);
   const from = all.time.now();

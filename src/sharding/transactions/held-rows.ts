@@ -1,10 +1,10 @@
 /**
- * The documents that prepared transactions have read and written on this shard. Nothing that
- * conflicts with them runs until they are finished, so it does not matter when that happens.
- * Queries read ranges, which is why this has exact rows instead of the names of key-locks.ts.
+ * Holds the documents that prepared transactions have read and written on this shard. No
+ * conflicting operation runs until they are finished, so they can finish at any time. Queries read
+ * ranges, which is why this tracks exact rows and ranges instead of the lock names of key-locks.ts.
  *
- * Whoever waits has a *claim*. Later transactions wait behind it, so nobody starves. Transactions
- * prepare from the highest shard down, so nobody waits in a circle.
+ * A waiting operation has a *claim*, and later transactions queue behind it, which prevents
+ * starvation. Transactions prepare from the highest shard down, which prevents deadlocks.
  */
 import type { CronosError } from "../../base/errors.ts";
 import { notRunError } from "../../base/outcome.ts";
@@ -15,30 +15,33 @@ import { everything } from "../../shard/turns.ts";
 import type { Footprint } from "../../shard/turns.ts";
 import { RowFootprint } from "./row-footprint.ts";
 
-/** As long as a call waits for a shard that is down. */
+/** The timeout of a claim. It equals the time that a call waits for a shard that is down. */
 const WAIT_MS_MAX = 10_000;
 
 export interface Hold {
   readonly footprint: Footprint;
-  /** Harmless when repeated. */
+  /** Releases the rows. Calling it again has no effect. */
   readonly release: () => void;
 }
 
 export interface Claim extends Hold {
-  /** Undefined: it was granted at once. Rejects with UNAVAILABLE, and is released then. */
+  /**
+   * Resolves when the claim is granted, and is undefined if that was immediate. On timeout the
+   * claim is released, and this rejects with UNAVAILABLE.
+   */
   readonly granted: Promise<void> | undefined;
 }
 
 interface Waiter {
   readonly footprint: Footprint;
-  /** Undefined once it is granted. */
+  /** Ends the wait. It is undefined once the claim is granted. */
   end: ((error?: CronosError) => void) | undefined;
 }
 
 export class HeldRows {
   readonly #clock: Clock;
   readonly #holds = new Set<Hold>();
-  /** Oldest first. */
+  /** The waiting and granted claims, oldest first. */
   readonly #claims = new Set<Waiter>();
   #isUnchecked = false;
   #isClosed = false;
@@ -51,12 +54,12 @@ export class HeldRows {
     return this.#holds.size === 0;
   }
 
-  /** Nothing is prepared, and no claim of particular rows is granted. */
+  /** Whether nothing is prepared and no claim on specific rows is granted. */
   get isIdle(): boolean {
     return this.isEmpty && (this.#claims.size === 0 || !this.isClaimed(everything));
   }
 
-  /** Whether another footprint of particular rows conflicts with this one, and has its turn. */
+  /** Returns whether another granted claim on specific rows conflicts with `own`. */
   isClaimed(own: Footprint): boolean {
     for (const { footprint, end } of this.#claims) {
       const isOther = end === undefined && footprint !== own && footprint !== everything;
@@ -69,14 +72,17 @@ export class HeldRows {
     return Array.from(this.#holds, ({ footprint }) => footprint);
   }
 
-  /** For a transaction that is prepared now. */
+  /** Holds the rows of a transaction that has just been prepared. */
   hold(footprint: Footprint): Hold {
     const hold = { footprint, release: () => void (this.#holds.delete(hold) && this.#grant()) };
     this.#holds.add(hold);
     return hold;
   }
 
-  /** Runs the operation that finishes a prepared transaction, which never waits for another. */
+  /**
+   * Calls `run` without conflict checks. This is for finishing a prepared transaction, which must
+   * never wait for another.
+   */
   unchecked<T>(run: () => T): T {
     this.#isUnchecked = true;
     try {
@@ -92,7 +98,7 @@ export class HeldRows {
     return true;
   }
 
-  /** From its grant to its release, no conflicting transaction is prepared. */
+  /** Queues a claim on the rows. While it is granted, no conflicting transaction can prepare. */
   claim(footprint: Footprint): Claim {
     const waiter: Waiter = { footprint, end: undefined };
     const release = (): void => {
@@ -114,7 +120,10 @@ export class HeldRows {
     return { footprint, release, granted };
   }
 
-  /** Runs a read or a write outside of transactions when its rows are free; mostly at once. */
+  /**
+   * Runs a read or write outside of a transaction once its rows are free, which is usually
+   * immediately.
+   */
   whenFree<T>(footprint: Footprint, run: () => T): T | Promise<Awaited<T>> {
     return this.isFree(footprint) ? run() : this.#inTurn(footprint, run);
   }
@@ -127,12 +136,12 @@ export class HeldRows {
     if (!footprint.isEmpty) this.require(footprint);
   }
 
-  /** In an operation: throws RowsLocked unless the rows are free. */
+  /** Throws RowsLocked unless the rows are free. It is for operations, which cannot wait. */
   require(footprint: Footprint): void {
     if (!this.isFree(footprint)) throw new RowsLocked((run) => this.#inTurn(footprint, run));
   }
 
-  /** Ends the waiting: background work must not keep the database from closing. */
+  /** Rejects all waiting claims, so that background work cannot keep the database from closing. */
   close(): void {
     this.#isClosed = true;
     for (const { end } of this.#claims) end?.(undecided());
@@ -142,7 +151,8 @@ export class HeldRows {
   async #inTurn<T>(footprint: Footprint, run: () => T): Promise<Awaited<T>> {
     const { granted, release } = this.claim(footprint);
     await granted;
-    // Not at once: a caller may only wait here, and repeat its write when this resolves.
+    // Release in a later tick, because a caller may use this only to wait, and retry its write
+    // afterwards.
     this.#clock.soon(release);
     return await run();
   }

@@ -6,7 +6,7 @@ const write = (...names: string[]) => ({ names, isWrite: true });
 const read = (...names: string[]) => ({ names, isWrite: false });
 const everything = { names: undefined, isWrite: true };
 
-test("KeyLocks grants in the order of taking; readers do not wait for readers", async () => {
+test("KeyLocks grants locks in request order; readers do not wait for readers", async () => {
   const locks = new KeyLocks();
   const granted: number[] = [];
   const all = [read("a"), read("a", "b"), write("b"), read("b"), everything, write("c")].map(
@@ -32,7 +32,7 @@ test("KeyLocks grants in the order of taking; readers do not wait for readers", 
   assert.ok(locks.isEmpty);
 });
 
-test("a lock that is given up while it waits lets nobody pass those before it", async () => {
+test("releasing a waiting lock does not let later locks overtake earlier ones", async () => {
   const locks = new KeyLocks();
   const first = locks.take(write("a"));
   const second = locks.take(write("a"));
@@ -45,7 +45,7 @@ test("a lock that is given up while it waits lets nobody pass those before it", 
   assert.ok(locks.as(third, () => locks.isFree(write("a"))));
 });
 
-test("covers() wants every name, and the right to write", () => {
+test("covers() requires every name, and a write lock for writes", () => {
   assert.ok(covers(write("a", "b"), read("a")) && covers(everything, everything));
   assert.ok(!covers(read("a"), write("a")) && !covers(write("a"), write("b")));
   assert.ok(!covers(write("a"), everything));

@@ -1,11 +1,11 @@
 /**
- * The keys that transactions over several shards hold on this one. Locks are granted in the order
- * in which they were taken; those that only read do not wait for each other.
+ * The key locks that cross-shard transactions hold on this shard. Locks are granted in the order in
+ * which they were requested, and read locks do not block each other.
  *
- *   waiting ── no earlier lock is in the way ──▶ granted ── release() ──▶ gone
+ *   waiting ── no earlier lock conflicts ──▶ granted ── release() ──▶ released
  *
- * A transaction takes one lock on each of its shards, from the highest number down, so nobody
- * waits in a circle. Whoever holds none, as a single command, takes one only to wait in line.
+ * A transaction takes one lock on each of its shards, from the highest number down, which prevents
+ * deadlocks. A single command normally takes no lock, except to queue for keys that are locked.
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -15,15 +15,18 @@ import { RowsLocked } from "../../shard/spread.ts";
 import { LockNames } from "./lock-names.ts";
 
 export interface LockRequest {
-  /** See lock-names.ts. Undefined: all keys and ordered maps. */
+  /** The names to lock (see lock-names.ts), or undefined for all keys and ordered maps. */
   readonly names: readonly Key[] | undefined;
   readonly isWrite: boolean;
 }
 
 export interface KeyLock extends LockRequest {
-  /** Undefined: it was granted at once. */
+  /** Resolves when the lock is granted. It is undefined if that was immediate. */
   readonly granted: Promise<void> | undefined;
-  /** Harmless when repeated. Before it is granted, it keeps its place until then. */
+  /**
+   * Releases the lock, and may be called again. A lock that is still waiting stays in the queue
+   * until it would be granted.
+   */
   readonly release: () => void;
 }
 
@@ -31,7 +34,9 @@ interface Entry extends KeyLock {
   readonly names: Key[] | undefined;
   granted: Promise<void> | undefined;
   grant: (() => void) | undefined;
-  /** How many it waits for, and those that wait for it. */
+  /**
+   * The number of earlier locks that this lock waits for. `behind` has the locks that wait for it.
+   */
   before: number;
   readonly behind: Entry[];
   isReleased: boolean;
@@ -39,17 +44,20 @@ interface Entry extends KeyLock {
 
 export class KeyLocks {
   readonly #entries = new Set<Entry>();
-  /** Oldest first. */
+  /** The queue of locks for each name, oldest first. */
   readonly #byName = new Map<Key, Entry[]>();
   readonly #ofAll = new Set<Entry>();
-  /** That of the running operation. */
+  /** The lock that the running operation holds. */
   #own: KeyLock | undefined;
 
   get isEmpty(): boolean {
     return this.#entries.size === 0;
   }
 
-  /** Whether it can be done now, within this turn. */
+  /**
+   * Returns whether no other granted lock conflicts with the request. The result is valid only in
+   * this tick.
+   */
   isFree(request: LockRequest): boolean {
     if (this.isEmpty) return true;
     const isInTheWay = (entry: Entry): boolean => {
@@ -61,7 +69,7 @@ export class KeyLocks {
     return !names.some((name) => this.#byName.get(name)?.some(isInTheWay));
   }
 
-  /** Whether it was granted, and not released since. */
+  /** Returns whether the lock has been granted and not released. */
   isHeld(lock: KeyLock): boolean {
     const entry = lock as Entry;
     return this.#entries.has(entry) && entry.before === 0;
@@ -103,7 +111,7 @@ export class KeyLocks {
     return entry;
   }
 
-  /** Adds names to a granted lock, unless that would have to wait. Returns whether it has them. */
+  /** Adds names to a granted lock if that needs no waiting. Returns whether it succeeded. */
   extend(lock: KeyLock, wanted: readonly Key[]): boolean {
     const entry = lock as Entry;
     if (entry.names === undefined) return true;
@@ -116,7 +124,7 @@ export class KeyLocks {
     return true;
   }
 
-  /** Runs operations of the holder of a lock. */
+  /** Calls `run` as the holder of `lock`, so that the lock does not block its operations. */
   as<T>(lock: KeyLock, run: () => T): T {
     const outer = this.#own;
     this.#own = lock;
@@ -127,7 +135,7 @@ export class KeyLocks {
     }
   }
 
-  /** Runs something when it has its turn. The keys are locked until it returns. */
+  /** Waits for a lock, calls `run`, and releases the lock as soon as `run` returns. */
   async inTurn<T>(request: LockRequest, run: () => T | Promise<T>): Promise<T> {
     const lock = this.take(request);
     await lock.granted;
@@ -138,7 +146,7 @@ export class KeyLocks {
     }
   }
 
-  /** Throws RowsLocked if the operation writes what another holds. */
+  /** Throws RowsLocked if the operation writes keys that another transaction has locked. */
   check(operation: Operation): void {
     if (this.isEmpty) return;
     const written = new LockNames();
@@ -146,7 +154,7 @@ export class KeyLocks {
     this.require({ names: written.names && [...written.names], isWrite: true });
   }
 
-  /** In an operation: throws RowsLocked unless it can be done now. */
+  /** Throws RowsLocked unless the keys are free. It is for operations, which cannot wait. */
   require(request: LockRequest): void {
     if (request.names?.length === 0 || this.isFree(request)) return;
     throw new RowsLocked((run) => this.inTurn(request, run));
@@ -161,7 +169,7 @@ export class KeyLocks {
       for (let at = queue.length - 1; at >= 0; at--) {
         const entry = queue[at] as Entry;
         if (conflict(entry, request)) earlier.add(entry);
-        // It waits for all before it.
+        // A write lock already waits for all earlier locks on this name.
         if (entry.isWrite) break;
       }
     }
@@ -192,7 +200,7 @@ function conflict(entry: LockRequest, request: LockRequest): boolean {
   return (entry.isWrite || request.isWrite) && entry.names?.length !== 0;
 }
 
-/** Whether who holds the one may do the other. */
+/** Returns whether `lock` includes all the requested names, in a sufficient mode. */
 export function covers(lock: LockRequest, { names, isWrite }: LockRequest): boolean {
   if (names?.length === 0) return true;
   if (isWrite && !lock.isWrite) return false;

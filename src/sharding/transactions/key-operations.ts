@@ -1,6 +1,7 @@
 /**
- * What one process asks of the keys of another, other than commands of RESP: the calls of the
- * library, and the parts of commands on keys of several shards. Arguments and results are plain.
+ * The key operations that one process can run on another's shard, apart from forwarded RESP
+ * commands: library calls, and the per-shard parts of multi-key commands. Arguments and results are
+ * plain data.
  */
 import type { Key } from "../../base/key.ts";
 import { invoker } from "../../engine/operations/operation.ts";
@@ -17,14 +18,14 @@ import type { RowAnswer, RowRequest, RowWrite } from "./key-rows.ts";
 
 export interface SliceRequest {
   readonly prefix: Key;
-  /** A place: a key as rows have it. */
+  /** The key at which the scan starts, in the shortened form that rows use. */
   readonly from: Key;
   readonly limit: number;
 }
 
 export interface ListedSlice {
   readonly keys: readonly ListedKey[];
-  /** Where to go on; undefined: at the end. */
+  /** The position at which the scan continues, or undefined at the end. */
   readonly next: Key | undefined;
 }
 
@@ -73,7 +74,7 @@ export const keyOperations = {
       next: scanKeySlice(session.view(), { space, now, prefix }, { from, take }).next,
     };
   },
-  /** The keys next to those with a prefix, the nearest first. */
+  /** Returns the keys just before or after the range with this prefix, nearest first. */
   neighbours(session: Session, prefix: Key, reverse: boolean): Key[] {
     const keys: Key[] = [];
     const { space, now } = session.keys();

@@ -9,9 +9,12 @@ import { expiryPrefix, headerKind, Keyspace, readExpiryKey } from "../../models/
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
 
-/** Sent with a header, so that a small key needs one round trip. */
+/**
+ * The amount of element data that is sent with a header, so that a small key needs only one round
+ * trip.
+ */
 export const READ_AHEAD_BYTES = 1024;
-/** Requests beyond it get no answer, and are made again. */
+/** The size limit of a reply. The caller repeats the requests that did not fit. */
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface SpanRequest {
@@ -19,7 +22,7 @@ export interface SpanRequest {
   readonly end: Key;
   readonly reverse: boolean;
   readonly bytes: number;
-  /** Otherwise the first row is sent whatever its size. */
+  /** Whether the reply may be empty. If not, the first row is sent even if it exceeds `bytes`. */
   readonly isOptional?: boolean;
 }
 
@@ -34,16 +37,18 @@ export interface Span {
 export type RowRequest = Key | SpanRequest;
 export type RowAnswer = readonly [value: Uint8Array | undefined, span?: Span];
 
-/** A put, a delete, or a delete up to the end of a range. */
+/** A put if it has a value, a range deletion if it has an end key, and otherwise a delete. */
 export type RowWrite = readonly [row: Key, valueOrEnd?: Uint8Array | Key];
 
-/** The parts of the key of a header row. `tail` is the key, unless that is long. */
+/** Parses the key of a header row. `tail` is the user's key, shortened if it is long. */
 export function readName(name: Key): { readonly namespaceId: number; readonly tail: Key } {
   const at = headerKind.length;
   return { namespaceId: readKeyU32(name, at), tail: name.slice(at + 4) };
 }
 
-/** As elementsPrefix(), from a header row. */
+/**
+ * Returns the prefix of a collection's element rows, given its header row. See elementsPrefix().
+ */
 export function prefixOf(name: Key, header: Uint8Array): Key | undefined {
   const { namespaceId, tail } = readName(name);
   return elementsPrefix(new Keyspace(namespaceId), headerKey(tail, header), header);

@@ -5,7 +5,10 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import type { TestContext } from "node:test";
 import { stripesOf } from "./lock-names.ts";
 
-/** Shard 2 has prepared commands on its map; shard 1, which decides, is paused before it can. */
+/**
+ * Shard 2 has prepared commands on its map. Shard 1, the commit-point shard, is paused before it
+ * commits.
+ */
 async function inDoubt(t: TestContext, ...commands: (string | string[])[]) {
   const all = await SimulatedShards.start(t, { count: 4 });
   await createMaps(all);
@@ -40,7 +43,7 @@ test("a range that was read is safe from new entries while it is prepared", asyn
   assert.deepEqual([await waits("ZGETRANGE * *"), await waits("ZSET b 1")], [false, true]);
 });
 
-test("no stamp passes one that is prepared", async (t) => {
+test("a later stamp cannot commit before a prepared stamp", async (t) => {
   const { all, waits } = await inDoubt(t, stamping("a"));
   const param = Buffer.alloc(14);
   assert.ok(

@@ -1,20 +1,25 @@
 /**
- * The names that rows are locked by. A key has its own (key-names.ts). An ordered map has a fixed
- * number of them, its *stripes*: an entry is locked by one, a range by all. So a range is safe from
- * entries that are not there yet, and transactions on single entries seldom wait for each other.
+ * Maps rows to lock names. Each key has its own name (key-names.ts). An ordered map has a fixed
+ * number of names, its *stripes*: an entry locks one stripe, and a range locks all. This protects a
+ * range from new entries, while transactions on single entries rarely block each other.
  */
 import type { Key } from "../../base/key.ts";
 import { KeyNames } from "../../models/keys/key-names.ts";
 import { mapOfRow, ZSpace } from "../../models/zmap/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 
-/** Prepared rows have the names: neither this nor the hash may change. */
+/**
+ * Lock names are stored with prepared transactions, so neither this value nor the hash may change.
+ */
 const STRIPE_BITS = 6;
-/** Of an entry's key. Its row has at least so many as they are. */
+/**
+ * The number of leading bytes of an entry's key that are hashed. Row keys keep at least this many
+ * bytes unchanged.
+ */
 const HASHED_BYTES_MAX = 256;
 const KEY_AT = new ZSpace(0).start.length;
 
-/** What is used of an ordered map: the entries with these keys, or any. */
+/** The keys of the ordered map entries that an operation uses, or "all". */
 export type Entries = readonly Key[] | "all";
 
 export function stripesOf(namespaceId: number, entries: Entries | undefined): Key[] {
@@ -24,7 +29,10 @@ export function stripesOf(namespaceId: number, entries: Entries | undefined): Ke
   return Array.from(all, (stripe) => start + String.fromCharCode(stripe));
 }
 
-/** The highest bits of FNV-1a, mixed once more: keys often differ in their last byte alone. */
+/**
+ * Returns the highest bits of the key's FNV-1a hash, mixed once more because keys often differ only
+ * in their last byte.
+ */
 function stripeOf(key: Key): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < key.length && at < HASHED_BYTES_MAX; at++) {
@@ -42,7 +50,7 @@ export class LockNames extends KeyNames {
     else this.addEntries(id, [row.slice(KEY_AT)]);
   }
 
-  /** No range has rows of two maps. */
+  /** A deleted range never spans two ordered maps, so its start identifies the map. */
   override deleteRange(start: Key, end: Key | undefined): void {
     const id = mapOfRow(start);
     if (id === undefined) super.deleteRange(start, end);
@@ -55,7 +63,10 @@ export class LockNames extends KeyNames {
   }
 }
 
-/** How much a transaction's stamp matters on a shard: the highest claim gives it to the client. */
+/**
+ * The priorities of a transaction's stamps on different shards. The client gets the stamp with the
+ * highest priority.
+ */
 export const stampClaims = { none: 0, writesMap: 1, stampsMap: 2 } as const;
 
 export interface Footprint {
@@ -69,7 +80,7 @@ export function footprintOf(transaction: InteractiveTransaction): Footprint {
   const written = new LockNames();
   transaction.showRows(read.reads, written);
   const { stampedRows } = transaction;
-  // Otherwise a greater stamp could be seen in the map before this one.
+  // Writing a stamp locks the whole map, so that a greater stamp cannot become visible first.
   for (const id of new Set([...(stampedRows ?? [])].flatMap((row) => mapOfRow(row) ?? []))) {
     read.addEntries(id, "all");
   }

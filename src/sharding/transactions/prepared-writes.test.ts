@@ -5,7 +5,7 @@ import { countAllKeys } from "../../models/keys/keys.ts";
 import { setString } from "../../models/keys/strings.ts";
 import { applyPrepared, encodePrepared, preparedHead, Trials } from "./prepared-writes.ts";
 
-test("applyPrepared() adds to the counts that there are by then", async (t) => {
+test("applyPrepared() adds its differences to the current counts", async (t) => {
   const { engine } = await memoryEngine();
   t.after(() => engine.close());
   const { shard, keys: watcher } = engine.shardParts;

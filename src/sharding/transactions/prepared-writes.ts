@@ -1,9 +1,10 @@
 /**
- * What a transaction will write on a shard once another has decided for it, as the value of a row.
+ * Encodes a prepared transaction's writes as the value of a row, and applies them once it has
+ * committed.
  *
- * Its keys, entries and documents stay locked until then, so its mutations are right whenever they
- * are applied. Only the counts of keys and documents change meanwhile; of these the difference is
- * kept. Anything else is a call that runs at that time.
+ * Its keys, entries and documents stay locked until then, so its mutations remain valid. Only the
+ * counts of keys and documents can change meanwhile, so they are stored as differences. All other
+ * effects are stored as calls that run when the writes are applied.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { ShardTimeMs } from "../../base/ids.ts";
@@ -30,14 +31,20 @@ type FiguresChange = readonly [bucketId: number, documents: number, bytes: numbe
 type Call = readonly [kind: string, argument: Uint8Array];
 
 export interface PreparedHead {
-  /** The shard that decides. */
+  /** The commit-point shard. */
   readonly decider: number;
   readonly lock: LockRequest;
-  /** Absent: all keys are locked, and the mutations have the counts. */
+  /**
+   * The changes to key counts. It is absent if all keys are locked, and the mutations then contain
+   * the final counts.
+   */
   readonly counts?: readonly CountChange[];
   readonly held?: StoredFootprint;
   readonly figures?: readonly FiguresChange[];
-  /** Their arguments are between the head and the mutations. */
+  /**
+   * The kind and argument size of each deferred call. The arguments are stored between the head and
+   * the mutations.
+   */
   readonly calls?: readonly (readonly [kind: string, bytes: number])[];
 }
 
@@ -50,13 +57,18 @@ class TrialOperation extends Operation {
   }
 }
 
-/** An operation that has run on the side: nothing of it is in the shard. */
+/**
+ * The result of a trial run: an operation whose writes were recorded but not applied to the shard.
+ */
 export interface Trial {
   readonly operation: TrialOperation;
   readonly mutations: readonly Uint8Array[];
 }
 
-/** Runs operations on the side. Their memory is shared, as that of the batches of a shard is. */
+/**
+ * Runs operations without applying their writes. Successive runs share arena memory, as a shard's
+ * batches do.
+ */
 export class Trials {
   readonly #stamp: () => Uint8Array;
   #arena = new MutationArena();
@@ -109,7 +121,7 @@ function figuresChanges(operation: Operation, tip: ReadView): FiguresChange[] {
   const put = (row: Key): void => void ids.add(bucketOfFigures(row));
   operation.peek({ put, delete: () => {}, deleteRange: () => {} });
   return [...ids].flatMap((id) => {
-    // A bucket that was dropped has no figures.
+    // A bucket that was dropped has no statistics.
     if (id === undefined || operation.get(figuresKey(id)) === undefined) return [];
     const before = figuresOf(tip, id);
     const after = figuresOf(operation, id);

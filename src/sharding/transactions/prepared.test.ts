@@ -4,7 +4,10 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import type { TestContext } from "node:test";
 import { closed } from "../../../test/support/pipe-client.ts";
 
-/** Shard 2 has prepared a write of its key; shard 1, which decides, is paused before it can. */
+/**
+ * Shard 2 has prepared a write of its key. Shard 1, the commit-point shard, is paused before it
+ * commits.
+ */
 async function inDoubt(t: TestContext) {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
@@ -16,7 +19,7 @@ async function inDoubt(t: TestContext) {
   return { all, b, c, commit };
 }
 
-test("Prepared holds its keys over a restart, and commits when it hears of that", async (t) => {
+test("a prepared transaction keeps its locks over a restart, and then commits", async (t) => {
   const { all, b, c, commit } = await inDoubt(t);
   await all.restart(2, "power loss");
   const reader = all.connect(2);
@@ -31,14 +34,14 @@ test("Prepared holds its keys over a restart, and commits when it hears of that"
   assert.deepEqual(all.keyCounts(), [0, 1, 1]);
 });
 
-test("it is dropped when the decider has ended before its commit", async (t) => {
+test("a prepared transaction is aborted if the commit-point shard stops before its commit", async (t) => {
   const { all, b, c, commit } = await inDoubt(t);
   await all.restart(1, "power loss");
   assert.equal(await commit, closed);
   assert.deepEqual(await all.until(all.connect(2).call(`MGET ${b} ${c}`)), [undefined, undefined]);
 });
 
-test("it needs no coordinator", async (t) => {
+test("a prepared transaction finishes without its coordinator", async (t) => {
   const { all, b, c } = await inDoubt(t);
   all.kill(0);
   all.lives[1]?.clock.resume();

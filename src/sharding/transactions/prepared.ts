@@ -1,11 +1,12 @@
 /**
- * The transactions that this shard has promised to commit if another decides so. Each has a row,
- * and holds its lock until its end is durable, also over restarts.
+ * Keeps the transactions that this shard has prepared, that is, promised to commit if their
+ * commit-point shard does. Each is stored in a row, and holds its lock until its outcome is
+ * durable, even across restarts.
  *
- *   add() ─▶ prepared ── the coordinator tells, or the decider is asked ─▶ finishing ─▶ gone
+ *   add() ─▶ prepared ── the outcome is known ─▶ finishing ─▶ removed
  *
- * The decider is asked after a restart, when the coordinator is gone or does not know, and when it
- * takes too long.
+ * The coordinator normally sends the outcome. This shard asks the commit-point shard instead after
+ * a restart, after a timeout, and when the coordinator is down or does not know.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -26,27 +27,33 @@ const PATIENCE_MS = 5_000;
 export interface Promised {
   readonly id: string;
   readonly decider: number;
-  /** The process that is to tell the outcome. */
+  /** The process that will send the outcome. It is undefined after a restart. */
   readonly coordinator: number | undefined;
-  /** Granted; released here from now on. */
+  /** The granted key lock, which `Prepared` takes over and later releases. */
   readonly lock: KeyLock;
-  /** Free now; held from now on. */
+  /** The document rows to hold. They must be free. */
   readonly footprint: RowFootprint;
 }
 
-/** What the models add to the mutations of a prepared transaction. */
+/**
+ * The callbacks with which the models complete a prepared transaction, in addition to its
+ * mutations.
+ */
 export interface PreparedModels {
   readonly finishers: Finishers;
-  /** Called instead of the hooks that were lost in a restart, if it held rows. */
+  /**
+   * Called when a recovered transaction that held rows commits, in place of the hooks that were
+   * lost in the restart.
+   */
   readonly onRecovered: () => void;
 }
 
 interface Entry extends Promised {
-  /** Notifications of its changes. They are lost with the process, as those of any write are. */
+  /** The notifications to send on commit. A restart loses them, as it does for any write. */
   readonly hooks: readonly (() => void)[];
   readonly hold: Hold | undefined;
   readonly timer: Timer;
-  /** Of the namespaces, when quotas counted it. */
+  /** The version of the namespaces at the time the quotas counted the transaction. */
   readonly version: number;
   isAsking: boolean;
   /** The decision, once it is known here. */
@@ -55,7 +62,7 @@ interface Entry extends Promised {
 }
 
 export class Prepared {
-  /** How many there have been in this process. */
+  /** The number of transactions that this process has prepared or recovered. */
   count = 0;
   readonly finishers: Finishers;
   readonly #own: OwnShard;
@@ -93,8 +100,8 @@ export class Prepared {
   }
 
   /**
-   * Runs the operation of a commit on the side and stores what it writes. If this throws, the lock
-   * is still the caller's. The promise is made when the result resolves.
+   * Runs the commit operation as a trial and stores its writes. The transaction is prepared when
+   * the result resolves. If this throws synchronously, the caller still owns the lock.
    */
   add(promised: Promised, operation: (tx: Transaction) => void): Promise<void> {
     const { shard } = this.#own;
@@ -116,7 +123,10 @@ export class Prepared {
     });
   }
 
-  /** Runs an operation that only checks, whatever the state of the disk. */
+  /**
+   * Runs the commit operation of a read-only transaction. It writes nothing, so it works on a full
+   * disk.
+   */
   async tryOut(operation: (tx: Transaction) => void): Promise<void> {
     const { shard } = this.#own;
     const trial = this.#trials.run(shard.now, shard.tip, operation).operation;
@@ -125,13 +135,13 @@ export class Prepared {
   }
 
   /**
-   * Applies it or drops it. Resolves when that is durable, or has to wait for the disk: readers
-   * wait for the lock then.
+   * Commits or aborts a prepared transaction, and resolves when that is durable. If the write
+   * fails, this resolves anyway and retries in the background, while readers wait for the lock.
    */
   finish(id: string, isCommitted: boolean): Promise<void> | undefined {
     const entry = this.#entries.get(id);
     if (entry === undefined) return undefined;
-    // The coordinator and the decider may both report it.
+    // Both the coordinator and the commit-point shard may report the outcome.
     entry.isCommitted ??= isCommitted;
     assert(entry.isCommitted === isCommitted, () => `The decision on ${id} must not change`);
     assert(this.#own.locks.isHeld(entry.lock), "A prepared transaction must hold its lock");
@@ -143,7 +153,10 @@ export class Prepared {
     return entry.finishing;
   }
 
-  /** Asks the decider, until it answers. */
+  /**
+   * Asks the commit-point shard for the outcome until it replies, and then finishes the
+   * transaction.
+   */
   resolve(id: string): void {
     const entry = this.#entries.get(id);
     if (entry === undefined || entry.isAsking) return;
@@ -176,7 +189,7 @@ export class Prepared {
     withoutQuotas(shard, () => {
       locks.as(entry.lock, () => held.unchecked(() => shard.run(finish)));
     });
-    // They have measured again since, without its rows.
+    // The quotas were measured again after the prepare, without this transaction's rows.
     if (namespaces.version !== entry.version) namespaces.touch();
     await shard.tipDurable();
     this.#forget(entry);

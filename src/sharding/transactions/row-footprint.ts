@@ -30,7 +30,10 @@ export class RowFootprint implements Footprint {
     return this.reads.isEmpty && this.writes.isEmpty;
   }
 
-  /** Adds the rows that it is shown. The figures of a bucket depend on all its documents. */
+  /**
+   * A sink that records rows as read. Reading a bucket's statistics counts as reading all its
+   * documents.
+   */
   get reading(): WriteSink {
     return documentRows(this.reads, (bucketId) => {
       const { start, end } = rangeOf(documentsHead(bucketId));
@@ -38,7 +41,10 @@ export class RowFootprint implements Footprint {
     });
   }
 
-  /** Changes of figures are sums, so their order does not matter. */
+  /**
+   * A sink that records rows as written. Statistics are left out, because their changes are sums
+   * and commute.
+   */
   get writing(): WriteSink {
     return documentRows(this.writes, () => {});
   }

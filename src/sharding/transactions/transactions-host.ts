@@ -9,7 +9,7 @@ import { Prepared } from "./prepared.ts";
 import type { PreparedModels } from "./prepared.ts";
 
 interface Parts extends PreparedModels, Pick<BranchHost, "fetch" | "maps"> {
-  /** Unique to this run of the process. */
+  /** A random id of this run of the process, which makes its transaction ids unique. */
   readonly run: string;
   readonly hasSpreadDocuments: () => boolean;
 }
