@@ -15,7 +15,7 @@ test("aggregate() reads other collections in the same state", async () => {
   await engine.close();
 });
 
-test("aggregate() tells about collections and indexes", async () => {
+test("aggregate() returns statistics of collections and indexes", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
   await assert.rejects(aggregate({ $collStats: { count: {} } }), isCode(26));
   await insert({ _id: 1 }, { _id: 2 });
@@ -26,7 +26,7 @@ test("aggregate() tells about collections and indexes", async () => {
   await engine.close();
 });
 
-test("aggregate() has all documents when an index is dropped before it can begin", async () => {
+test("aggregate() returns all documents if an index is dropped before it begins", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert(...numbered(200, () => ({ a: 1 })));
@@ -61,7 +61,7 @@ test("an inner pipeline searches by the indexes of its own collection", async (t
   assert.deepEqual(await found({ $match: { $text: { $search: "breads" } } }), ["bread", "bread"]);
 });
 
-test("$lookup finds large values with a common beginning in an index", async (t) => {
+test("$lookup finds large values with a common prefix in an index", async (t) => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
   t.after(() => engine.close());
   const keys = [{ up: 1, n: 1 }, { down: -1 }].map((key) => ({ key: documentOf(key) }));

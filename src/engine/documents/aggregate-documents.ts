@@ -1,4 +1,6 @@
-/** Aggregations: the planner finds the documents, the stages do the rest. */
+/**
+ * Runs aggregations. The planner finds the input documents, and the pipeline's stages process them.
+ */
 import { Double, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { bucketAway, isOnlyOn } from "../../models/documents/placement.ts";
@@ -60,7 +62,9 @@ export function aggregate(
   });
 }
 
-/** The distinct values in the results of a pipeline, for a view. */
+/**
+ * Returns the distinct values in the results of a pipeline. This implements distinct() on a view.
+ */
 export function distinctResults(
   given: ReadParts & UpdateParts,
   context: CallContext,
@@ -74,7 +78,7 @@ export function distinctResults(
   return distinctIn(parts, (view) => run.documents(view), { path, collation });
 }
 
-/** What a stage such as $lookup reads of another bucket, for a pipeline on another shard. */
+/** Scans a bucket on behalf of a stage such as $lookup whose pipeline runs on another shard. */
 export function scanDocuments(
   parts: ReadParts,
   context: CallContext,
@@ -104,7 +108,7 @@ function matchesIn(
 }
 
 export interface CompiledAggregate {
-  /** With the stages and the collation of the views that it reads. */
+  /** The request, extended with the stages and the collation of the views that it reads. */
   readonly asked: AggregateRequest;
   readonly bucket: Bucket | undefined;
   readonly environment: SelectionContext;
@@ -135,7 +139,10 @@ function indexesOf(bucket: Bucket | undefined): SearchIndexes | undefined {
   return bucket && rulesOf(bucket).searchIndexes;
 }
 
-/** Whether it reads no field of its documents, as that of the drivers' countDocuments(). */
+/**
+ * Returns true if the pipeline reads no fields, like the pipeline that drivers send for
+ * countDocuments().
+ */
 export function onlyCounts({ start }: Pipeline): boolean {
   return start.kind === "documents" && start.fields?.size === 0;
 }
@@ -166,7 +173,7 @@ class PipelineRun {
 
   *documents(view: ReadView): Steps<Buffer> {
     const { pipeline, bucket } = this.#options;
-    // This may be a newer state, in which the bucket has other indexes.
+    // The view may be newer than the compiled pipeline, so the bucket's indexes may have changed.
     if (bucket !== undefined) {
       const { catalog } = this.#parts.buckets;
       this.#bucket = catalog.again(view, bucket);
@@ -190,7 +197,10 @@ class PipelineRun {
     return onlyCounts(pipeline) ? selection.matches(view) : selection.documents(view);
   }
 
-  /** Other buckets, for stages in so many views on each other; `own` is the usual database. */
+  /**
+   * Gives stages such as $lookup access to other buckets. `depth` is the number of enclosing views,
+   * and `own` is the database to use if a stage names none.
+   */
   #sources(view: ReadView, depth: number, own?: string): PipelineSources {
     return {
       searchVectors: ({ database = own, collection: name }, query) => {
@@ -217,7 +227,10 @@ class PipelineRun {
     };
   }
 
-  /** A bucket may have moved between the routing and the first read. */
+  /**
+   * Resolves a source and checks that it is on this shard, because a bucket may move between
+   * routing and the first read.
+   */
   #sourceHere(view: ReadView, namespace: SessionNamespace, name: string): Source {
     const { buckets } = this.#parts;
     const source = sourceOf(buckets, view, { namespace, name });
@@ -225,7 +238,7 @@ class PipelineRun {
     return source;
   }
 
-  /** The documents of a view that another stage reads. */
+  /** Yields the documents of a view that a stage such as $lookup reads. */
   *#viewDocuments(view: ReadView, { bucket, pipeline, filter, sources }: ViewRun): Steps<Buffer> {
     const environment = { ...this.#options.environment, searchIndexes: indexesOf(bucket) };
     const { start, run } = compilePipeline(pipeline, environment);
@@ -245,7 +258,7 @@ class PipelineRun {
     return this.#parts.buckets.namespaceNamed(view, this.#context, database);
   }
 
-  /** Stages that tell about the bucket. */
+  /** Runs $collStats or $indexStats, which describe the bucket instead of reading its documents. */
   #special(view: ReadView, stage: string, argument: BsonValue): Steps<BsonDocument> {
     const { request } = this.#options;
     const bucket = this.#bucket;

@@ -4,7 +4,7 @@ import { checkDocumentRows } from "../../../test/support/document-rows.ts";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode } from "../../../test/support/documents-database.ts";
 
-test("createBucket() takes the same options again, and no others", async () => {
+test("createBucket() can be repeated only with the same options", async () => {
   const { engine, documents, session } = await documentsDatabase();
   const validator = documentOf({ a: { $gt: 0 } });
   documents.createBucket(session.context, "b", { validator });
@@ -24,7 +24,7 @@ test("createBucket() takes the same options again, and no others", async () => {
   await engine.close();
 });
 
-test("validators are asked as their level and action say", async () => {
+test("validators apply according to their level and action", async () => {
   const { engine, documents, session, insert, update } = await documentsDatabase();
   await insert({ _id: 1, a: -1 }, { _id: 2, a: 1 });
   documents.changeBucket(session.context, "b", { validator: documentOf({ a: { $gt: 0 } }) });
@@ -41,7 +41,7 @@ test("validators are asked as their level and action say", async () => {
   await engine.close();
 });
 
-test("renameBucket() takes documents and indexes along, into another namespace too", async () => {
+test("renameBucket() keeps documents and indexes, also across namespaces", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await insert({ _id: 1, a: 1 });
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
@@ -60,7 +60,7 @@ test("renameBucket() takes documents and indexes along, into another namespace t
   await engine.close();
 });
 
-test("a removed bucket answers nothing until it is purged", async () => {
+test("a removed bucket rejects requests until it is purged", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await insert({ _id: 1 });
   assert.throws(() => documents.purgeBucket(session.context, "b"), isCode(20));

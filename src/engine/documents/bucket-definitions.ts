@@ -27,7 +27,7 @@ export class BucketDefinitions {
     this.#buckets = buckets;
   }
 
-  /** Throws NamespaceExists, except that the same options again are fine. */
+  /** Throws NamespaceExists if the bucket already exists with different options. */
   createBucket(context: CallContext, name: string, options: BucketOptions = {}): void {
     const settings = settingsOf(options);
     const namespace = this.#buckets.namespaceToWrite(context);
@@ -67,7 +67,6 @@ export class BucketDefinitions {
     return Array.from(this.#buckets.catalog.list(context.view(), namespace.id), infoOf);
   }
 
-  /** Undefined: there is none. */
   findBucket(context: CallContext, name: string): BucketInfo | undefined {
     const namespace = this.#buckets.namespaceOf(context);
     const { catalog } = this.#buckets;
@@ -88,7 +87,7 @@ export class BucketDefinitions {
     });
   }
 
-  /** Deletes it at once, with its indexes. False: there was none. */
+  /** Deletes a bucket and its indexes immediately. Returns false if the bucket did not exist. */
   dropBucket(context: CallContext, name: string): boolean {
     const namespace = this.#buckets.namespaceOf(context);
     if (namespace === undefined) return false;
@@ -100,7 +99,10 @@ export class BucketDefinitions {
     });
   }
 
-  /** Marks it as removed, so that only purgeBucket() accepts it. Throws NamespaceNotFound. */
+  /**
+   * Marks a bucket as removed, so that only purgeBucket() accepts it. Throws NamespaceNotFound if
+   * it does not exist.
+   */
   removeBucket(context: CallContext, name: string): void {
     this.#write(context, name, (tx, bucket) => {
       this.#buckets.catalog.save(tx, { ...bucket, isRemoved: true });
@@ -117,7 +119,10 @@ export class BucketDefinitions {
     });
   }
 
-  /** Throws NamespaceNotFound, and NamespaceExists unless the other one is to be dropped. */
+  /**
+   * Throws NamespaceNotFound if the bucket does not exist, and NamespaceExists if the target exists
+   * and `dropsTarget` is false.
+   */
   renameBucket(
     context: CallContext,
     name: string,
@@ -158,7 +163,7 @@ export class BucketDefinitions {
     });
   }
 
-  /** For a namespace that is purged. */
+  /** Deletes the buckets and bindings of a namespace that is being purged. */
   purgeNamespace(tx: Transaction, namespaceId: number): void {
     const { catalog } = this.#buckets;
     for (const bucket of Array.from(catalog.list(tx, namespaceId))) catalog.drop(tx, bucket);

@@ -4,7 +4,7 @@ import { documentOf, encoded } from "../../../test/support/documents-fixture.ts"
 import { documentsDatabase, isCode } from "../../../test/support/documents-database.ts";
 import { ObjectId } from "../../bson/types.ts";
 
-test("buckets are those of the session's namespace, which writes create", async () => {
+test("buckets belong to the session's namespace, which the first write creates", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert({ _id: 1 });
   const other = engine.openSession();
@@ -21,7 +21,7 @@ test("buckets are those of the session's namespace, which writes create", async 
 
 const all = { filter: documentOf({}), isMulti: true };
 
-test("ids that are made are different, and in the order of their seconds", async () => {
+test("generated ids are unique and ordered by their timestamps", async () => {
   const { engine, insert } = await documentsDatabase();
   const { ids } = await insert(...Array.from({ length: 500 }, () => ({})));
   const digits = ids.map((id) => (id instanceof ObjectId ? id.hex : ""));

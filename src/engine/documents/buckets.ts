@@ -1,4 +1,7 @@
-/** Buckets as sessions see them, and the writers of their documents. */
+/**
+ * Looks up and creates the buckets of a session, and connects document writes to locks, the change
+ * log, vector indexes and metrics.
+ */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { findElement, readValue } from "../../bson/read.ts";
@@ -39,16 +42,16 @@ export interface BucketsParts {
   readonly use: DocumentUse;
   /** Called when definitions have changed. */
   readonly onChanged: () => void;
-  /** Written documents have become durable. */
+  /** Called when document writes have become durable. */
   readonly onWritten?: () => void;
-  /** Only what frees space can be written. */
+  /** Returns true while only writes that free disk space are accepted. */
   readonly isDiskFull: () => boolean;
 }
 
 export class Buckets {
   /** The number of this shard. Only shard 0 creates buckets; the others have copies. */
   shard = 0;
-  /** Set while this is one of several shards. */
+  /** The router to the other shards, or undefined if this is the only shard. */
   router: DocumentRouter | undefined;
   readonly catalog: BucketCatalog;
   readonly locks: DocumentLocks;
@@ -63,7 +66,7 @@ export class Buckets {
     this.#ids = new ObjectIds(parts);
   }
 
-  /** The call's namespace; undefined: it does not exist. */
+  /** Returns the call's namespace, or undefined if it does not exist. */
   namespaceOf(context: CallContext): SessionNamespace | undefined {
     try {
       return context.namespace;
@@ -73,7 +76,7 @@ export class Buckets {
     }
   }
 
-  /** Another namespace; undefined: it does not exist. */
+  /** Returns the namespace with this name, or undefined if it does not exist. */
   namespaceNamed(view: ReadView, context: CallContext, name: string): SessionNamespace | undefined {
     try {
       return context.namespaces.find(view, name);
@@ -85,7 +88,9 @@ export class Buckets {
     }
   }
 
-  /** The call's namespace, which is created if need be. To be called before write(). */
+  /**
+   * Returns the namespace to write to, and creates it if necessary. Must be called before write().
+   */
   namespaceToWrite(context: CallContext, name: string = context.namespaceName): SessionNamespace {
     const isOwn = name === context.namespaceName;
     const find = (): SessionNamespace | undefined => {
@@ -100,7 +105,9 @@ export class Buckets {
     });
   }
 
-  /** Undefined: there is none. Throws if it is being removed, or a view. */
+  /**
+   * Looks up a bucket in the call's namespace. Throws if the bucket is being removed or is a view.
+   */
   find(view: ReadView, context: CallContext, name: string): Bucket | undefined {
     const namespace = this.namespaceOf(context);
     return namespace && this.findIn(view, namespace, name);
@@ -114,21 +121,20 @@ export class Buckets {
     return bucket;
   }
 
-  /** It may be a view. */
+  /** Like findIn(), but also returns views. */
   findAny(view: ReadView, namespace: SessionNamespace, name: string): Bucket | undefined {
     const bucket = this.catalog.find(view, namespace.id, name);
     if (bucket?.isRemoved === true) throw beingRemoved(name);
     return bucket;
   }
 
-  /** Throws NamespaceNotFound. */
+  /** Like find(), but throws NamespaceNotFound if the bucket does not exist. */
   get(view: ReadView, context: CallContext, name: string): Bucket {
     const bucket = this.find(view, context, name);
     if (bucket === undefined) throw noBucket(`${context.namespaceName}.${name}`);
     return bucket;
   }
 
-  /** The bucket, which is created if there is none. */
   findOrCreate(tx: Transaction, namespace: SessionNamespace, name: string): Bucket {
     return this.findIn(tx, namespace, name) ?? this.create(tx, namespace, { name });
   }
@@ -150,7 +156,10 @@ export class Buckets {
     this.note(tx, { kind: "drop", ...placeOf({ namespace, bucket }) });
   }
 
-  /** Gives a bucket another name, which must be free: `dropped` has had it until now. */
+  /**
+   * Renames a bucket. The new name must be free; `dropped` is the bucket that was dropped to free
+   * it, if any.
+   */
   rename(
     tx: Transaction,
     { namespace, bucket }: WriteTarget,
@@ -166,7 +175,7 @@ export class Buckets {
     this.note(tx, { kind: "rename", ...from, to: place, droppedUuid: to.dropped?.uuid });
   }
 
-  /** Keeps a change of the definition of a bucket for those who watch. */
+  /** Records a change of a bucket's definition in the change log. */
   noteDefinition(tx: Transaction, target: WriteTarget, { kind, was, is }: DefinitionChange): void {
     const { bucket } = target;
     const whole = ({ settings = bucket.settings, index }: DefinitionPart): Bucket => {
@@ -175,12 +184,12 @@ export class Buckets {
     this.note(tx, { kind, ...placeOf(target), was: was && whole(was), is: is && whole(is) });
   }
 
-  /** Keeps a change for those who watch. */
+  /** Records a bucket-level change in the change log. Only the meta shard records these changes. */
   note(tx: Transaction, change: StoredChange): void {
     if (this.shard === 0) checked(tx, () => this.#parts.changes.note(tx, change));
   }
 
-  /** Writes documents of one bucket. What is watched is noted when `work` has ended. */
+  /** Runs `work` with a writer for one bucket, and then records the changes for change feeds. */
   write<T>(tx: Transaction, target: WriteTarget, work: (writer: BucketWriter) => T): T {
     return checked(tx, () => this.#write(tx, target, work));
   }
@@ -199,7 +208,8 @@ export class Buckets {
     const unwatched = new UnwatchedWrites();
     const isKept = changes.keeps(tx, place, unwatched);
     const note = (written: WrittenDocument): void => {
-      // A key change waits for the lock here, because its transaction could not.
+      // A write that changes the shard key waits for the document's lock here, because its
+      // transaction could not.
       this.locks.onWritten(tx, bucket, written);
       if (bucket.placement !== undefined) this.#checkOwner(bucket, written, keyChange);
       if (isScattered && written.kind === "delete") deleted.push(rowOfChange(bucket, written));
@@ -216,7 +226,8 @@ export class Buckets {
       onWritten: note,
       onVector: (change) => vectors.push(change),
     });
-    // Entries are those of the indexes that the bucket has at commit.
+    // Reading the definition makes the transaction conflict if the bucket's indexes change before
+    // it commits.
     if (tx.forQuery !== undefined) this.catalog.find(tx, bucket.namespaceId, bucket.name);
     const result = work(writer);
     writer.finish();
@@ -261,7 +272,10 @@ export class Buckets {
     tx.atCommit(add, bytes);
   }
 
-  /** The bucket was not watched at the time of the writes, but it may be now. */
+  /**
+   * Records writes to a bucket that was not watched when they ran. A watch may have started before
+   * the commit.
+   */
   #addAtCommit(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
     const { changes } = this.#parts;
     if (!changes.keeps(tx, place)) return changes.addUnwatched(tx, place, writes);
@@ -274,7 +288,7 @@ export class Buckets {
 
   #storedChange(place: ChangedPlace, written: WrittenDocument): StoredChange {
     const change = { ...place, ...changeOf(written) };
-    // Kept as it was, a deleted document would take as much space as before.
+    // Storing the deleted document in the change log would use the space that the delete frees.
     const isShort = change.kind === "delete" && (written.isBrief || this.#parts.isDiskFull());
     return isShort ? { ...change, before: undefined } : change;
   }
@@ -294,7 +308,7 @@ export class Buckets {
 
   readonly newId = (): BsonValue => this.#ids.next();
 
-  /** Makes ids with which a new document of the bucket belongs on this shard. */
+  /** Returns a generator of ids that route a new document of the bucket to this shard. */
   idsOf(bucket: Bucket | undefined): () => BsonValue {
     const layout = bucket?.placement;
     if (layout?.key?.has("_id") !== true || !layout.shards.includes(this.shard)) return this.newId;
@@ -313,7 +327,7 @@ export interface WriteTarget {
   readonly bucket: Bucket;
   readonly skipsValidator?: boolean | undefined;
   readonly keyChange?: KeyChange | undefined;
-  /** A document only changes its shard, which is no change for clients. */
+  /** Whether the write only moves documents between shards. Change feeds do not report moves. */
   readonly isMove?: boolean;
 }
 
@@ -323,7 +337,7 @@ interface DefinitionChange {
   readonly is?: DefinitionPart;
 }
 
-/** What a change is about. Without settings, those that the bucket has. */
+/** The part of a definition that changed. `settings` defaults to the bucket's current settings. */
 interface DefinitionPart {
   readonly settings?: Bucket["settings"];
   readonly index?: Index;
@@ -335,8 +349,9 @@ function placeOf({ namespace, bucket }: WriteTarget) {
 }
 
 /**
- * Runs what other rows rest on. Reads of a transaction may be left out of what commit checks, but
- * not those: duplicates and entries of nothing would be the result.
+ * Calls `run` with conflict checking enabled for all its reads. A transaction may exempt reads from
+ * the check at commit, but exempting reads that other rows depend on would allow duplicate keys and
+ * dangling index entries.
  */
 export function checked<T>(tx: Transaction, run: () => T): T {
   return tx.checked === undefined ? run() : tx.checked(run);
@@ -346,7 +361,7 @@ function changeOf({ kind, before, after, description }: WrittenDocument) {
   return { kind, before, after, description, id: idOf((after ?? before) as Buffer) };
 }
 
-/** The _id of a document that was written. */
+/** Returns the _id of an encoded document, or null if it has none. */
 export function idOf(document: Buffer): BsonValue {
   const found = findElement(document, 0, idName);
   return found === undefined ? null : readValue(found);
@@ -364,13 +379,13 @@ function beingRemoved(name: string): Error {
 }
 
 /**
- * ObjectIds as drivers make them: the second, five random bytes, a counter. None comes twice: the
- * random bytes are new with each start, and the second never goes back.
+ * Generates ObjectIds as drivers do: a timestamp in seconds, five random bytes and a counter. Ids
+ * are unique because the random bytes change with each start and the timestamp never decreases.
  */
 class ObjectIds {
   readonly #clock: Clock;
   readonly #random: Random;
-  /** Random with the first id. */
+  /** The five random bytes in hexadecimal, chosen when the first id is generated. */
   #process: string | undefined;
   #counter = 0;
   #second = 0;

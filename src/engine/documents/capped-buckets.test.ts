@@ -1,4 +1,4 @@
-/** Capped buckets through the engine, which all interfaces use. */
+/** Tests capped buckets through the engine, which all protocols use. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -44,7 +44,7 @@ test("every kind of write removes the oldest document", async (t) => {
 
 const outOfRows = [{ $replaceWith: "$rows" }, { $out: "b" }];
 
-test("scans are in insertion order, and indexes in their own", async (t) => {
+test("collection scans are in insertion order, and index scans in index order", async (t) => {
   const { insert, update, aggregate, ids } = await fixture(t);
   await insert({ _id: "c", n: 1 }, { _id: "a", n: 1 }, { _id: "b", n: 0 });
   await update({ _id: "c" }, { $set: { text: "longer" } });
@@ -61,7 +61,7 @@ test("scans are in insertion order, and indexes in their own", async (t) => {
   assert.deepEqual(idsOf(await aggregate({ $limit: 2 })), ["c", "a"]);
 });
 
-test("a removed document leaves its indexes, and is a change", async (t) => {
+test("an evicted document is removed from indexes and reported as a change", async (t) => {
   const { documents, session, insert, ids } = await fixture(t, { size: 1e6, max: 1 });
   await documents.createIndexes(session.context, "b", [
     { key: documentOf({ n: 1 }), isUnique: true },

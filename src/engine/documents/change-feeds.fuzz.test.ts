@@ -1,4 +1,7 @@
-/** A copy that applies what a feed says has the same documents, whoever wrote them, and when. */
+/**
+ * Checks that a copy built from a change feed equals the bucket, however and whenever the documents
+ * were written.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
@@ -42,7 +45,7 @@ async function apply(feed: ChangeFeed, copy: Map<unknown, unknown>): Promise<voi
 
 const isConflict = (error: unknown): boolean => isCronosError(error, "CONFLICT");
 
-test("what a feed says makes the same documents", async () => {
+test("applying a feed's changes reproduces the documents", async () => {
   const property = fc.asyncProperty(steps, async (given) => {
     const { engine, documents, find } = await documentsDatabase();
     const sessions = [0, 1, 2].map(() => engine.openSession());

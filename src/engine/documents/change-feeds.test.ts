@@ -11,7 +11,7 @@ import { RING_BYTES } from "../../models/documents/recent-changes.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { ChangeFeed, DocumentChange } from "./documents-api.ts";
 
-/** So many changes, one by one. */
+/** Reads the given number of changes, one at a time. */
 async function take(feed: ChangeFeed, count: number): Promise<readonly DocumentChange[]> {
   const changes: DocumentChange[] = [];
   while (changes.length < count) {
@@ -22,7 +22,7 @@ async function take(feed: ChangeFeed, count: number): Promise<readonly DocumentC
   return changes;
 }
 
-test("watch() has changes in their order, and goes on behind a token", async () => {
+test("watch() returns changes in order, and resumes after a token", async () => {
   const { engine, documents, session, insert, update, remove } = await documentsDatabase();
   await insert({ _id: 0 });
   const feed = documents.watch(session.context, { bucket: "b" });
@@ -45,7 +45,7 @@ test("watch() has changes in their order, and goes on behind a token", async () 
   await engine.close();
 });
 
-test("watch() has what a transaction wrote before and commits after", async () => {
+test("watch() includes earlier writes of a transaction that commits later", async () => {
   const { engine, documents, session, insert, update, remove } = await documentsDatabase();
   await session.begin();
   await insert({ _id: 1 });
@@ -75,7 +75,7 @@ test("watch() conflicts with an open transaction whose write was too large to ke
   await engine.close();
 });
 
-test("watch() hears nothing of a bucket with the same name in another namespace", async () => {
+test("watch() ignores a bucket with the same name in another namespace", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert({ _id: 0 });
   const other = engine.openSession();
@@ -107,7 +107,7 @@ test("a feed that waits ends with the database, or when it is closed", async () 
   await ended;
 });
 
-test("tokens that are not of this database, or too old, are refused", async () => {
+test("foreign and expired tokens are rejected", async () => {
   const { engine, documents, session } = await documentsDatabase();
   const watch = (after: string) => () => documents.watch(session.context, { bucket: "b", after });
   assert.throws(watch("x"), isCode(260));
@@ -120,7 +120,7 @@ test("watch() reads large changes a few at a time", async () => {
   const feed = documents.watch(session.context, { bucket: "b" });
   await insert(...[1, 2, 3].map((_id) => ({ _id, text: "x".repeat(600_000) })));
   const next = async () => (await feed.next(100, 60_000)).map(({ id }) => id);
-  // Where they are divided depends on how fast they were written.
+  // The batch boundaries depend on how fast the changes were written.
   const batches = [await next()];
   while (batches.flat().length < 3) batches.push(await next());
   assert.deepEqual(batches.flat(), [1, 2, 3]);
@@ -179,7 +179,7 @@ test("a document with an _id of 8 MB can be written once while it is watched", a
   await engine.close();
 });
 
-test("an index that is built in the background is told of when it is ready", async () => {
+test("an index that is built in the background is reported when it is ready", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(501));
   const feed = documents.watch(session.context, { bucket: "b", showsDefinitions: true });
@@ -195,7 +195,7 @@ test("an index that is built in the background is told of when it is ready", asy
   await engine.close();
 });
 
-test("watch() from a time has updates and deletes that nobody watched", async () => {
+test("watch() from a past time includes unwatched updates and deletes", async () => {
   const { engine, documents, session, insert, update, remove } = await documentsDatabase();
   const from = documents.startTimeOf("write");
   await insert({ _id: 1, a: 1, b: "x".repeat(200) }, { _id: 2, a: 1 });

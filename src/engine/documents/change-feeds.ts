@@ -1,6 +1,7 @@
 /**
- * Watching documents: changes as they become durable, from now on, from a time or after a token. A
- * feed returns all changes from its start, or throws ChangeStreamHistoryLost.
+ * Change feeds return document changes as they become durable, starting now, at a given time or
+ * after a resume token. A feed returns every change since its start, or throws
+ * ChangeStreamHistoryLost.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -28,11 +29,11 @@ import type {
   WatchRequest,
 } from "./documents-api.ts";
 
-/** Rows that are read before others have a turn. */
+/** The number of changes that a feed reads before it yields to the event loop. */
 const STEP_CHANGES = 500;
-/** With so many bytes of documents a read has enough. */
+/** A read ends when it has seen this many bytes of documents. */
 const STEP_BYTES = 1024 * 1024;
-/** A feed that is open makes its scope be kept for longer every so often. */
+/** The interval at which an open feed extends the retention of the changes that it watches. */
 const RENEW_MS = 60 * 60 * 1000;
 
 export interface FeedParts {
@@ -45,7 +46,7 @@ export interface FeedParts {
 
 type WantedChange = NumberedChange & { readonly kind: DocumentChange["kind"] };
 
-/** Wakes those who wait for changes. */
+/** Wakes the feeds that are waiting for changes. */
 export class ChangeSignal {
   readonly #waiting = new Set<() => void>();
   #isClosed = false;
@@ -60,13 +61,13 @@ export class ChangeSignal {
     return this.#isClosed;
   }
 
-  /** Nothing comes any more. */
+  /** Signals that no more changes will arrive. */
   close(): void {
     this.#isClosed = true;
     this.wake();
   }
 
-  /** Calls `run` once, with the next change; the result stops that. */
+  /** Calls `run` once, at the next change. Returns a function that cancels the call. */
   next(run: () => void): () => void {
     this.#waiting.add(run);
     return () => this.#waiting.delete(run);
@@ -74,8 +75,8 @@ export class ChangeSignal {
 }
 
 /**
- * Twelve digits for the number of the change, in hexadecimal, and "01" for the end of a feed that
- * comes behind it.
+ * Returns a resume token: the change number as 12 hexadecimal digits, followed by "00", or by "01"
+ * for the invalidate event after that change.
  */
 function tokenOf(number: number, isEnd = false): string {
   return `${number.toString(16).padStart(12, "0")}${isEnd ? "01" : "00"}`;
@@ -99,13 +100,16 @@ export class BucketFeed implements ChangeFeed {
   readonly #request: WatchRequest;
   readonly #namespace: string;
   readonly #scope: WatchedScope;
-  /** The next change to be read. */
+  /** The number of the next change to read. */
   #next: number;
-  /** Of its scope when it began. A later one means that the scope has expired meanwhile. */
+  /**
+   * The first retained change of the watched scope when the feed was opened. If the log later
+   * reports a higher number, retention has lapsed in between.
+   */
   readonly #since: number;
   #token: string;
   #renewedAt: number;
-  /** The bucket is gone: this comes last. */
+  /** The final invalidate event, set when the watched bucket is dropped or renamed. */
   #end: DocumentChange | undefined;
   #isEnded = false;
   #stopWaiting: (() => void) | undefined;
@@ -125,7 +129,8 @@ export class BucketFeed implements ChangeFeed {
     const pending = includesPending && first === undefined ? parts.changes.pendingSince : undefined;
     const resumed = after === undefined ? undefined : numberOf(after) + 1;
     this.#renewedAt = parts.clock.monotonic();
-    // Also for a start that is refused: the client's next attempt will find its changes.
+    // Retain changes even if the start position is rejected below, so that the client's next
+    // attempt finds them.
     this.#keep();
     const { tip } = parts.shard;
     const kept = must(parts.changes.kept(this.#scope));
@@ -148,7 +153,7 @@ export class BucketFeed implements ChangeFeed {
     return this.#token;
   }
 
-  /** All changes before it were read. */
+  /** The number of the first change that has not been read yet. */
   get nextNumber(): number {
     return this.#next;
   }
@@ -232,7 +237,10 @@ export class BucketFeed implements ChangeFeed {
     return isOwn({ namespace, bucket }) || (to !== undefined && isOwn(to));
   }
 
-  /** After its bucket or namespace was dropped there is nothing to watch. */
+  /**
+   * Queues the invalidate event and returns true if the change drops or renames the watched bucket
+   * or namespace.
+   */
   #endsWith(change: NumberedChange): boolean {
     const { kind } = change;
     const { isEverywhere = false, bucket } = this.#request;

@@ -1,4 +1,4 @@
-/** A feed that starts in the past has exactly the changes since then, or fails. */
+/** Checks that a feed that starts in the past returns exactly the changes since then, or fails. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
@@ -42,7 +42,7 @@ async function run(given: readonly Step[]): Promise<void> {
   const { engine, documents, session } = await documentsDatabase(clock);
   const written: (Step & { readonly id: number; readonly time: number })[] = [];
   const tokens: { readonly step: Step; readonly after: string; readonly seen: number }[] = [];
-  /** Before it, history may be lost. */
+  /** History before this point may be lost. */
   let safeFrom = 0;
   const check = async (step: Step, start: WatchRequest, seen = 0): Promise<void> => {
     const { namespace, bucket, width } = step;
@@ -88,7 +88,7 @@ async function run(given: readonly Step[]): Promise<void> {
     if (kind === "open") await check(step, {}, written.length);
     if (kind === "time") await check(step, { from: written.at(-1 - back)?.time ?? 0 });
     const token = kind === "token" ? tokens.at(-1 - (back % tokens.length)) : undefined;
-    // Twice: a refused start must not make the same token valid.
+    // Try twice, because a rejected start must not make the same token valid.
     for (const { step: own, after, seen } of token === undefined ? [] : [token, token]) {
       await check(own, { after }, seen);
     }

@@ -1,4 +1,7 @@
-/** The end of a write that commits each of its steps, unless it is in a transaction. */
+/**
+ * Finishes a long write that commits step by step, and marks its errors as partly applied. In a
+ * transaction the steps are not committed separately, so nothing needs to be done.
+ */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { isPartlyApplied, partlyApplied } from "../../base/outcome.ts";
 import type { CallContext } from "../sessions/call-context.ts";
@@ -20,7 +23,7 @@ export async function committedInSteps<T>(
   }
 }
 
-/** Follows the message of an error in the data, whose beginning clients match. */
+/** The note is appended to the error message, because clients match on the message's beginning. */
 export const PARTLY_APPLIED_NOTE = " (the request was applied only in part)";
 
 function afterCommittedSteps(thrown: unknown): unknown {

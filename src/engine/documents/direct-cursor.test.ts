@@ -4,7 +4,7 @@ import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
 import { DirectCursor } from "./direct-cursor.ts";
 
-test("batches of a direct plan are of one state, whatever is written in between", async () => {
+test("all batches of a direct plan read one snapshot, despite writes in between", async () => {
   const { engine, documents, session, insert, cursor, remove } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert(...numbered(700, (id) => ({ a: id })));
@@ -25,7 +25,7 @@ test("batches of a direct plan are of one state, whatever is written in between"
   await engine.close();
 });
 
-test("a batch of a direct plan ends with its bytes, its count and the limit", async () => {
+test("a batch of a direct plan respects its byte limit, its count and the query's limit", async () => {
   const { engine, documents, session, insert, cursor } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert(...numbered(10, () => ({ a: 1, text: "x".repeat(1_000) })));
@@ -43,7 +43,7 @@ test("a batch of a direct plan ends with its bytes, its count and the limit", as
   await engine.close();
 });
 
-test("a direct cursor that was ended for others does not seem to be at its end", async () => {
+test("an evicted direct cursor does not appear exhausted", async () => {
   const { engine, session, insert, cursor } = await documentsDatabase();
   await insert(...numbered(10));
   await session.settled();

@@ -1,8 +1,8 @@
 /**
- * The documents of a direct plan, in batches: rows of one index, one after the other, with nothing
- * to check on them. The first batch is read from what the session sees then, others from a snapshot
- * of that. Where that cannot be, step-reader.ts knows how to go on: it finds them again if the
- * plan may be out of date, or more is left and some of what was seen is not durable yet.
+ * A fast cursor for direct plans, which read consecutive rows of one index and need no filter. The
+ * first batch is read from the session's current view, and later batches from a snapshot of that
+ * view. The cursor falls back to step-reader.ts if the plan may be out of date, or if it needs a
+ * snapshot while the view has writes that are not durable yet.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { toCronosError } from "../../base/errors.ts";
@@ -16,7 +16,7 @@ import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentUse, UnreadCursor } from "./document-use.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 
-/** Rows that are read before others have a turn: about a millisecond. */
+/** The number of rows to read before yielding to the event loop: about a millisecond of work. */
 const TURN_ROWS = 256;
 
 export interface DirectCursorParts {
@@ -25,19 +25,22 @@ export interface DirectCursorParts {
   readonly context: CallContext;
   readonly bucketId: number;
   readonly plan: DirectPlan;
-  /** At most so many documents. */
+  /** The maximum number of documents to return. */
   readonly limit: number | undefined;
-  /** What a transaction reads shows its own writes, and needs no snapshot. */
+  /**
+   * Whether the cursor is in a transaction, where it sees the transaction's writes and needs no
+   * snapshot.
+   */
   readonly isInside: boolean;
   readonly change?: ((document: Buffer) => Buffer) | undefined;
-  /** The plan is one for the state of now. */
+  /** Returns true if the plan is still valid for the current state. */
   readonly isOfNow: () => boolean;
-  /** Finds the documents with another plan: the index may be gone. */
+  /** Plans the query again and returns a general cursor, since the index may have been dropped. */
   readonly findAgain: () => DocumentCursor;
   readonly use?: DocumentUse | undefined;
 }
 
-/** What a batch may still take. */
+/** A batch that is being filled, with its limits. */
 interface Room {
   readonly batch: Buffer[];
   readonly count: number;
@@ -50,15 +53,18 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
   readonly #parts: DirectCursorParts;
   readonly #documents: Key;
   #left: number;
-  /** What reads in its place. */
+  /** The fallback cursor, which handles all reads once it is set. */
   #other: DocumentCursor | undefined;
   /** The row that was read last. */
   #last: Key | undefined;
   #snapshot: Snapshot | undefined;
   #isDone = false;
-  /** Its client may ask for more. */
+  /** Whether the cursor is registered as idle, waiting for its client's next read. */
   #isUnread = false;
-  /** Why it has failed or was ended for others: what is missing must not look like its end. */
+  /**
+   * Why the cursor failed or was evicted. Later reads throw this error, so that a truncated result
+   * never looks complete.
+   */
   #reason: Error | undefined;
 
   constructor(parts: DirectCursorParts) {
@@ -124,7 +130,7 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
     return change === undefined ? batch : batch.map(change);
   }
 
-  /** Reads for a while; false: there is room for more. */
+  /** Reads up to `TURN_ROWS` rows. Returns true if the batch is full or no rows are left. */
   #read(view: ReadView, room: Room): boolean {
     const { batch, count, bytesMax } = room;
     const { index, start, end, isReversed, isOne } = this.#parts.plan;

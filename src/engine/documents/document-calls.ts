@@ -1,4 +1,7 @@
-/** The calls that need the documents of a bucket, and so run on the shards that have them. */
+/**
+ * Declares the calls that access a bucket's documents, and so must run on the shards that store
+ * them.
+ */
 import type { Key } from "../../base/key.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -51,20 +54,20 @@ export interface DocumentCalls {
   readonly explain: Call<ExplainRequest, Explanation>;
   readonly searchVectors: Call<VectorRequest, readonly VectorMatch[]>;
   readonly changeIndex: Call<BucketRequest & IndexChange, void>;
-  /** In a transaction: builds the indexes that this encoded definition has. */
+  /** Builds the indexes of an encoded bucket definition within the caller's transaction. */
   readonly fillIndexes: Call<FillRequest, void>;
 }
 
-/** Calls through the given session, which may be repeated. */
+/** A function that makes calls in the given context. It may run more than once. */
 export type AtomicWork<T> = (context: CallContext) => MaybePromise<T>;
 
 export interface BatchWork<T> {
   readonly run: () => MaybePromise<T>;
-  /** False: the client does not wait for the result. */
+  /** Whether the client waits for the result. */
   readonly isAcknowledged: boolean;
 }
 
-/** What the engine uses of the other shards. sharding/documents/ implements it. */
+/** The engine's interface to documents on other shards, implemented in sharding/documents/. */
 export interface DocumentRouter {
   readonly calls: DocumentCalls;
   /** Methods without a comment are described in documents.ts. */
@@ -75,13 +78,14 @@ export interface DocumentRouter {
   creating<T>(context: CallContext, bucket: string, create: () => T): T;
   divide(bucket: Bucket, key: BsonDocument): Promise<void>;
   /**
-   * Watches a new scope, with the recent changes of all shards. Resolves with the number of the
-   * first change that was not durable at the call. Undefined: other shards have nothing to add.
+   * Starts watching a scope, including the recent changes of all shards. Resolves with the number
+   * of the first change that was not durable at the time of the call. Returns undefined if the
+   * other shards have no changes to add.
    */
   beginWatch(scope: WatchedScope): Promise<number> | undefined;
   /** Resolves when the other shards have built their parts of an index. */
   build(bucket: Bucket, indexId: number): Promise<void>;
-  /** Meanwhile: the sum of their shares that are done, each from 0 to 1. */
+  /** Returns the sum of the other shards' progress in building an index, each from 0 to 1. */
   progressOf(indexId: number): number;
   /** Called with the rows that were deleted from a bucket whose shard key is not _id. */
   noteDeleted(rows: readonly Key[]): void;

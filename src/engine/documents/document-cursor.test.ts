@@ -5,7 +5,7 @@ import { documentsDatabase, isCode, numbered } from "../../../test/support/docum
 import { mqlError } from "../../mql/mql-error.ts";
 import { StepCursor } from "./document-cursor.ts";
 
-test("a cursor keeps what did not fit into a batch for the next one", async () => {
+test("a document that does not fit into a batch begins the next batch", async () => {
   const { engine, session, insert, cursor: cursorOf } = await documentsDatabase();
   await insert(...numbered(5, () => ({ text: "x".repeat(100) })));
   await session.settled();
@@ -16,7 +16,7 @@ test("a cursor keeps what did not fit into a batch for the next one", async () =
   await engine.close();
 });
 
-test("a cursor that was ended for others says so when it is read", async () => {
+test("reading an evicted cursor throws the reason", async () => {
   const { engine, session, insert, cursor: cursorOf } = await documentsDatabase();
   await insert(...numbered(10));
   await session.settled();
@@ -30,7 +30,7 @@ test("a cursor that was ended for others says so when it is read", async () => {
   await engine.close();
 });
 
-test("a cursor that has failed fails again, and does not seem to be at its end", async () => {
+test("a failed cursor keeps failing, and does not appear exhausted", async () => {
   const { engine, session, insert, cursor: cursorOf } = await documentsDatabase();
   await insert({ a: 1 }, { a: 0 }, { a: 1 });
   await session.settled();

@@ -1,4 +1,4 @@
-/** The documents of a query, in batches. */
+/** The general cursor, which collects the documents of a `StepReader` into batches. */
 import { toCronosError } from "../../base/errors.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 import type { DocumentUse, UnreadCursor } from "./document-use.ts";
@@ -8,18 +8,24 @@ import type { StepReader } from "./step-reader.ts";
 export interface StepCursorOptions {
   readonly limit?: number | undefined;
   readonly use?: DocumentUse | undefined;
-  /** What its query holds in memory. */
+  /** The memory that the query holds. */
   readonly memory?: { readonly heldBytes: number } | undefined;
 }
 
 export class StepCursor implements DocumentCursor, UnreadCursor {
   readonly #reader: StepReader<Buffer>;
-  /** Documents that may still come; then it ends without another look. */
+  /**
+   * The number of documents that the limit still allows. At 0 the cursor ends without reading
+   * further.
+   */
   #left: number;
-  /** It was read, but did not fit into the batch. */
+  /** A document that was read but did not fit into the previous batch. */
   #ahead: Buffer | undefined;
   readonly #options: StepCursorOptions;
-  /** Why it has failed or was ended for others: what is missing must not look like its end. */
+  /**
+   * Why the cursor failed or was evicted. Later reads throw this error, so that a truncated result
+   * never looks complete.
+   */
   #reason: Error | undefined;
 
   constructor(reader: StepReader<Buffer>, options: StepCursorOptions = {}) {
@@ -95,7 +101,7 @@ export class StepCursor implements DocumentCursor, UnreadCursor {
   }
 }
 
-/** The first document of a query. Closes its cursor. */
+/** Returns the first document of a cursor, and closes the cursor. */
 export function firstDocument(
   found: MaybePromise<DocumentCursor>,
 ): MaybePromise<Buffer | undefined> {

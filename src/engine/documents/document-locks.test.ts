@@ -44,7 +44,7 @@ async function fixture(t: TestContext, count = 3, clock?: SimulatedClock) {
 
 const conflict = { code: "CONFLICT" };
 
-test("with snapshot isolation, what was only read may change", async (t) => {
+test("with snapshot isolation, changes to documents that were only read do not conflict", async (t) => {
   const { documents, session, begin, add, put, counters } = await fixture(t);
   const { own, commit } = await begin();
   await put(own, { _id: 3, key: 3, n: 5 });
@@ -77,7 +77,7 @@ test("the second transaction that writes a document or a unique key fails at onc
   assert.deepEqual(await counters(), [1, 1, 1, 1]);
 });
 
-test("writers outside wait for the end of the transaction, and see its outcome", async (t) => {
+test("writes outside a transaction wait for it to end, and see its outcome", async (t) => {
   for (const end of ["commit", "rollback"] as const) {
     const { engine, session, begin, add, put, counters } = await fixture(t);
     const holder = await begin();

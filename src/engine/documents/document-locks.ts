@@ -1,10 +1,11 @@
 /**
- * MongoDB's isolation. Such a transaction reads a snapshot, and locks the documents and unique keys
- * that it writes. Another one that writes them fails at once, as does one that writes a document
- * which has changed since its snapshot. A write outside of transactions waits for the lock.
+ * Implements MongoDB's snapshot isolation. A transaction reads a snapshot, and locks the documents
+ * and unique keys that it writes. It fails immediately if another transaction holds the lock, or if
+ * the document has changed since the snapshot. A write outside a transaction waits for the lock.
  *
- * Locks only decide who fails or waits. Writers that cannot wait, such as transact(), ignore them,
- * and the check at commit then fails the holder. So nothing is lost with the locks in a failover.
+ * Locks only decide which writer fails or waits. Writers that cannot wait, such as transact(),
+ * ignore them, and the conflict check at commit then fails the lock's holder. Losing the locks in a
+ * failover is therefore safe.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -26,9 +27,12 @@ interface Lock {
   waiters: Set<() => void> | undefined;
 }
 
-/** Undoes a write that has to wait. */
+/** Thrown to roll back a write that must wait for a lock. */
 export class Locked extends Error {
-  /** The key of a lock here, or the error of a prepared transaction's. */
+  /**
+   * The key of the document lock, or the `RowsLocked` error if a prepared transaction holds the
+   * rows.
+   */
   readonly by: Key | RowsLocked;
 
   constructor(by: Key | RowsLocked) {
@@ -39,17 +43,17 @@ export class Locked extends Error {
 
 export class DocumentLocks {
   readonly #clock: Clock;
-  /** Their number is bounded by the size of the transactions. */
+  /** The held locks. The size limit of transactions bounds their number. */
   readonly #locks = new Map<Key, Lock>();
   readonly #locking = new WeakMap<Transaction, InteractiveTransaction>();
-  /** The operation that is running can wait. */
+  /** Whether the running operation can wait for a lock. */
   #canWait = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** To be called before the transaction reads or writes. */
+  /** Enables snapshot isolation. Must be called before the transaction reads or writes. */
   isolate(transaction: InteractiveTransaction): void {
     transaction.snapshotReads = true;
     this.#locking.set(transaction, transaction);
@@ -59,7 +63,10 @@ export class DocumentLocks {
     return this.#locking.has(transaction);
   }
 
-  /** As session.write(); outside of a transaction it throws Locked, and has done nothing then. */
+  /**
+   * Like context.write(), but outside a transaction it throws `Locked` and writes nothing if a
+   * document is locked.
+   */
   write<T>(context: CallContext, operation: (tx: Transaction) => T): T {
     if (!context.isAutocommit) return context.write(operation);
     try {
@@ -81,7 +88,9 @@ export class DocumentLocks {
     });
   }
 
-  /** For each document that an operation writes. */
+  /**
+   * Checks or acquires the locks of a document. Must be called for each document that is written.
+   */
   onWritten(tx: Transaction, bucket: Bucket, { before, after }: WrittenDocument): void {
     const transaction = this.#locking.get(tx);
     if (transaction === undefined && !this.#canWait) return;
@@ -96,7 +105,10 @@ export class DocumentLocks {
     this.#acquire(rows, transaction);
   }
 
-  /** Makes other writes of the row wait for a serializable transaction, unless it is locked. */
+  /**
+   * Locks a row for a serializable transaction, so that other writes wait. Does nothing if the row
+   * is already locked.
+   */
   tryLock(transaction: InteractiveTransaction, row: Key): void {
     if (!this.#locks.has(row)) this.#lock(row, transaction);
   }
@@ -123,7 +135,7 @@ export class DocumentLocks {
     this.#locks.set(key, lock);
   }
 
-  /** Runs `attempt` again each time that it has thrown Locked and the lock is free. */
+  /** Runs `attempt`. Whenever it throws `Locked`, waits for the lock and runs it again. */
   retrying<T>(attempt: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
     try {
       return attempt();
@@ -133,12 +145,15 @@ export class DocumentLocks {
     }
   }
 
-  /** In monotonic time; undefined: there is none. */
+  /**
+   * Converts a time limit to a deadline on the monotonic clock. Returns undefined if there is no
+   * limit.
+   */
   deadlineOf(maxTimeMs: number | undefined): number | undefined {
     return maxTimeMs ? this.#clock.monotonic() + maxTimeMs : undefined;
   }
 
-  /** Throws MaxTimeMSExpired. */
+  /** Resolves when the lock is released. Rejects with MaxTimeMSExpired at the deadline. */
   released({ by }: Locked, deadline?: number): Promise<void> {
     if (by instanceof RowsLocked) return by.rerun(async () => {});
     const lock = this.#locks.get(by);

@@ -6,7 +6,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { noMetrics } from "../common/metrics.ts";
 import { DocumentUse, UNREAD_MS } from "./document-use.ts";
 
-test("a cursor that nobody reads is ended when others need its memory", async () => {
+test("an idle cursor is evicted when other queries need its memory", async () => {
   const clock = new SimulatedClock();
   let end: (() => boolean) | undefined;
   const memory = { hold: () => {}, release: () => {}, onFull: (run: () => boolean) => (end = run) };
@@ -31,7 +31,7 @@ test("a cursor that nobody reads is ended when others need its memory", async ()
   assert.equal(use.openCursors, 2);
 });
 
-test("documents are counted by what is done with them", async () => {
+test("metrics count documents by operation", async () => {
   const counts = new Map<string, number>();
   const count = (name: string, by = 1) => counts.set(name, (counts.get(name) ?? 0) + by);
   const { engine, documents, session, insert, update, remove, cursor } = await documentsDatabase(
@@ -53,7 +53,7 @@ test("documents are counted by what is done with them", async () => {
   const found = names.map((name) => counts.get(`documents${name}`));
   assert.deepEqual(found, [3, 10, 4, 1, undefined]);
   assert.equal(counts.get("indexKeysExamined"), 4 + 1);
-  // What has begun again is counted again.
+  // A read that restarts counts its documents again.
   assert.ok((counts.get("documentsExamined") ?? 0) >= 4 + 1 + 9);
   await engine.close();
 });
@@ -71,7 +71,7 @@ test("a stage may hold half of the memory of all queries, and at least 100 MB", 
 test("the stages of a database hold more than MongoDB's 100 MB, up to their share", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert({ text: "x".repeat(1_000_000) });
-  // All copies have the same text, which counts each time but is there once.
+  // The copies share one string, which is counted for each copy but stored only once.
   const copies = async (count: number, stage: Record<string, unknown>): Promise<number> => {
     const pipeline = [
       { $project: { text: "$text", at: { $range: [0, count] } } },

@@ -1,7 +1,6 @@
 /**
- * What the documents of an open database are used for: the figures of /metrics, and the cursors
- * that wait for their clients. When queries need memory that there is not, the cursor whose client
- * has not read for longest is ended, if it holds some.
+ * Tracks the resources of document queries: statistics for /metrics, query memory and idle cursors.
+ * When query memory runs out, the longest-idle cursor that holds memory is evicted.
  */
 import { mqlError } from "../../mql/mql-error.ts";
 import { STAGE_BYTES_MAX } from "../../mql/pipeline/held-bytes.ts";
@@ -13,26 +12,28 @@ import type { EngineMetrics } from "../common/metrics.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import type { SpillFiles } from "../common/spill-files.ts";
 
-/** A client that reads in time is not ended for others. */
+/** How long a cursor must be idle before it can be evicted. */
 export const UNREAD_MS = 5_000;
-/** Counts are told before they are numbers that are slow to add to. */
+/**
+ * Counters are flushed to the metrics at this value, so that they remain V8's fast small integers.
+ */
 const TOLD_MAX = 2 ** 30;
-/** A sort or stage uses the disk beyond this part of the memory of all queries. */
+/** The fraction of total query memory above which a sort or stage spills to disk. */
 const SPILL_PART = 1 / 8;
-/** When all queries together hold this part of it, each uses the disk as early as it can. */
+/** When this fraction of total query memory is in use, every query spills as early as it can. */
 const SCARCE_PART = 1 / 2;
 
-/** A cursor between two reads. */
+/** A cursor that is waiting for its client's next read. */
 export interface UnreadCursor {
-  /** Bytes of the shared memory. */
+  /** The bytes of shared query memory that the cursor holds. */
   readonly heldBytes: number;
-  /** Frees what it holds; its client gets the reason. */
+  /** Frees the cursor's resources. The client's next read throws `reason`. */
   endWith(reason: Error): void;
 }
 
 export interface DocumentUseParts {
   readonly clock: Clock;
-  /** Results that wait to be read count against it. */
+  /** The shared query memory, which buffered results count against. */
   readonly memory?: (SharedMemory & { readonly held?: number }) | undefined;
   readonly spillFiles?: SpillFiles | undefined;
   readonly settings?: Pick<EngineSettings, "queryMemoryBytes"> | undefined;
@@ -40,17 +41,17 @@ export interface DocumentUseParts {
 }
 
 export class DocumentUse {
-  /** Added to by all reads, in place: they count on their hottest path. */
+  /** Counters that all reads increment directly, because they do so on their hottest path. */
   readonly examined: ReadCounts = { keys: 0, documents: 0 };
   readonly metrics: EngineMetrics;
-  /** Open feeds of changes. */
+  /** The open change feeds. */
   readonly watches = new Set<{ readonly nextNumber: number }>();
   readonly #clock: Clock;
   readonly #memory: DocumentUseParts["memory"];
   readonly #spillFiles: SpillFiles | undefined;
   #stageBytesMax = STAGE_BYTES_MAX;
   #spilling: Spilling | undefined;
-  /** Since when, monotonic ms; who waits for longest is the first. */
+  /** The idle cursors, oldest first, with the monotonic time of their last read. */
   readonly #unread = new Map<UnreadCursor, number>();
 
   constructor({ clock, memory, spillFiles, settings, metrics = noMetrics }: DocumentUseParts) {
@@ -77,20 +78,23 @@ export class DocumentUse {
     return this.#unread.size;
   }
 
-  /** Memory for one cursor, which knows how much of it is its own. */
+  /** Returns a wrapper of the shared query memory that tracks one cursor's share. */
   memoryOfCursor(allowsDisk = true): CursorMemory | undefined {
     const spilling = allowsDisk ? this.#spilling : "refused";
     return this.#memory && new CursorMemory(this.#memory, this.#stageBytesMax, spilling);
   }
 
-  /** A client has so many documents more, and may ask for others if the cursor is given. */
+  /**
+   * Counts documents that were returned to a client, and registers the cursor as idle if one is
+   * given.
+   */
   returned(documents: number, unread?: UnreadCursor): void {
     if (documents > 0) this.metrics.count("documentsReturned", documents);
     if (unread !== undefined) this.#unread.set(unread, this.#clock.monotonic());
     if (this.examined.documents + this.examined.keys > TOLD_MAX) this.tellExamined();
   }
 
-  /** It is read now, or was closed. */
+  /** Removes a cursor from the idle list because it is being read or was closed. */
   noLongerUnread(cursor: UnreadCursor): void {
     this.#unread.delete(cursor);
   }
@@ -103,7 +107,7 @@ export class DocumentUse {
     examined.keys = 0;
   }
 
-  /** False: all clients read, or their cursors hold nothing. */
+  /** Evicts the longest-idle cursor that holds memory. Returns false if no cursor qualifies. */
   #endUnread(): boolean {
     const now = this.#clock.monotonic();
     for (const [cursor, since] of this.#unread) {
@@ -119,7 +123,10 @@ export class DocumentUse {
   }
 }
 
-/** Without a disk a stage may hold half of the memory of all queries. */
+/**
+ * Returns the memory limit of a stage that cannot spill: half of total query memory, but at least
+ * `STAGE_BYTES_MAX`.
+ */
 function shareOfStage(queryMemoryBytes: number): number {
   if (queryMemoryBytes === 0) return Number.POSITIVE_INFINITY;
   return Math.max(STAGE_BYTES_MAX, Math.floor(queryMemoryBytes / 2));

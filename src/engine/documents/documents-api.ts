@@ -10,27 +10,30 @@ export type MaybePromise<T> = T | Promise<T>;
 
 export interface BucketOptions {
   readonly collation?: BsonDocument | undefined;
-  /** A filter that documents must match, as of $jsonSchema. */
+  /** A filter that documents must match, such as a $jsonSchema filter. */
   readonly validator?: BsonDocument | undefined;
   readonly validationLevel?: "off" | "strict" | "moderate" | undefined;
   readonly validationAction?: "error" | "warn" | undefined;
-  /** What clients gave and is only returned; and what makes it a view: see view-definition.ts. */
+  /**
+   * Additional options, stored as the client sent them. They include the definition of a view (see
+   * view-definition.ts).
+   */
   readonly others?: BsonDocument | undefined;
 }
 
 export interface BucketInfo {
   readonly name: string;
-  /** 16 bytes. */
+  /** The 16-byte UUID of the bucket. */
   readonly uuid: Buffer;
   readonly options: BucketOptions;
-  /** It was removed, and is not purged yet. */
+  /** Whether the bucket was removed but is not purged yet. */
   readonly isRemoved: boolean;
   readonly layout: Layout;
 }
 
 export interface BucketStats {
   readonly documents: number;
-  /** Bytes of the documents. */
+  /** The total size of the documents in bytes. */
   readonly bytes: number;
   readonly indexes: readonly { readonly name: string; readonly bytes: number }[];
 }
@@ -41,11 +44,14 @@ export interface IndexChange extends Pick<
   IndexRequest,
   "expireAfterSeconds" | "isHidden" | "preparesUnique"
 > {
-  /** Its name, or its key. */
+  /** The name or the key of the index. */
   readonly index: string | BsonDocument;
-  /** True needs `preparesUnique` from before. Throws CannotConvertIndexToUnique for duplicates. */
+  /**
+   * Makes the index unique. An earlier change must have set `preparesUnique`. Duplicates cause
+   * CannotConvertIndexToUnique.
+   */
   readonly isUnique?: boolean | undefined;
-  /** Only throws what the change would throw. */
+  /** If true, the change is validated but not applied. */
   readonly isDryRun?: boolean | undefined;
 }
 
@@ -53,10 +59,13 @@ export interface IndexInfo extends IndexRequest {
   readonly id: number;
   readonly name: string;
   readonly state: "building" | "ready" | "failed";
-  /** How much of the documents a build has read, from 0 to 1. */
+  /** The progress of the build, from 0 to 1. */
   readonly progress: number;
   readonly isMultikey: boolean;
-  /** Why the build failed; of a unique index that is ready, a duplicate that it has. */
+  /**
+   * Why the build failed. If a unique index is ready, this describes a duplicate key that it
+   * contains.
+   */
   readonly error?: string | undefined;
 }
 
@@ -76,21 +85,21 @@ export interface KeyChange {
   document?: Buffer | undefined;
 }
 
-/** What all requests have. */
+/** The fields common to all requests. */
 export interface BucketRequest {
   readonly bucket: string;
   readonly collation?: BsonDocument | undefined;
   /** Values of `$$name` in expressions. */
   readonly let?: BsonDocument | undefined;
-  /** The name of an index, or its key; {$natural: 1} for none. */
+  /** The name or the key of the index to use. {$natural: 1} forces a collection scan. */
   readonly hint?: string | BsonDocument | undefined;
-  /** Ends with MaxTimeMSExpired after so long. */
+  /** The time limit, after which the request fails with MaxTimeMSExpired. */
   readonly maxTimeMs?: number | undefined;
-  /** False: a sort or group that does not fit into memory fails instead of using the disk. */
+  /** If false, a sort or group that does not fit into memory fails instead of spilling to disk. */
   readonly allowDiskUse?: boolean | undefined;
-  /** Another shard is to open the cursor without reading its first documents. */
+  /** If true, a remote shard opens the cursor without reading the first batch. */
   readonly isLazy?: boolean | undefined;
-  /** The shard of a part sets this for upserts and $merge. */
+  /** The _id uniqueness check, which a shard of a divided bucket sets for upserts and $merge. */
   readonly newIds?: NewIds | undefined;
   readonly keyChange?: KeyChange | undefined;
 }
@@ -104,61 +113,72 @@ export interface FindRequest extends BucketRequest {
 }
 
 export interface AggregateRequest extends BucketRequest {
-  /** Of a pipeline that reads no collection it is "". */
+  /** The input bucket, or "" if the pipeline reads no collection. */
   readonly bucket: string;
   readonly pipeline: BsonArray;
-  /** For $out and $merge: documents need not match the validator. */
+  /** If true, $out and $merge skip the validator of their target. */
   readonly bypassValidation?: boolean | undefined;
 }
 
 /** A result that is read in batches, from one state of the database. */
 export interface DocumentCursor {
-  /** Nothing is left. True as soon as that is known. */
+  /** Whether the cursor is known to have no more documents. */
   readonly isExhausted: boolean;
-  /** At most so many documents and, but for the first, so many bytes. */
+  /**
+   * Returns up to `count` documents and `bytesMax` bytes. The first document is returned even if it
+   * is larger.
+   */
   next(count: number, bytesMax: number): MaybePromise<readonly Buffer[]>;
-  /** Frees what it holds. Must be called, also when it is exhausted. */
+  /** Frees the cursor's resources. Must be called even if the cursor is exhausted. */
   close(): void;
 }
 
 export interface FailedStatement {
-  /** Place of the statement in the request. */
+  /** The position of the statement in the request. */
   readonly index: number;
   readonly error: CronosError;
 }
 
 /**
- * Names a write that its client may send again when it has no answer: it is done once, and has the
- * same result for half an hour, unless it has failed. Only for writes of single documents.
+ * Identifies a retryable write, which a client may resend if it gets no reply. A successful write
+ * is applied once, and retries get the same result for half an hour. Only single-document writes
+ * are retryable.
  */
 export interface Once extends WriteName {
-  /** False: the number is new, so there is nothing to look for. */
+  /** Whether this may be a retry. If false, the number is new and the receipt lookup is skipped. */
   readonly mayBeDone: boolean;
 }
 
 export interface InsertRequest extends Pick<BucketRequest, "bucket" | "newIds"> {
   readonly documents: readonly Buffer[];
-  /** Each document counts as a statement. */
+  /** Makes the insert retryable. Each document counts as one statement. */
   readonly once?: Once | undefined;
-  /** For a part of a divided bucket: the places of its documents in the whole insert. */
+  /** The positions of these documents in the original insert, if it was split among shards. */
   readonly positions?: readonly number[] | undefined;
-  /** Stop at the first that fails. Default: true. */
+  /** Whether to stop at the first document that fails. Default: true. */
   readonly isOrdered?: boolean | undefined;
-  /** All or none: the first error is thrown. */
+  /** If true, all documents are inserted or none, and the first error is thrown. */
   readonly isAtomic?: boolean | undefined;
   readonly bypassValidation?: boolean | undefined;
-  /** How long it may wait for a transaction that has locked an _id or a unique key. */
+  /** How long the insert may wait for a transaction that has locked an _id or a unique key. */
   readonly maxTimeMs?: number | undefined;
-  /** The result has no ids, which saves decoding them and sending them between shards. */
+  /**
+   * If true, the result omits the ids, which saves decoding them and sending them between shards.
+   */
   readonly omitsIds?: boolean | undefined;
 }
 
 export interface InsertResult {
-  /** The _id of every document, as the client or the server made it. */
+  /**
+   * The _id of each inserted document, whether the client supplied it or the server generated it.
+   */
   readonly ids: readonly BsonValue[];
   readonly inserted: number;
   readonly failed: readonly FailedStatement[];
-  /** Places of those that were inserted before; their ids are those that the client made. */
+  /**
+   * The positions of documents that an earlier attempt inserted. Their ids are returned only if the
+   * client supplied them.
+   */
   readonly repeated?: readonly number[] | undefined;
 }
 
@@ -172,46 +192,51 @@ export interface UpdateRequest extends DeleteRequest {
 }
 
 interface ListedResult {
-  /** With `isListed`: the ids for which this shard has no document. */
+  /**
+   * The requested ids for which this shard has no document. Set only if the request has `isListed`.
+   */
   readonly missingIds?: readonly BsonValue[];
 }
 
 export interface UpdateResult extends ListedResult {
   readonly matched: number;
   readonly modified: number;
-  /** Undefined: nothing was inserted. */
+  /** The _id of the upserted document, or undefined if nothing was inserted. */
   readonly upsertedId: BsonValue | undefined;
   /** The _id of each document that was changed. */
   readonly changedIds: readonly BsonValue[];
-  /** It was done before. */
+  /** Whether this is the stored result of an earlier attempt. */
   readonly isRepeated?: boolean | undefined;
 }
 
 export interface DeleteRequest extends BucketRequest {
-  /** The caller has found `ids` with the filter. They are compared without the collation. */
+  /**
+   * Whether the caller found `ids` by running the filter. Such ids are compared without the
+   * collation.
+   */
   readonly isListed?: boolean | undefined;
   readonly filter: BsonDocument;
   readonly isMulti: boolean;
-  /** Only documents with these ids. */
+  /** Restricts the request to documents with these ids. */
   readonly ids?: readonly BsonValue[] | undefined;
   readonly once?: Once | undefined;
 }
 
 export interface DeleteResult extends ListedResult {
   readonly deletedIds: readonly BsonValue[];
-  /** It was done before. */
+  /** Whether this is the stored result of an earlier attempt. */
   readonly isRepeated?: boolean | undefined;
 }
 
 /** An update or a delete. */
 export interface ModifyRequest extends Omit<UpdateRequest, "update"> {
-  /** Undefined: the documents are deleted. */
+  /** The update to apply. If omitted, the documents are deleted. */
   readonly update?: UpdateRequest["update"] | undefined;
 }
 
 export interface FindAndModifyRequest extends Omit<ModifyRequest, "isMulti"> {
   readonly projection?: BsonDocument | undefined;
-  /** The document as it is afterwards, not before. */
+  /** Whether to return the document as it is after the change instead of before. */
   readonly returnsNew?: boolean | undefined;
 }
 
@@ -219,23 +244,23 @@ export interface FindAndModifyResult {
   readonly document: Buffer | undefined;
   readonly matched: number;
   readonly upsertedId: BsonValue | undefined;
-  /** It was done before. */
+  /** Whether this is the stored result of an earlier attempt. */
   readonly isRepeated?: boolean | undefined;
 }
 
 export interface VectorRequest extends BucketRequest {
   /** The field, which must have a vector index. */
   readonly field: string;
-  /** For $vectorSearch: the name of that index. */
+  /** The name of the vector index, as given in $vectorSearch. */
   readonly index?: string | undefined;
   readonly vector: Float32Array;
-  /** Results, at most. */
+  /** The maximum number of results. */
   readonly count: number;
-  /** Lowest score; see vector/distance.ts. */
+  /** The minimum score of a result; see vector/distance.ts. */
   readonly scoreMin?: number | undefined;
   readonly filter?: BsonDocument | undefined;
   readonly projection?: BsonDocument | undefined;
-  /** With a filter: only so many of the most similar vectors are looked at. */
+  /** Limits a filtered search to this many of the most similar vectors. */
   readonly candidatesMax?: number | undefined;
 }
 
@@ -246,63 +271,68 @@ export interface DocumentChange extends Omit<
   NumberedChange,
   "number" | "kind" | "after" | "was" | "is"
 > {
-  /** Its position among all changes: a watcher can resume after it. */
+  /** The resume token, which identifies the change's position in the change log. */
   readonly token: string;
   readonly kind: ChangeKind;
-  /** As it was after the change. */
+  /** The document after the change. */
   readonly document: Buffer | undefined;
-  /** For a change of the definition: that before and after it, as far as there is one. */
+  /**
+   * If a definition changed, `was` is the old definition and `is` the new one, where each exists.
+   */
   readonly was?: ChangedDefinition | undefined;
   readonly is?: ChangedDefinition | undefined;
 }
 
 export interface ChangedDefinition {
   readonly options: BucketOptions;
-  /** The one that the change is about. */
+  /** The index that changed, if any. */
   readonly index: IndexRequest | undefined;
 }
 
 export interface WatchRequest {
-  /** Without a start: also the changes that reads do not show yet, as they are not durable. */
+  /**
+   * If true, a feed without a start position also includes changes that are not durable yet, which
+   * reads do not show.
+   */
   readonly includesPending?: boolean | undefined;
-  /** Undefined: all buckets of the namespace. */
+  /** The bucket to watch. If omitted, all buckets of the namespace are watched. */
   readonly bucket?: string | undefined;
-  /** All namespaces. */
+  /** Whether to watch all namespaces. */
   readonly isEverywhere?: boolean | undefined;
-  /** Goes on behind this token. Throws ChangeStreamHistoryLost if that is too long ago. */
+  /** The token to resume after. An expired token causes ChangeStreamHistoryLost. */
   readonly after?: string | undefined;
-  /** Begins at this time, Unix ms. */
+  /** The time to start at, in Unix milliseconds. */
   readonly from?: number | undefined;
-  /** Also tells of buckets that are created or modified, and of their indexes. */
+  /** Whether to also report the creation and modification of buckets and indexes. */
   readonly showsDefinitions?: boolean | undefined;
 }
 
 export interface ChangeFeed {
   /** The newest token: all changes up to it were returned. */
   readonly token: string;
-  /** The bucket or namespace was dropped: nothing comes any more. */
+  /** Whether the feed has ended because its bucket or namespace was dropped or renamed. */
   readonly isEnded: boolean;
-  /** Changes that are there, at most so many; waits up to `waitMs` if there are none. */
+  /** Returns up to `count` changes. Waits up to `waitMs` if none are available. */
   next(count: number, waitMs: number): Promise<readonly DocumentChange[]>;
   close(): void;
 }
 
 export type ExplainRequest = (FindRequest | AggregateRequest) & {
   readonly isRun?: boolean | undefined;
-  /** It is about count(), not find(). */
+  /** Whether to explain count() instead of find(). */
   readonly isCount?: boolean | undefined;
-  /** It is about distinct() of this path. */
+  /** If set, distinct() of this path is explained. */
   readonly distinctPath?: string | undefined;
 };
 
 export interface Explanation {
-  /** As MongoDB's explain has it: queryPlanner and executionStats. */
+  /** The chosen plan, in the format of MongoDB's explain command. */
   readonly winningPlan: BsonDocument;
   readonly rejectedPlans: BsonArray;
-  /** With `isRun` only. */
+  /** This and the following statistics are set only if the request has `isRun`. */
   readonly keysExamined?: number | undefined;
   readonly documentsExamined?: number | undefined;
-  /** Of a count: its result. */
+  /** The number of documents returned, or the result of a count. */
   readonly documentsReturned?: number | undefined;
   readonly durationMs?: number | undefined;
 }

@@ -21,7 +21,7 @@ async function fixture(key = index.key) {
   return { ...database, now: clock.now(), ids, advance };
 }
 
-test("documents of a TTL index go when their time has come", async () => {
+test("a TTL index deletes documents when they expire", async () => {
   for (const key of [{ at: 1 }, { at: -1 }]) {
     const { engine, now, ids, insert, advance } = await fixture(documentOf(key));
     await insert(
@@ -41,7 +41,7 @@ test("documents of a TTL index go when their time has come", async () => {
   }
 });
 
-test("documents stay if their time is made longer while others are being deleted", async () => {
+test("extending the TTL during a deletion keeps the remaining documents", async () => {
   const database = await fixture();
   const { engine, documents, session, now, insert, log, advance, ids } = database;
   await insert(...numbered(1_000, () => ({ at: new BsonDate(now) })));
@@ -51,14 +51,14 @@ test("documents stay if their time is made longer while others are being deleted
   documents.changeIndex(session.context, "b", { index: "at_1", expireAfterSeconds: 100 });
   log.release();
   await advance(10);
-  // One part was on its way.
+  // One batch of deletes was already in flight.
   assert.equal((await ids()).length, 800);
   await advance(120_000);
   assert.deepEqual(await ids(), []);
   await engine.close();
 });
 
-test("large documents that are watched go, too", async () => {
+test("large documents expire in a watched bucket", async () => {
   const { engine, documents, session, now, insert, advance, ids } = await fixture();
   const text = "x".repeat(9_000_000);
   documents.watch(session.context, { bucket: "b" });
@@ -68,7 +68,7 @@ test("large documents that are watched go, too", async () => {
   await engine.close();
 });
 
-test("changes that nobody watches any more are deleted after a day", async () => {
+test("changes that are no longer watched are deleted after a day", async () => {
   const { engine, documents, session, insert, advance } = await fixture();
   const feed = documents.watch(session.context, { bucket: "b" });
   await insert({ _id: 1 });

@@ -1,6 +1,6 @@
 /**
- * Deletes what nobody asks for: documents of TTL indexes when their time has come, and changes and
- * receipts that were kept for long enough.
+ * Background maintenance that deletes expired documents of TTL indexes, old changes and old write
+ * receipts.
  */
 import { toCronosError } from "../../base/errors.ts";
 import { BsonDate } from "../../bson/types.ts";
@@ -16,7 +16,7 @@ import type { DocumentUse } from "./document-use.ts";
 import type { IndexBuilderParts } from "./index-builder.ts";
 import type { WriteReceipts } from "./write-receipts.ts";
 
-/** How late a document may go. */
+/** The interval between checks, which determines how late an expired document is deleted. */
 const CHECK_MS = 1_000;
 /**
  * While nothing expires and nothing is written, checks are skipped for up to this long. Otherwise
@@ -24,12 +24,12 @@ const CHECK_MS = 1_000;
  */
 const IDLE_MS_MAX = CHECK_MS * 4 ** 8;
 
-/** Documents that go in one operation, and their bytes. */
+/** The limits on the number and size of the documents that one operation deletes. */
 const PART_DOCUMENTS = 200;
 const PART_BYTES = 1024 * 1024;
-/** Changes are pruned with every so many checks. */
+/** The change log is pruned once in this many checks. */
 const PRUNE_CHECKS = 60;
-/** The same for receipts, which are all read for that. */
+/** Receipts are pruned once in this many checks. Pruning has to read all receipts. */
 const RECEIPT_CHECKS = 300;
 
 export interface KeeperParts extends IndexBuilderParts {
@@ -59,19 +59,22 @@ export class DocumentsKeeper {
     this.#parts = parts;
   }
 
-  /** Not on a node that follows: it deletes nothing itself. */
+  /**
+   * Starts the checks. Must not be called on a follower, which only replicates the leader's
+   * deletes.
+   */
   start(): void {
     this.#isStarted = true;
     this.changed();
   }
 
-  /** Definitions have changed, or what is watched. */
+  /** Called when bucket definitions or watched scopes have changed. */
   changed(): void {
     this.#expiring = undefined;
     if (this.#timer === undefined || this.#isIdle) this.#arm();
   }
 
-  /** A document was written, which may expire before the next check. */
+  /** Called after a document was written, because it may expire before the next scheduled check. */
   written(): void {
     if (this.#isIdle) this.#arm();
   }
@@ -97,7 +100,7 @@ export class DocumentsKeeper {
     else this.#timer = clock.after(delayMs, check);
   }
 
-  /** A time within which no stored document expires; at least CHECK_MS. */
+  /** Returns a duration, at least `CHECK_MS`, within which no stored document expires. */
   #idleMs(): number {
     const now = this.#parts.clock.now();
     const expiresWithin = (ms: number): boolean => {
@@ -132,7 +135,7 @@ export class DocumentsKeeper {
         warn(`Expired documents could not be deleted: ${message}`);
       }
     }
-    // Nothing to wait for: changed() begins again.
+    // If nothing can expire, no timer is set until changed() is called.
     const isKeeping = changes.isKeeping || receipts.isKeeping;
     if (isKeeping) this.#arm();
     else if (this.#findExpiring().length > 0) this.#arm(idleMs);
@@ -154,7 +157,9 @@ export class DocumentsKeeper {
     return found;
   }
 
-  /** The range of the entries that have expired at this time; undefined if it is empty. */
+  /**
+   * Returns the range of index entries that have expired at `time`, or undefined if there are none.
+   */
   #expiredAt(index: Index, time: number): { start: string; end: string } | undefined {
     const due = new BsonDate(time - (index.expireAfterSeconds as number) * 1000);
     const node = { kind: "compare", path: "", operator: "lte", value: due } as const;
@@ -168,7 +173,7 @@ export class DocumentsKeeper {
     return some && { start, end };
   }
 
-  /** Deletes some documents whose time has come. True: there may be more. */
+  /** Deletes one batch of expired documents. Returns true if there may be more. */
   async #expire({ bucket, index }: Expiring): Promise<boolean> {
     if (this.#isClosed || index.state !== "ready") return false;
     const { shard, clock, buckets, namespaceName, use } = this.#parts;
@@ -207,7 +212,7 @@ export class DocumentsKeeper {
     return shard.execute(expire);
   }
 
-  /** On a full disk, changes that all open feeds have read are worth less than new writes. */
+  /** Frees space on a full disk by deleting the changes that all open feeds have already read. */
   async #pruneRead(): Promise<void> {
     const { shard, changes, use } = this.#parts;
     const end = Math.min(...Array.from(use.watches, ({ nextNumber }) => nextNumber), Infinity);

@@ -4,7 +4,7 @@ import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
 import { atOnce } from "./soon.ts";
 
-test("stats() and listNamespaces() say what is there", async () => {
+test("stats() and listNamespaces() describe the stored data", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   assert.deepEqual(documents.listNamespaces(session.context), []);
   assert.throws(() => documents.stats(session.context, "b"), isCode(26));

@@ -1,15 +1,16 @@
 /**
- * Operations on documents, for protocols. Each one runs in the namespace and the transaction of its
- * CallContext. Documents are BSON, and must be valid.
+ * The document operations that protocols call. Each operation runs in the namespace and the
+ * transaction of its CallContext. Documents must be valid BSON.
  *
- * What is done within a turn of the event loop is returned at once, other results as a promise.
- * While a call is atomic (MULTI), all are returned at once. Answers wait for context.settled().
+ * An operation that finishes within one time slice returns its result synchronously; a longer one
+ * returns a promise. Atomic calls (MULTI) are always synchronous. The protocol must wait for
+ * context.settled() before it replies.
  *
- * With several shards, calls go through a router. An atomic call cannot wait for another shard,
- * and gets bucketAway() of placement.ts instead.
+ * With several shards, calls go through a router. An atomic call cannot wait for another shard, so
+ * it fails with bucketAway() from placement.ts.
  *
- * Errors are those of mql-error.ts, with MongoDB's code. Statements of one insert, update or delete
- * that fail are in its result.
+ * Errors carry MongoDB's codes (see mql-error.ts). Failures of individual statements in an insert,
+ * update or delete are reported in its result.
  */
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { ChangeLog } from "../../models/documents/change-log.ts";
@@ -76,7 +77,7 @@ export interface DocumentsParts extends DocumentUseParts {
   readonly log: { readonly headTime: number };
   readonly random: Random;
   readonly warn: (message: string) => void;
-  /** Undefined: it does not exist any more. */
+  /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;
 }
 
@@ -115,7 +116,7 @@ export class Documents extends BucketDefinitions {
     given.shard.attach({ rebuild });
   }
 
-  /** What a router needs of this shard. */
+  /** The local dependencies and calls that a router needs. */
   get shardParts() {
     return { parts: this.#parts, calls: this.#ownCalls };
   }
@@ -124,7 +125,9 @@ export class Documents extends BucketDefinitions {
     return this.#parts.buckets.shard;
   }
 
-  /** What to wait for until this shard has the current definitions of its buckets. */
+  /**
+   * Returns a promise to wait for if this shard does not have the current bucket definitions yet.
+   */
   whenDefined(): Promise<void> | undefined {
     return this.#parts.buckets.router?.whenDefined();
   }
@@ -134,7 +137,7 @@ export class Documents extends BucketDefinitions {
     this.#calls = router.calls;
   }
 
-  /** On a follower, which only reads. */
+  /** Sets the calls that a follower uses to serve reads. */
   readThrough(calls: DocumentCalls): void {
     this.#calls = calls;
   }
@@ -164,13 +167,16 @@ export class Documents extends BucketDefinitions {
     return this.#parts.changes.finishers;
   }
 
-  /** To be called when rows were written without the model, and are durable. */
+  /**
+   * Invalidates cached state. Must be called when rows that were written without the document model
+   * have become durable.
+   */
   rowsChanged(): void {
     this.#parts.images.clear();
     this.#keeper.changed();
   }
 
-  /** For /metrics. */
+  /** Returns this shard's gauges for /metrics. */
   counts(): Pick<EngineStats, "documentCursors" | "documentWatches" | "indexBuilds"> {
     const { use, builder } = this.#parts;
     use.tellExamined();
@@ -178,14 +184,14 @@ export class Documents extends BucketDefinitions {
     return { documentCursors, documentWatches: watches.size, indexBuilds: builder.count };
   }
 
-  /** The same with the cursors of the other shards. */
+  /** Like counts(), but includes the cursors on other shards. */
   async countsOfAll(): Promise<ReturnType<Documents["counts"]>> {
     const elsewhere = (await this.#parts.buckets.router?.cursorsElsewhere()) ?? 0;
     const own = this.counts();
     return { ...own, documentCursors: own.documentCursors + elsewhere };
   }
 
-  /** Namespaces that have buckets, in the order of their names. */
+  /** Returns the sorted names of the namespaces that have buckets. */
   listNamespaces(context: CallContext): readonly string[] {
     const view = context.view();
     const names: string[] = [];
@@ -204,13 +210,15 @@ export class Documents extends BucketDefinitions {
     this.creating(context, name, () => super.createBucket(context, name, options));
   }
 
-  /** Runs what may create a bucket without documents, and then chooses the new bucket's shard. */
+  /**
+   * Runs `create`, which may create an empty bucket, and then chooses a shard for the new bucket.
+   */
   creating<T>(context: CallContext, bucket: string, create: () => T): T {
     const { router } = this.#parts.buckets;
     return router === undefined ? create() : router.creating(context, bucket, create);
   }
 
-  /** Spreads a bucket over all shards by the hash of a key. Creates the bucket if there is none. */
+  /** Divides a bucket among all shards by the hash of a key. Creates the bucket if necessary. */
   async divide(context: CallContext, name: string, key: BsonDocument): Promise<void> {
     if (!context.isAutocommit) {
       const text = `Bucket '${name}' cannot be divided in a transaction`;
@@ -228,21 +236,26 @@ export class Documents extends BucketDefinitions {
     await buckets.router?.divide(bucket, key);
   }
 
-  /** As CallContext.atomically(), for calls on one bucket, which may be on other shards. */
+  /** Like CallContext.atomically(), for calls on one bucket that may be on other shards. */
   atomically<T>(context: CallContext, bucket: string, work: AtomicWork<T>): MaybePromise<T> {
     const { router } = this.#parts.buckets;
     if (router !== undefined) return router.atomically(context, bucket, work);
     return context.atomically(() => atOnce(work(context)));
   }
 
-  /** Runs writes, one after the other, that need not wait for each other's syncs on any shard. */
+  /**
+   * Runs a sequence of writes in which no write waits for the previous write's fsync on any shard.
+   */
   batching<T>(context: CallContext, work: BatchWork<T>): MaybePromise<T> {
     const { router } = this.#parts.buckets;
     if (router === undefined || context.transaction !== undefined) return work.run();
     return router.batching(context, work);
   }
 
-  /** Begins and ends one transaction of a session that uses no keys of other shards. */
+  /**
+   * Returns the object that begins and ends a transaction for a session that uses no keys on other
+   * shards.
+   */
   transactionsOf(session: Session): Transactions {
     return this.#parts.buckets.router?.transactionsOf(session) ?? session;
   }
@@ -251,12 +264,15 @@ export class Documents extends BucketDefinitions {
     return this.#calls.stats(context, { bucket });
   }
 
-  /** Reads all documents and entries of indexes. Throws NamespaceNotFound. */
+  /**
+   * Verifies a bucket by reading all its documents and index entries. Throws NamespaceNotFound if
+   * it does not exist.
+   */
   check(context: CallContext, bucket: string, maxTimeMs?: number): MaybePromise<BucketCheck> {
     return this.#calls.check(context, { bucket, maxTimeMs });
   }
 
-  /** Buckets that do not exist are created. Resolves when the indexes are ready. */
+  /** Creates indexes, and the bucket if necessary. Resolves when the indexes are ready. */
   createIndexes(
     context: CallContext,
     bucket: string,
@@ -265,13 +281,15 @@ export class Documents extends BucketDefinitions {
     return this.createIndexesWithin(context, { bucket, indexes });
   }
 
-  /** The same with a time limit, after which none of them is left. */
+  /**
+   * Like createIndexes(), but drops the new indexes if they are not ready within the time limit.
+   */
   createIndexesWithin(context: CallContext, request: AddedIndexes): MaybePromise<CreatedIndexes> {
     const create = () => createIndexes(this.#parts, context, request);
     return this.creating(context, request.bucket, create);
   }
 
-  /** The same, but builds in the background. */
+  /** Like createIndexes(), but lets long builds continue in the background. */
   beginIndexes(
     context: CallContext,
     bucket: string,
@@ -281,12 +299,18 @@ export class Documents extends BucketDefinitions {
     return this.creating(context, bucket, begin);
   }
 
-  /** Omits the index on _id. Throws NamespaceNotFound. */
+  /**
+   * Lists the indexes except the index on _id. Throws NamespaceNotFound if the bucket does not
+   * exist.
+   */
   listIndexes(context: CallContext, bucket: string): readonly IndexInfo[] {
     return listIndexes(this.#parts, context, bucket);
   }
 
-  /** By name, or by key; "*": all. Returns how many there were, including the index on _id. */
+  /**
+   * Drops an index by name or key, or all indexes for "*". Returns the previous number of indexes,
+   * including the index on _id.
+   */
   dropIndexes(context: CallContext, bucket: string, index: string | BsonDocument): number {
     return dropIndexes(this.#parts, context, { bucket, index });
   }
@@ -313,7 +337,7 @@ export class Documents extends BucketDefinitions {
     return this.#calls.aggregate(context, request);
   }
 
-  /** The cursor for a loop that reads all of it: other work runs between its batches. */
+  /** Wraps a cursor so that a loop that drains it yields to the event loop between batches. */
   withTurns(context: CallContext, cursor: DocumentCursor): DocumentCursor {
     return context.isAtomic ? cursor : new TurnCursor(cursor, this.#parts.clock);
   }
@@ -360,7 +384,7 @@ export class Documents extends BucketDefinitions {
     if (transaction !== undefined) this.#parts.buckets.locks.isolate(transaction);
   }
 
-  /** Deletes the write receipts of these client sessions: see Once. */
+  /** Deletes the write receipts of these client sessions. See `Once`. */
   endOnce(sessions: readonly WriteName["session"][]): Promise<void> {
     return this.#parts.receipts.drop(sessions);
   }
@@ -376,7 +400,10 @@ export class Documents extends BucketDefinitions {
     }
   }
 
-  /** The documents with the most similar vectors, best first. Throws IndexNotFound. */
+  /**
+   * Returns the documents with the most similar vectors, best first. Throws IndexNotFound if the
+   * field has no vector index.
+   */
   searchVectors(
     context: CallContext,
     request: VectorRequest,
@@ -385,22 +412,22 @@ export class Documents extends BucketDefinitions {
   }
 
   /**
-   * A feed from this time, Unix ms, has all changes that are made from now on; for a `"read"`, also
-   * those that a read does not see because they are not durable yet.
+   * Returns a start time, in Unix milliseconds, from which a feed sees all future changes. For a
+   * "read", the feed also sees the changes that reads do not show yet because they are not durable.
    */
   startTimeOf(operation: "read" | "write"): number {
     const { changes, shard } = this.#parts;
     return (operation === "read" ? changes.pendingSince : undefined) ?? shard.now;
   }
 
-  /** As watch(), for a feed that may start before its scope was first watched. */
+  /** Like watch(), for a feed that may start before its scope was first watched. */
   watchWithRecent(context: CallContext, request: WatchRequest): MaybePromise<ChangeFeed> {
     const begun = this.#parts.buckets.router?.beginWatch(watchedScopeOf(context, request));
     const open = (first?: number) => new BucketFeed(this.#parts, context, { ...request, first });
     return begun === undefined ? open() : begun.then(open);
   }
 
-  /** Changes from now on, or from where the request says. */
+  /** Opens a change feed at the request's start position, which defaults to now. */
   watch(context: CallContext, request: WatchRequest): ChangeFeed {
     return new BucketFeed(this.#parts, context, request);
   }

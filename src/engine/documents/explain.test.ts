@@ -6,7 +6,10 @@ import type { BsonArray } from "../../bson/types.ts";
 import type { Session } from "../sessions/session.ts";
 import type { Documents } from "./documents.ts";
 
-/** The stages of a query, then the keys and documents that it read, and those that it found. */
+/**
+ * Returns a query's stages and the numbers of keys examined, documents examined and documents
+ * returned.
+ */
 function explainer(documents: Documents, session: Session) {
   return async (filter: object, more: object = {}): Promise<string> => {
     const request = { bucket: "b", filter: documentOf({ ...filter }), isRun: true, ...more };
@@ -62,7 +65,8 @@ test("a count reads only the index that has all of its conditions", async () => 
     [{ a: 3, b: { $gte: 0 } }, {}, "COUNT COUNT_SCAN 10 0 10"],
     [{ _id: { $lt: 7 } }, {}, "COUNT COUNT_SCAN 7 0 7"],
     [{ list: { $in: [5, 6] } }, {}, "COUNT COUNT_SCAN 4 0 3"],
-    // Different elements may meet the two conditions, so each is a source of its own.
+    // Different array elements may satisfy the two conditions, so each condition needs a separate
+    // index scan.
     [{ list: { $gt: 98, $lt: 99 } }, {}, "COUNT FETCH IXSCAN 11 2 1"],
     [{ a: 3, c: null }, {}, "COUNT FETCH IXSCAN 10 10 10"],
   ] as const;

@@ -1,4 +1,4 @@
-/** How a query is answered, as MongoDB's explain says it. */
+/** Describes the plan of a query in the format of MongoDB's explain command. */
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { AccessPath } from "../../models/documents/plan/access-path.ts";
 import type { Plan } from "../../models/documents/plan/choose-plan.ts";
@@ -25,7 +25,7 @@ export function explain(
   request: ExplainRequest,
 ): MaybePromise<Explanation> {
   const memory = parts.use?.memoryOfCursor(request.allowDiskUse) ?? parts.memory;
-  // So that it has counts of its own.
+  // Without `use`, the query counts examined keys and documents separately from other queries.
   const query = queryOf({ ...parts, memory, use: undefined }, context, request);
   const { selection, isCount } = query;
   const { distinctPath } = request;
@@ -69,7 +69,7 @@ interface Query {
     readonly limit?: number | undefined;
   };
   readonly isCount: boolean;
-  /** For $vectorSearch, whose filter the selection has. */
+  /** The $vectorSearch stage, if any. `selection` then holds the stage's filter. */
   readonly vectors?: StagePlace & { readonly query: VectorQuery };
 }
 
@@ -160,7 +160,7 @@ function readStages(selection: Selection, plan: Plan | undefined, view: ReadView
     return { ...only(winner), rejectedPlans: read.others.map(sourceStages) };
   }
   if (read.kind !== "race") return only(sourceStages(read));
-  // The choice is made while the query runs: this is where it is headed.
+  // The planner chooses among these sources while the query runs, so report the likely winner.
   const { sources, inOrder } = read;
   const all = inOrder === undefined ? sources : [...sources, sourceOf(inOrder)];
   const best = selection.shortestSource(plan, view) ?? all.find(isInOrder) ?? onlyOf(all);

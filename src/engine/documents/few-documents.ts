@@ -1,7 +1,7 @@
 /**
- * Most queries of applications have an equality that an index narrows down to a document or two.
- * Those are read at once, and their other conditions checked: planning, and a reader that can
- * pause, would cost as much again.
+ * A fast path for the most common queries: an equality that an index narrows down to one or two
+ * documents. The candidates are read synchronously and checked against the filter. Planning and a
+ * pausable reader would double the cost.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -13,10 +13,10 @@ import type { DocumentCursor } from "./documents-api.ts";
 import type { Selection } from "./selection.ts";
 
 const FEW_DOCUMENTS = 2;
-/** The filter may take long on a larger document. */
+/** Larger documents use the general path, because filtering them may take long. */
 const DOCUMENT_BYTES_MAX = 64 * 1024;
 
-/** The documents that match; undefined: there may be more than a few. */
+/** Returns the matching documents, or undefined if the fast path does not apply. */
 export function fewDocuments(
   view: ReadView,
   bucket: Bucket,
@@ -50,7 +50,7 @@ function candidatesOf(view: ReadView, bucket: Bucket, plan: DirectPlan): Buffer[
   return documents;
 }
 
-/** Documents that are in memory already. */
+/** A cursor over documents that are already in memory. */
 export class ListedCursor implements DocumentCursor {
   #documents: readonly Buffer[];
 

@@ -9,7 +9,7 @@ import { vectorIndexRequest } from "../../models/documents/vector/vector-index.t
 const index = vectorIndexRequest({ name: "v", field: "e", dimensions: 2, distance: "euclidean" });
 const near = { bucket: "b", field: "e", vector: Float32Array.of(0, 0), count: 3 };
 
-test("searchVectors() sees what its transaction has written, and no other", async () => {
+test("searchVectors() sees the uncommitted writes of its own transaction only", async () => {
   const { engine } = await memoryEngine(new RealClock());
   const { documents } = engine;
   const one = engine.openSession();
@@ -31,11 +31,11 @@ test("searchVectors() sees what its transaction has written, and no other", asyn
   await engine.close();
 });
 
-test("an index of vectors is built for documents that were there", async () => {
+test("a vector index is built for existing documents", async () => {
   const { engine } = await memoryEngine(new RealClock());
   const { documents } = engine;
   const session = engine.openSession();
-  // More than are indexed at once.
+  // These are too many documents to index synchronously.
   const all = Array.from({ length: 2_000 }, (_, n) => encoded({ n, e: [n + 1, 0] }));
   await documents.insert(session.context, { bucket: "b", documents: all });
   await documents.createIndexes(session.context, "b", [index]);
@@ -49,7 +49,7 @@ test("an index of vectors is built for documents that were there", async () => {
   await engine.close();
 });
 
-test("a filter gives exact results, and an index or the best vectors spare documents", async () => {
+test("a filtered search is exact, and avoids reading all documents", async () => {
   const { engine } = await memoryEngine(new RealClock());
   const { documents } = engine;
   const session = engine.openSession();

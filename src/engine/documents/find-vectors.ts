@@ -24,7 +24,7 @@ import type { VectorImages } from "./vector-images.ts";
 
 export type VectorParts = ReadParts & { readonly images?: VectorImages | undefined };
 
-/** Of the documents that one call returns together. */
+/** The maximum total size of the documents that one search returns. */
 const RESULT_BYTES_MAX = 256 * 1024 * 1024;
 
 export function findVectors(
@@ -72,11 +72,14 @@ function tooLarge(count: number): Error {
 export interface StagePlace {
   readonly bucket: Bucket | undefined;
   readonly environment: SelectionContext;
-  /** Absent: the view may be older than what the session sees now. */
+  /**
+   * Access to the in-memory vector indexes. Omitted if the view may be older than the session's
+   * current state.
+   */
   readonly current?: ImageUser | undefined;
 }
 
-/** The input of a pipeline that begins with $vectorSearch. */
+/** Yields the results of $vectorSearch as the input of the remaining pipeline. */
 export function* vectorResults(
   view: ReadView,
   query: VectorQuery,
@@ -95,7 +98,10 @@ interface ImageUser {
   readonly context: CallContext;
 }
 
-/** To be called when reading begins: an image has the durable state of this moment. */
+/**
+ * Makes a search use the in-memory copy of its index if possible. Must be called when reading
+ * begins, because the copy reflects the current durable state.
+ */
 function withImage(search: VectorSearch, { images, context }: ImageUser): VectorSearch {
   const hasOwnView = !context.isAutocommit || context.pending;
   const isTooNew = images !== undefined && context.readsBefore(images.changedAt);
@@ -134,7 +140,7 @@ function searchIn(
     count,
     scoreMin,
     filter: selection.filter.node.kind === "always" ? undefined : selection.filter,
-    // As for a count, the order of the documents does not matter.
+    // Plan the filter like a count, because the order of the documents does not matter.
     plan: must(selection.plan({ isCount: true })).read,
     counts: selection.counts,
     candidatesMax,
@@ -164,7 +170,10 @@ function indexOfField(bucket: Bucket, field: string): VectorIndex {
   });
 }
 
-/** Undefined: there is no index of this name, for which Atlas returns no documents. */
+/**
+ * Finds the index that $vectorSearch names. Returns undefined for an unknown name, for which Atlas
+ * returns no documents.
+ */
 export function indexOfStage(
   bucket: Bucket,
   query: Pick<VectorQuery, "index" | "field">,

@@ -50,7 +50,7 @@ test("writes, transactions and lost records between the steps of a build", async
         if (!isCronosError(error, "CONFLICT") && !isCronosError(error, "IO")) throw error;
       });
       await quiet(1);
-      // Ends the pause of a build that has lost a record.
+      // Ends the retry delay of a build whose log record was lost.
       await fixture.clock.advance(1_000);
     }
     while (documents.counts().indexBuilds > 0) await fixture.advance(1_000);

@@ -10,7 +10,7 @@ import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
 const index = { key: documentOf({ a: 1 }) };
 
-test("large buckets are indexed beside writes", async () => {
+test("large buckets are indexed concurrently with writes", async () => {
   const database = await documentsDatabase(new TickingClock());
   const { engine, documents, session, insert, update, remove } = database;
   await insert(...numbered(1_000, (id) => ({ a: id % 50 })));
@@ -27,7 +27,7 @@ test("large buckets are indexed beside writes", async () => {
   await engine.close();
 });
 
-test("what an index cannot take can be deleted and changed while it is built", async () => {
+test("documents that cannot be indexed can be deleted and changed during the build", async () => {
   const database = await documentsDatabase(new TickingClock());
   const { engine, documents, session, insert, update, remove } = database;
   await insert(...numbered(1_000), { _id: 2_000, a: [1], b: [2] }, { _id: 2_001, a: [1], b: [2] });
@@ -41,7 +41,7 @@ test("what an index cannot take can be deleted and changed while it is built", a
   await engine.close();
 });
 
-test("createIndexes() throws what documents do not allow, beginIndexes() keeps it", async () => {
+test("createIndexes() throws if a document cannot be indexed, and beginIndexes() stores the error", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(1_000), { _id: 2_000, a: [1], b: [2] });
   const wanted = [{ key: documentOf({ a: 1, b: 1 }) }];
@@ -58,7 +58,7 @@ test("createIndexes() throws what documents do not allow, beginIndexes() keeps i
   await engine.close();
 });
 
-test("a build goes on when the log could not be written, and after a crash", async (t) => {
+test("a build resumes after a failed log write and after a crash", async (t) => {
   const fixture = await EngineFixture.start(t, { clock: (start) => new TickingClock(start) });
   const state = () => {
     const { documents } = fixture.engine;
@@ -84,7 +84,7 @@ test("a build goes on when the log could not be written, and after a crash", asy
   checkDocumentRows(fixture.engine.openSession().view());
 });
 
-test("who waits for a build hears that the database was closed", async () => {
+test("a request that waits for a build fails when the database is closed", async () => {
   const { engine, documents, session, insert } = await documentsDatabase(new TickingClock());
   await insert(...numbered(3_000));
   const building = Promise.resolve(documents.createIndexes(session.context, "b", [index]));

@@ -1,15 +1,15 @@
 /**
- * Builds indexes beside all other work: first the index is defined, and writers keep its entries;
- * then those of the documents that were there before are added in sorted batches (index-fill.ts).
- * At last the entries of a unique index are searched for duplicates, of which writers add none. How
- * far it is is stored, so that a build goes on after a restart or with another leader.
+ * Builds indexes in the background. Once an index is defined, writers maintain its entries. The
+ * builder adds the entries of existing documents in sorted batches (index-fill.ts), and finally
+ * scans a unique index for duplicates; writers cannot add new duplicates meanwhile. Progress is
+ * stored, so a build resumes after a restart or a failover.
  *
  *   building ──┬── ready
  *              ├── failed      beginIndexes(): the index stays, with its error
  *              └── (dropped)   createIndexes(), which throws the error
  *
- * A rebuild (index-rebuilds.ts) is such a build. But its index was in use: it is never dropped,
- * duplicates do not make it fail, and those who watch the bucket are not told of it.
+ * A rebuild (index-rebuilds.ts) works the same way. But because its index was already in use, the
+ * index is never dropped, duplicates do not fail the build, and change feeds do not report it.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -43,11 +43,11 @@ import type { WriteParts } from "./insert-documents.ts";
 import { SLICE_MS } from "./step-reader.ts";
 import { WritePace } from "./write-pace.ts";
 
-/** When something else than a document was in the way, such as a full disk. */
+/** The retry delay after a transient failure, such as a full disk. */
 const RETRY_MS = 1_000;
-/** Entries that all builds together hold in memory: about 1.5 million of them. */
+/** The memory for the entries of all builds together, enough for about 1.5 million entries. */
 const BATCH_BYTES = 64 * 1024 * 1024;
-/** Of the error about a duplicate, which is stored and has its key. */
+/** The maximum length of a stored duplicate-key error, which quotes the key. */
 const ERROR_LENGTH_MAX = 1_000;
 const HAS_DUPLICATES =
   "has documents whose keys are equal under its collation. All of them are kept, and new " +
@@ -62,9 +62,9 @@ export interface IndexBuilderParts extends WriteParts {
 interface Build {
   readonly indexId: number;
   readonly done: Promise<void>;
-  /** Each rejects a request that waits for the build. */
+  /** The reject functions of the requests that wait for the build. */
   readonly waiters: ((error: CronosError) => void)[];
-  /** Called when the index has all entries, or will not have them soon. */
+  /** Callbacks to run when the index has all its entries, or when the build ends or stalls. */
   readonly onFilled: (() => void)[];
 }
 
@@ -73,7 +73,7 @@ interface BucketName {
   readonly name: string;
 }
 
-/** A bucket of today with the index that is being built. */
+/** An index that is being built, with the current definition of its bucket. */
 interface Place {
   readonly bucket: Bucket;
   readonly index: Index;
@@ -82,9 +82,9 @@ interface Place {
 export class IndexBuilder {
   readonly #parts: IndexBuilderParts;
   readonly #builds = new Map<number, Build>();
-  /** The batch of each index that has one. */
+  /** The batches in progress, by index id. */
   readonly #fills = new Map<number, IndexFill>();
-  /** Each ends a pause between two tries. */
+  /** Functions that end the pending retry delays early. */
   readonly #pauses = new Set<() => void>();
   #warned: string | undefined;
   #isClosed = false;
@@ -93,12 +93,12 @@ export class IndexBuilder {
     this.#parts = parts;
   }
 
-  /** Indexes that are being built. */
+  /** The number of indexes that are being built. */
   get count(): number {
     return this.#builds.size;
   }
 
-  /** Goes on with new indexes that were not finished. */
+  /** Resumes the unfinished builds of new indexes. */
   resume(): void {
     const { buckets, shard } = this.#parts;
     for (const { indexes } of buckets.catalog.list(shard.tip)) {
@@ -108,7 +108,10 @@ export class IndexBuilder {
     }
   }
 
-  /** Builds an index that is defined; resolves when it is ready. `name` saves a search. */
+  /**
+   * Builds a defined index, and resolves when it is ready. Passing the bucket's `name` avoids a
+   * scan of the catalog.
+   */
   build(indexId: number, name?: BucketName): Promise<void> {
     const running = this.#builds.get(indexId);
     if (running !== undefined) return running.done;
@@ -187,7 +190,10 @@ export class IndexBuilder {
     }
   }
 
-  /** The state of an index on shard 0 stands for all parts of its bucket, so they come first. */
+  /**
+   * Builds the index on the bucket's other shards. They go first, because the index's state on
+   * shard 0 represents the whole bucket.
+   */
   #buildElsewhere(indexId: number, name: BucketName | undefined): Promise<void> | undefined {
     const { shard, buckets } = this.#parts;
     const bucket = this.#find(shard.tip, indexId, name)?.bucket;
@@ -196,7 +202,7 @@ export class IndexBuilder {
     throw new CronosError("UNAVAILABLE", "The other shards are not connected yet");
   }
 
-  /** Tells why nothing can be written now, and waits before the next try. */
+  /** Logs why the build cannot write, and waits before the next attempt. */
   async #pause({ message }: CronosError): Promise<void> {
     const { clock, warn } = this.#parts;
     if (message !== this.#warned) warn(`Index cannot be built now: ${message}`);
@@ -213,7 +219,7 @@ export class IndexBuilder {
     });
   }
 
-  /** Buckets can be renamed meanwhile. */
+  /** Finds an index by id. `known` is only a hint, because the bucket may have been renamed. */
   #find(view: ReadView, indexId: number, known: BucketName | undefined): Place | undefined {
     const { catalog } = this.#parts.buckets;
     const bucket = known && catalog.find(view, known.namespaceId, known.name);
@@ -224,7 +230,7 @@ export class IndexBuilder {
     return known === undefined ? undefined : this.#find(view, indexId, undefined);
   }
 
-  /** Works for a few milliseconds; true: nothing is left to do. */
+  /** Runs the build for one time slice. Returns true when the build is finished. */
   #slice(tx: Transaction, place: Place): boolean {
     const { bucket, index } = place;
     if (index.state !== "building" && !hasDuplicates(index)) return true;
@@ -251,7 +257,10 @@ export class IndexBuilder {
     return true;
   }
 
-  /** Adds or checks entries. Returns how far all is done; "": no further; undefined: to the end. */
+  /**
+   * Adds or checks entries. Returns the new checkpoint, "" if the checkpoint is unchanged, or
+   * undefined if the build is finished.
+   */
   #advance(tx: Transaction, place: Place): string | undefined {
     const { bucket, index } = place;
     const { clock, buckets } = this.#parts;
@@ -323,7 +332,7 @@ function wasInUse(index: Index): boolean {
   return index.isRebuilding === true || index.state === "ready";
 }
 
-/** Makes an index ready whose entries are all there. */
+/** Marks an index as ready after all its entries have been added. */
 export function finishBuild(
   { buckets }: WriteParts,
   tx: Transaction,
@@ -345,7 +354,7 @@ export function withoutIndex(bucket: Bucket, indexId: number): Bucket {
   return { ...bucket, indexes: bucket.indexes.filter(({ id }) => id !== indexId) };
 }
 
-/** Whether the same may go well later: the log or the disk was in the way. */
+/** Returns true for a transient error of the log or the disk. */
 function canPass(error: unknown): error is CronosError {
   return isCronosError(error) && (error.kind === "retry" || error.code === "IO");
 }

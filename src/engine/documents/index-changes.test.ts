@@ -5,7 +5,7 @@ import { documentOf } from "../../../test/support/documents-fixture.ts";
 
 const prepared = { key: documentOf({ a: 1 }), name: "a", preparesUnique: true };
 
-test("a prepared index is built over duplicates, and takes no more", async () => {
+test("a prepareUnique index keeps existing duplicates and rejects new ones", async () => {
   const { engine, documents, session, insert, update } = await documentsDatabase();
   await insert(...numbered(2, () => ({ a: 1 })));
   await documents.createIndexes(session.context, "b", [prepared]);
@@ -14,7 +14,7 @@ test("a prepared index is built over duplicates, and takes no more", async () =>
   await engine.close();
 });
 
-test("an index goes on refusing duplicates while it is searched for old ones", async () => {
+test("an index keeps rejecting duplicates while it is scanned for existing ones", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(10, (a) => ({ a })));
   await documents.createIndexes(session.context, "b", [prepared]);

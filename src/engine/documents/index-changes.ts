@@ -1,6 +1,7 @@
 /**
- * Changes the options of indexes. One becomes unique in two changes, beside all other work: first
- * it refuses new duplicates (`preparesUnique`), then its entries are searched for old ones.
+ * Changes the options of indexes. Making an index unique takes two changes and does not block
+ * writes: the first rejects new duplicates (`preparesUnique`), and the second scans for existing
+ * duplicates.
  */
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
@@ -20,7 +21,10 @@ import type { WriteParts } from "./insert-documents.ts";
 import { StepReader } from "./step-reader.ts";
 import type { Wish } from "./step-reader.ts";
 
-/** Bytes of the ids of duplicates that an error lists; each counts for some more than it has. */
+/**
+ * The maximum size of the duplicate ids that an error lists. Each id adds `LISTED_ID_BYTES` of
+ * overhead.
+ */
 const LISTED_BYTES_MAX = 1024 * 1024;
 const LISTED_ID_BYTES = 16;
 
@@ -31,7 +35,10 @@ interface Place {
 
 export class IndexChanges {
   readonly #parts: WriteParts;
-  /** Ids of indexes that are being searched: they must go on refusing duplicates until the end. */
+  /**
+   * The ids of the indexes that are being scanned for duplicates. They must keep rejecting new
+   * duplicates until the scan ends.
+   */
   readonly #searched = new Set<number>();
 
   constructor(parts: WriteParts) {
@@ -118,7 +125,7 @@ function changed(index: Index, change: IndexChange): Index {
   const { expireAfterSeconds = index.expireAfterSeconds, isHidden = index.isHidden } = change;
   const { isUnique = index.isUnique, preparesUnique = index.preparesUnique } = change;
   const isPrepared = preparesUnique && !isUnique;
-  // The entries were just searched for duplicates, or the index may have them from now on.
+  // Clear a recorded duplicate: either the scan just found none, or the index is no longer unique.
   const error = hasDuplicates(index) && change.isUnique !== undefined ? undefined : index.error;
   return { ...index, expireAfterSeconds, isHidden, isUnique, preparesUnique: isPrepared, error };
 }

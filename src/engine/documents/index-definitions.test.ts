@@ -6,7 +6,7 @@ import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
 const index = { key: documentOf({ a: 1 }) };
 
-test("unique indexes refuse what is there, and are refused by it", async () => {
+test("a unique index rejects new duplicates, and cannot be built over existing ones", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert({ _id: 1, a: "x" }, { _id: 2, a: "y" });
   await documents.createIndexes(session.context, "b", [{ ...index, isUnique: true }]);
@@ -24,7 +24,7 @@ test("unique indexes refuse what is there, and are refused by it", async () => {
   await engine.close();
 });
 
-test("createIndexes() also waits for an index that somebody else is building", async () => {
+test("createIndexes() also waits for an index that another request is building", async () => {
   const { engine, documents, session, insert } = await documentsDatabase(new TickingClock());
   await insert(...numbered(1_000));
   documents.beginIndexes(session.context, "b", [index]);
@@ -36,7 +36,7 @@ test("createIndexes() also waits for an index that somebody else is building", a
   await engine.close();
 });
 
-test("createIndexes() builds again what has failed", async () => {
+test("createIndexes() retries a failed index", async () => {
   const { engine, documents, session, insert, remove } = await documentsDatabase();
   await insert({ _id: 1, a: 1 }, { _id: 2, a: 1 });
   const unique = { ...index, isUnique: true };
@@ -50,7 +50,7 @@ test("createIndexes() builds again what has failed", async () => {
   await engine.close();
 });
 
-test("dropIndexes() finds them by name and by key, but not that of _id", async () => {
+test("dropIndexes() finds indexes by name and by key, and refuses the index on _id", async () => {
   const { engine, documents, session } = await documentsDatabase();
   const keys = [{ a: 1 }, { b: 1 }, { c: -1 }].map(documentOf);
   await documents.createIndexes(
@@ -69,7 +69,7 @@ test("dropIndexes() finds them by name and by key, but not that of _id", async (
   await engine.close();
 });
 
-test("large buckets get no index within a transaction", async () => {
+test("a large bucket cannot be indexed in a transaction", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(501));
   await session.begin();
@@ -80,7 +80,7 @@ test("large buckets get no index within a transaction", async () => {
   await engine.close();
 });
 
-test("createIndexes() leaves none of its indexes if one fails or the time is over", async (t) => {
+test("createIndexes() drops all its indexes on a failure or a timeout", async (t) => {
   const { engine, documents, session, insert, log } = await documentsDatabase();
   t.after(() => engine.close());
   await insert(...Array.from({ length: 600 }, (_, a) => ({ a, b: a % 599 })));

@@ -52,7 +52,10 @@ export interface CreatedIndexes {
   readonly isNewBucket: boolean;
 }
 
-/** All or none: if one is refused, the time is over or the disk is full, all are dropped again. */
+/**
+ * Creates all the indexes or none. If a build fails, times out or fills the disk, all new indexes
+ * are dropped.
+ */
 export function createIndexes(
   parts: IndexParts,
   context: CallContext,
@@ -65,8 +68,8 @@ export function createIndexes(
 }
 
 /**
- * The same, but does not wait for what takes longer. An index that documents do not allow stays, as
- * one that has failed.
+ * Like createIndexes(), but does not wait for long builds. If a document cannot be indexed, the
+ * index is kept in the state "failed".
  */
 export function beginIndexes(
   parts: IndexParts,
@@ -83,11 +86,14 @@ export function beginIndexes(
   return within(parts.clock, SMALL_BUILD_MS, Promise.allSettled(builds)).then(() => {});
 }
 
-/** The index of a small bucket is ready with the answer, also if other shards build it. */
+/**
+ * How long beginIndexes() waits for other shards, so that the index of a small bucket is ready when
+ * it returns.
+ */
 const SMALL_BUILD_MS = 500;
 
 interface Builds extends Pick<AddedIndexes, "bucket" | "maxTimeMs" | "keepsFailed"> {
-  /** What is waited for, and what the request has defined. */
+  /** The ids of the indexes to wait for. `added` lists the indexes that this request defined. */
   readonly ids: readonly number[];
   readonly added: readonly number[];
 }
@@ -103,7 +109,7 @@ async function build(parts: IndexParts, context: CallContext, builds: Builds): P
   try {
     await Promise.race([expired, Promise.all(ids.map((id) => parts.builder.buildForRequest(id)))]);
   } catch (error) {
-    // After other errors, such as a shutdown, the builds go on later.
+    // After other errors, such as a shutdown, the builds resume later.
     const isAtLimit = isCronosError(error, "TIMEOUT") || isCronosError(error, "DISK_FULL");
     if (!isOfDocument(error) && !isAtLimit) throw error;
     const left = parts.buckets.find(parts.shard.tip, context, bucket)?.indexes ?? [];
@@ -116,7 +122,7 @@ async function build(parts: IndexParts, context: CallContext, builds: Builds): P
   }
 }
 
-/** The call's transaction builds the indexes of a small bucket on its shards. */
+/** Builds the indexes of a small bucket on its shards, within the call's transaction. */
 async function buildInside(parts: IndexParts, context: CallContext, builds: Builds): Promise<void> {
   const { buckets } = parts;
   const { bucket: name, ids, keepsFailed = false } = builds;
@@ -144,7 +150,7 @@ async function buildInside(parts: IndexParts, context: CallContext, builds: Buil
   });
 }
 
-/** One shard's part of buildInside(). */
+/** Performs one shard's part of buildInside(). */
 export function fillIndexes(parts: WriteParts, context: CallContext, request: FillRequest): void {
   const { buckets } = parts;
   const { bucket: name, definition } = request;
@@ -155,7 +161,7 @@ export function fillIndexes(parts: WriteParts, context: CallContext, request: Fi
       if (!hasFewDocuments(tx, bucket)) throw tooLargeInside(name);
       buckets.catalog.save(tx, withIndex(bucket, index));
       addAllEntries(parts, tx, { namespace, name, index });
-      // Shard 0 does this when all parts have succeeded.
+      // Shard 0 marks the index as ready only after all shards have succeeded.
       if (buckets.shard !== 0) finishBuild(parts, tx, { namespace, bucket, index });
     }
   });
@@ -173,7 +179,10 @@ export interface AddedIndexes {
   readonly maxTimeMs?: number | undefined;
 }
 
-/** Returns the ids of those that are left to be built. */
+/**
+ * Defines the indexes, and builds them immediately if the bucket is small. The result's `ids` are
+ * the indexes that remain to be built.
+ */
 function addIndexes(
   parts: IndexParts,
   context: CallContext,
@@ -192,7 +201,7 @@ function addIndexes(
     let now = withoutReplaced(tx, bucket, indexes);
     for (const request of indexes) {
       const there = now.indexes.find(({ name: known }) => known === nameOf(request));
-      // One that has failed is tried again.
+      // A failed index is dropped so that it is built again.
       if (there?.state === "failed") now = withoutIndex(now, there.id);
       const index = define(tx, now, request);
       if (index === undefined) {
@@ -216,7 +225,7 @@ function addIndexes(
   });
 }
 
-/** The parts of a search index take the place of all that it had. */
+/** Drops the existing parts of each search index that `added` redefines. */
 function withoutReplaced(tx: Transaction, bucket: Bucket, added: readonly IndexRequest[]): Bucket {
   const names = new Set(added.flatMap((request) => searchIndexOf(request) ?? []));
   let now = bucket;
@@ -317,10 +326,13 @@ export function listIndexes(
   return indexes;
 }
 
-/** Each SORTBY asks for them. A bucket never changes: another one takes its place. */
+/**
+ * Caches listIndexes(), which every SORTBY calls. `Bucket` objects are immutable, so entries never
+ * become stale.
+ */
 const listed = new WeakMap<Bucket, readonly IndexInfo[]>();
 
-/** How far a build is, judged by the ids that it has read and written; exact enough to watch it. */
+/** Estimates the progress of a build, from 0 to 1, from the ids that it has read and written. */
 export function progressOf(view: ReadView, bucket: Bucket, index: Index): number {
   const written = reachedBy(view, index);
   if (written?.startsWith(CHECKING) === true) return 1;
@@ -337,7 +349,10 @@ export function progressOf(view: ReadView, bucket: Bucket, index: Index): number
 
 const KEY_DIGITS = 6;
 
-/** Where a key is between two others, by the bytes behind what all have in common. */
+/**
+ * Returns the position of `at` between two keys, from 0 to 1, using the bytes after their common
+ * prefix.
+ */
 function shareOf(first: string, last: string, at: string): number {
   let common = 0;
   while (common < first.length && first[common] === last[common]) common++;
@@ -354,7 +369,7 @@ function shareOf(first: string, last: string, at: string): number {
   return Math.min(Math.max((number(at) - low) / (high - low), 0), 1);
 }
 
-/** Returns how many there were, with that of _id. */
+/** Returns the previous number of indexes, including the index on _id. */
 export function dropIndexes(
   parts: IndexParts,
   context: CallContext,
@@ -376,7 +391,8 @@ export function dropIndexes(
     for (const each of doomed) {
       dropEntries(tx, each.id);
       now = withoutIndex(now, each.id);
-      // Nobody was told of the others.
+      // Change feeds never reported the creation of search indexes and unfinished indexes, so skip
+      // their drop too.
       if (owner !== undefined || (each.state !== "ready" && each.isRebuilding !== true)) continue;
       const change = { kind: "dropIndexes", was: { index: each } } as const;
       buckets.noteDefinition(tx, { namespace, bucket }, change);
@@ -387,12 +403,12 @@ export function dropIndexes(
   });
 }
 
-/** The parts of a search index; without a name, the indexes that are part of none. */
+/** Returns the parts of the named search index, or the ordinary indexes if `name` is undefined. */
 function partsOf({ indexes }: Bucket, name: string | undefined): readonly Index[] {
   return indexes.filter((index) => searchIndexOf(index) === name);
 }
 
-/** Throws IndexNotFound. */
+/** Returns the index with this name or key. Throws IndexNotFound if there is none. */
 export function indexOf(bucket: Bucket, index: string | BsonDocument): Index {
   if (index === "_id_" || (isDocument(index) && isIdKey(index))) {
     throw mqlError("InvalidOptions", "cannot drop _id index");

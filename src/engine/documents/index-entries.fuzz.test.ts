@@ -1,6 +1,6 @@
 /**
- * Whatever happens to documents and their indexes, also at once, in transactions and with crashes:
- * afterwards the entries are those of indexes that are built anew.
+ * Checks that index entries equal those of a freshly built index after concurrent writes, index
+ * changes, transactions and crashes.
  */
 import type { TestContext } from "node:test";
 import { test } from "node:test";
@@ -92,7 +92,7 @@ class World {
     this.#sessions = [0, 1, 2].map(() => this.#fixture.engine.openSession());
   }
 
-  /** Does not wait for what it began. */
+  /** The started operation is not awaited. */
   async run(who: number, step: Step): Promise<void> {
     const session = this.#sessions[who] as Session;
     if (step.kind === "wait") return this.#wait();
@@ -100,7 +100,7 @@ class World {
     const running = this.#do(session, step).catch((error: unknown) => {
       if (!isRefusal(error)) throw error;
     });
-    // In a transaction one thing happens after the other.
+    // The operations of a transaction must run sequentially.
     if (session.transaction !== undefined) await running;
     else this.#running.push(running);
   }
@@ -109,7 +109,7 @@ class World {
     await Promise.all(this.#running.splice(0));
   }
 
-  /** What was on its way may or may not be there. */
+  /** Writes that were in flight may or may not have been applied. */
   async #kill(): Promise<void> {
     for (const each of this.#running.splice(0)) each.catch(() => {});
     await this.#fixture.kill();
@@ -125,7 +125,7 @@ class World {
         return documents.insert(session.context, request);
       }
       case "big": {
-        // Indexes of so many bytes are built beside other work.
+        // A bucket of this size is indexed in the background.
         const large = encoded({ _id: 10, z: "x".repeat(600_000) });
         return documents.insert(session.context, { bucket: "b", documents: [large] });
       }
@@ -172,7 +172,7 @@ class World {
       if (session.transaction !== undefined) session.rollback(session.transaction);
     }
     await this.#wait();
-    // Builds that nobody waits for.
+    // Wait for the background builds.
     await quiet(40);
     checkDocumentRows(this.#fixture.engine.openSession().view());
   }
@@ -187,7 +187,7 @@ async function run(t: TestContext, given: readonly (readonly [number, Step])[]):
   await fixture.stop();
 }
 
-test("entries of indexes are those of an index that is built anew", async (t) => {
+test("index entries equal those of a freshly built index", async (t) => {
   const property = fc.asyncProperty(parts, (given) => run(t, given));
   await fc.assert(property, { numRuns: rounds(200, 20_000) });
 });

@@ -24,7 +24,7 @@ const collation = { locale: "en", strength: 2 };
 const byName = { key: documentOf({ name: 1 }), collation: documentOf(collation) };
 const unique = { ...byName, isUnique: true };
 const bucket = "b";
-/** More than a write indexes for itself. */
+/** These are too many documents for a write to index synchronously. */
 const LARGE = 800;
 
 interface Stale {
@@ -34,7 +34,7 @@ interface Stale {
   readonly changes?: Parameters<typeof makeIndexesStale>[1];
 }
 
-/** A running database whose indexes are stale; it notices that when it starts again. */
+/** Returns a running database with stale indexes, which it detects at its next start. */
 async function staleDatabase(t: TestContext, { count, indexes, more = [], changes }: Stale) {
   const fixture = await EngineFixture.start(t, { clock: (start) => new TickingClock(start) });
   const { documents } = fixture.engine;
@@ -57,7 +57,7 @@ async function staleDatabase(t: TestContext, { count, indexes, more = [], change
   };
 }
 
-test("a rebuild goes on after each crash, and queries are right all the time", async (t) => {
+test("a rebuild resumes after each crash, and queries stay correct throughout", async (t) => {
   const stale = { count: 1_200, indexes: [unique] };
   const { fixture, list, rows, rebuilt } = await staleDatabase(t, stale);
   let crashes = 0;
@@ -72,7 +72,7 @@ test("a rebuild goes on after each crash, and queries are right all the time", a
   assert.equal(await rows().count({ name: "NAME 1199" }, { collation }), 1);
 });
 
-test("a rebuild writes nothing to indexes without a collation, and tells no watcher", async (t) => {
+test("a rebuild leaves indexes without a collation alone, and is not reported to change feeds", async (t) => {
   const indexes = [
     { key: documentOf({ name: 1 }), name: "plain" },
     { ...byName, isHidden: true },
@@ -112,12 +112,12 @@ test("a hint of a partial index finds only its documents while it is rebuilt", a
   await fixture.stop();
 });
 
-test("writes wait until a unique index can tell duplicates again", async (t) => {
+test("writes wait until a unique index can detect duplicates again", async (t) => {
   const database = await staleDatabase(t, { count: LARGE, indexes: [unique] });
   const { fixture, rows } = database;
   await fixture.restart();
   const last = `NAME ${LARGE - 1}`;
-  // These two add no key.
+  // These two writes add no index key.
   assert.equal((await rows().updateOne({ _id: 700 }, { $set: { age: 1 } })).modified, 1);
   assert.equal(await rows().deleteOne({ _id: 701 }), 1);
   const atomic = fixture.engine.transact((tx) => tx.bucket(bucket).insert({ name: last }));
@@ -133,7 +133,7 @@ test("writes wait until a unique index can tell duplicates again", async (t) => 
   assert.equal(database.list()[0]?.error, undefined);
 });
 
-test("a write that waits for a rebuild ends with its time, or with the database", async (t) => {
+test("a write stops waiting for a rebuild on a timeout or when the database closes", async (t) => {
   const { fixture, rows } = await staleDatabase(t, { count: 3 * LARGE, indexes: [unique] });
   await fixture.restart();
   const limited = rows().updateOne({ _id: 0 }, { $set: { name: "x" } }, { maxTimeMs: 1_000 });
@@ -157,7 +157,7 @@ test("a transaction completes the unique index of a small bucket itself", async 
   await rebuilt();
 });
 
-test("old duplicates are kept and reported until they are gone, new ones refused", async (t) => {
+test("old duplicates are kept and reported until deleted, and new ones are rejected", async (t) => {
   const more = ["Name 1", "NAME 2"].map((name) => ({ _id: name, name }));
   const stale = { count: 50, indexes: [byName], more, changes: { unique: true } };
   const { fixture, list, rows, rebuilt } = await staleDatabase(t, stale);
@@ -189,7 +189,7 @@ test("old duplicates are kept and reported until they are gone, new ones refused
   assert.equal(list()[0]?.error, undefined);
 });
 
-test("a rebuild goes on when the log can be written again", async (t) => {
+test("a rebuild resumes when the log can be written again", async (t) => {
   const { fixture, rebuilt } = await staleDatabase(t, { count: 100, indexes: [unique] });
   await fixture.stop();
   fixture.failAppend(new CronosError("IO", "Disk is gone"));

@@ -1,9 +1,9 @@
 /**
- * Rebuilds indexes whose entries another version has made, when the database is opened or a node
- * becomes the leader. The builds themselves are those of index-builder.ts.
+ * Rebuilds indexes that another version wrote, when the database is opened or a node becomes the
+ * leader. index-builder.ts performs the builds.
  *
- * A unique index cannot tell whether a key is new until it has all entries again. Writes wait for
- * that here if they can wait; BucketWriter refuses the others.
+ * A unique index cannot detect duplicates until it has all its entries again. Writes that can wait
+ * do so here, and BucketWriter rejects all other writes.
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
@@ -18,9 +18,12 @@ import type { MaybePromise } from "./documents-api.ts";
 import type { IndexBuilder, IndexBuilderParts } from "./index-builder.ts";
 import { isOfDocument } from "./insert-documents.ts";
 
-/** Indexes that are rebuilt at a time: each takes a few milliseconds of every turn. */
+/**
+ * The maximum number of concurrent rebuilds. Each takes a few milliseconds of every event loop
+ * tick.
+ */
 const RUNNING_MAX = 2;
-/** Writes that wait; further ones are refused. */
+/** The maximum number of writes that wait for a rebuild. Further writes are rejected. */
 const WAITING_MAX = 10_000;
 
 interface Place {
@@ -31,14 +34,16 @@ interface Place {
 export interface GuardedWrite {
   readonly bucket: string;
   readonly maxTimeMs?: number | undefined;
-  /** It changes nothing if it fails, so it can be tried before it waits. */
+  /**
+   * Whether the write changes nothing when it fails, so that it can be attempted before waiting.
+   */
   readonly isWhole: boolean;
 }
 
 export class IndexRebuilds {
   readonly #parts: IndexBuilderParts;
   readonly #builder: IndexBuilder;
-  /** Queues of rebuilds that have not ended. Usually none, and then writes pay nothing. */
+  /** The number of running rebuild loops. It is usually 0, and then writes skip all checks. */
   #running = 0;
   #waiting = 0;
   #isClosed = false;
@@ -48,7 +53,7 @@ export class IndexRebuilds {
     this.#builder = builder;
   }
 
-  /** Only on a leader, and before its first write. */
+  /** Starts the rebuilds. Must be called only on a leader, before its first write. */
   start(): void {
     const { buckets, shard, warn } = this.#parts;
     const places: Place[] = [];
@@ -66,7 +71,8 @@ export class IndexRebuilds {
     };
     report("indexes with a collation", collated);
     report("text and geo indexes", rebuilt.length - collated);
-    // Taken from the end: writes wait for the unique ones.
+    // The list is consumed from its end. Unique indexes are rebuilt first because writes wait for
+    // them.
     places.sort((a, b) => Number(a.index.isUnique) - Number(b.index.isUnique));
     const queues = Math.min(RUNNING_MAX, places.length);
     for (let queue = 0; queue < queues; queue++) void this.#run(places);
@@ -76,9 +82,9 @@ export class IndexRebuilds {
     this.#isClosed = true;
   }
 
-  /** Runs a write of documents, later if a unique index of its bucket is being rebuilt. */
+  /** Runs a document write, and delays it if a unique index of its bucket is being rebuilt. */
   guard<T>(context: CallContext, write: GuardedWrite, run: () => MaybePromise<T>): MaybePromise<T> {
-    // A transaction would go on reading its snapshot.
+    // Waiting would not help a transaction, which keeps reading its snapshot.
     if (this.#running === 0 || !context.isAutocommit) return run();
     const places = this.#incomplete(context, write.bucket);
     if (places.length === 0) return run();
@@ -114,7 +120,7 @@ export class IndexRebuilds {
     for (let place = places.pop(); place !== undefined && !this.#isClosed; place = places.pop()) {
       const { bucket, index } = place;
       await this.#builder.build(index.id, bucket).catch((error: unknown) => {
-        // The builder has reported an error of a document.
+        // The builder has already logged errors that a document caused.
         if (this.#isClosed || isOfDocument(error) || isCronosError(error, "CLOSED")) return;
         const { message } = toCronosError(error);
         this.#parts.warn(`Rebuild of index '${index.name}' of ${bucket.name} stopped: ${message}`);
@@ -132,7 +138,10 @@ export class IndexRebuilds {
     return indexes.map((index) => ({ bucket, index }));
   }
 
-  /** Ends early if the builds cannot go on, or time is up: the write then gets its own error. */
+  /**
+   * Waits until the indexes have all entries. Returns early on a timeout or a stalled build, and
+   * the write then fails with its own error.
+   */
   async #wait(places: readonly Place[], { maxTimeMs = 0 }: GuardedWrite): Promise<void> {
     if (this.#waiting >= WAITING_MAX) return;
     this.#waiting++;

@@ -5,7 +5,7 @@ import { documentsDatabase, isCode, numbered } from "../../../test/support/docum
 import { encoded } from "../../../test/support/documents-fixture.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
-test("insert() goes on to the first document that fails, or past it", async () => {
+test("insert() stops at the first failure if it is ordered, and continues otherwise", async () => {
   const { engine, documents, session, find } = await documentsDatabase();
   const rows = [{ _id: 1 }, { _id: 1 }, { _id: 2 }].map(encoded);
   const ordered = await documents.insert(session.context, { bucket: "b", documents: rows });
@@ -39,7 +39,7 @@ test("insert() makes an ObjectId where there is no _id, and puts it first", asyn
   await engine.close();
 });
 
-test("many documents are inserted in turns, also in a transaction", async () => {
+test("a large insert runs in time slices, also in a transaction", async () => {
   const { engine, documents, session, find } = await documentsDatabase(new TickingClock());
   const rows = numbered(9_000).map(encoded);
   const inserting = documents.insert(session.context, { bucket: "b", documents: rows });

@@ -1,6 +1,6 @@
 /**
- * Inserts: many documents in few operations, so that one statement of a hundred documents costs one
- * commit; one by one only where one of them fails.
+ * Inserts documents in batches, so that a hundred documents cost one commit. If a batch fails, its
+ * documents are inserted one by one.
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
@@ -33,7 +33,7 @@ import { SLICE_MS } from "./step-reader.ts";
 import { WritePace } from "./write-pace.ts";
 import type { WriteReceipts } from "./write-receipts.ts";
 
-/** Documents and bytes of one operation. */
+/** The limits on the number and size of the documents that one operation inserts. */
 const OPERATION_DOCUMENTS = 250;
 const OPERATION_BYTES = 1024 * 1024;
 
@@ -42,7 +42,7 @@ export interface WriteParts {
   readonly clock: Clock;
   readonly buckets: Buckets;
   readonly receipts: WriteReceipts;
-  /** What large intermediate values of expressions count against. */
+  /** The query memory that large intermediate values of expressions count against. */
   readonly memory?: SharedMemory | undefined;
 }
 
@@ -60,14 +60,14 @@ export function insertDocuments(
   });
 }
 
-/** Whether an error is about the document and not about the whole database. */
+/** Returns true if an error concerns one document rather than the whole database. */
 export function isOfDocument(error: unknown): error is CronosError {
   const isOfInput = isCronosError(error, "INVALID_ARGUMENT") || isCronosError(error, "TOO_LARGE");
   return isOfInput || isCronosError(error, "ALREADY_EXISTS");
 }
 
 class Insert {
-  /** For waiting for locks. */
+  /** The monotonic time at which validation and waiting for locks time out. */
   readonly deadline: number | undefined;
   readonly #parts: WriteParts;
   readonly #context: CallContext;
@@ -75,15 +75,17 @@ class Insert {
   readonly #namespace: SessionNamespace;
   readonly #ids: BsonValue[] = [];
   readonly #failed: FailedStatement[] = [];
-  /** What an earlier attempt has inserted: how many documents, by the first. */
+  /**
+   * The batches that an earlier attempt inserted, as a map from start position to document count.
+   */
   readonly #done: ReadonlyMap<number, number>;
   readonly #repeated: number[] = [];
-  /** The documents that the validator has seen, with their ids first. */
+  /** The documents for which the validator was already evaluated, with _id as their first field. */
   readonly #validated: (Buffer | undefined)[] = [];
   #inserted = 0;
-  /** The next document. */
+  /** The position of the next document to insert. */
   #at = 0;
-  /** What the next document waits for. */
+  /** The lock that the next document is waiting for. */
   #locked: Locked | undefined;
 
   constructor(parts: WriteParts, context: CallContext, request: InsertRequest) {
@@ -121,13 +123,13 @@ class Insert {
         yield* pausing((each) => validator.prepare(each), document);
         this.#validated[at] = document;
       } catch (error) {
-        // Writing the document fails in the same way, in its turn.
+        // The same error is thrown again when the document is written.
         if (!isOfDocument(error)) throw error;
       }
     }
   }
 
-  /** All or none. */
+  /** Inserts all documents in one atomic operation. */
   all(): InsertResult {
     if (!this.#skipDone()) this.#write(0, this.#request.documents.length);
     return this.result;
@@ -143,7 +145,7 @@ class Insert {
     return committedInSteps(this.#context, rest, () => this.#inserted > 0);
   }
 
-  /** Inserts for a while; false: there is more to do. */
+  /** Inserts for one time slice. Returns true when all documents have been processed. */
   #run(): boolean {
     const { clock } = this.#parts;
     const deadline = clock.monotonic() + SLICE_MS;
@@ -172,7 +174,7 @@ class Insert {
     return this.result;
   }
 
-  /** Passes documents that an earlier attempt has inserted. */
+  /** Skips the next batch and returns true if an earlier attempt has inserted it. */
   #skipDone(): boolean {
     const start = this.#at;
     const count = this.#done.get(start);
@@ -222,7 +224,7 @@ class Insert {
     this.#context.throwIfEnded();
   }
 
-  /** Where an operation that begins here ends. */
+  /** Returns the end position of the batch that begins at `start`. */
   #endFrom(start: number): number {
     const { documents } = this.#request;
     const last = Math.min(start + OPERATION_DOCUMENTS, documents.length);

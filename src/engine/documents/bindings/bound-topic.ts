@@ -1,10 +1,10 @@
 /**
- * Writes the events of a topic to a bucket, one after the other. See events/binding-runner.ts.
+ * Writes the events of a topic to a bucket, in order. See events/binding-runner.ts.
  *
- *   delivered ──> waiting ── its turn ──> written and acknowledged, as one operation
- *                                ├──────> the same in a transaction, if it has to look for long
- *                                ├──────> with the next ones in a transaction, on other shards
- *                                └──────> failed: nothing of it is there
+ *   delivered ──> queued ──┬──> written and acknowledged in one operation
+ *                          ├──> written in a transaction, if the update needs a long scan
+ *                          ├──> batched in a transaction, if the bucket is on other shards
+ *                          └──> failed, with nothing written
  */
 import { CronosError, isCronosError, toCronosError } from "../../../base/errors.ts";
 import { Fifo } from "../../../base/fifo.ts";
@@ -25,20 +25,23 @@ import type { Documents } from "../documents.ts";
 import { failureText } from "./failure-text.ts";
 import type { WriteEvent } from "./write-event.ts";
 
-/** Events that are delivered and not written yet. */
+/** The maximum number of events that are delivered but not written yet. */
 const CREDITS = 1000;
-/** Events are written for so long, then others have a turn. */
+/** How long events are written before yielding to the event loop. */
 const SLICE_MS = 4;
-/** Tries of a transaction that conflicts with others. */
+/** The maximum number of attempts for a transaction that conflicts. */
 const TRIES_MAX = 20;
-/** Events in one transaction on other shards, and the time after which it takes no more. */
+/** A cross-shard transaction accepts events until it reaches this count or the time limit below. */
 const TOGETHER_MAX = 200;
 const TOGETHER_MS_MAX = 100;
-/** For all tries of an event. */
+/** The time limit for all attempts to write one event. */
 const TRANSACTION_MS_MAX = 60_000;
-/** Until an event is tried again after a failure that is not its own, such as a full disk. */
+/** The retry delay after a failure that the event did not cause, such as a full disk. */
 const PAUSE_MS = 1000;
-/** After a quota has rejected an event. The next event may be smaller, or delete a document. */
+/**
+ * The pause after a quota rejects an event. It is short because the next event may be smaller, or
+ * may delete a document.
+ */
 const QUOTA_PAUSE_MS = 100;
 
 export interface BoundTopicOptions extends Omit<BoundMemberOptions, "credits" | "handlers"> {
@@ -47,11 +50,11 @@ export interface BoundTopicOptions extends Omit<BoundMemberOptions, "credits" | 
   readonly session: Session;
   readonly write: WriteEvent;
   readonly documents: Pick<Documents, "transactionsOf">;
-  /** The topic or the group is gone. */
+  /** Called when the topic or the group has been deleted. */
   readonly onEnded: () => void;
 }
 
-/** One binding on one topic. */
+/** Runs one binding on one topic. */
 export class BoundTopic {
   readonly #options: BoundTopicOptions;
   readonly #member: BoundMember;
@@ -59,9 +62,14 @@ export class BoundTopic {
   #running: Promise<void> | undefined;
   #isRunning = false;
   #isStopped = false;
-  /** Halved when a transaction of several events fails, and doubled after a success. */
+  /**
+   * The number of events per transaction. It is halved after a failure and doubled after a success.
+   */
   #together = TOGETHER_MAX;
-  /** Those at the front of the queue that were written together with an earlier one. */
+  /**
+   * The deliveries at the head of the queue that were already written in an earlier delivery's
+   * transaction.
+   */
   readonly #written = new Set<Delivery>();
   readonly #warnings: RareWarnings;
 
@@ -71,14 +79,16 @@ export class BoundTopic {
     this.#member = new BoundMember({ ...options, credits: CREDITS, handlers: 1 }, this);
   }
 
-  /** Resolves when nothing is written any more, and others can have its events. */
+  /**
+   * Resolves when writing has stopped and the unwritten events are available to other consumers.
+   */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    // Ends a transaction, and with it what #run() waits for.
+    // Closing the session aborts any transaction that #run() is waiting for.
     this.#options.session.close();
     await this.#running;
     await this.#member.leave();
-    // Leaving does not return the delivery that was in progress.
+    // Leaving the group does not requeue the delivery that was in progress.
     const { consumers } = this.#options.model;
     const again = { ok: false, error: "It was stopped", delayMs: 0, isPostponed: true } as const;
     for (let each = this.#waiting.shift(); each !== undefined; each = this.#waiting.shift()) {
@@ -112,7 +122,7 @@ export class BoundTopic {
         await shard.room();
         await this.#writeSome();
       } catch (error) {
-        // Nothing can be written now.
+        // The shard does not accept writes at the moment.
         if (!this.#isStopped) this.#options.warn(toCronosError(error).message);
         await sleep(clock, PAUSE_MS);
       }
@@ -132,11 +142,11 @@ export class BoundTopic {
     }
   }
 
-  /** Returns what to wait for if it takes longer. */
+  /** Writes one event. Returns a promise only if the caller has to wait before the next event. */
   #write(delivery: Delivery): Promise<void> | undefined {
     const { session, write } = this.#options;
     const [source] = delivery.events;
-    // It was revoked meanwhile: cancelled, or its time was over.
+    // The delivery was cancelled or has timed out while it was queued.
     if (source === undefined || !delivery.isOut) return undefined;
     const event = decodeEvent(source);
     try {
@@ -159,7 +169,10 @@ export class BoundTopic {
     this.#options.model.consumers.settleIn(tx, deliveryId, { ok: true });
   }
 
-  /** Each commit waits for the disk, so it takes the following events along. */
+  /**
+   * Writes to a bucket on other shards. Each commit waits for the disk, so queued events are
+   * batched.
+   */
   async #writeAway(first: Delivery): Promise<void> {
     for (;;) {
       const count = Math.min(this.#together, this.#waiting.size);
@@ -174,7 +187,10 @@ export class BoundTopic {
     }
   }
 
-  /** The write needs many documents or other shards: others have their turns meanwhile. */
+  /**
+   * Writes up to `count` events in an interactive transaction, which can scan many documents or
+   * reach other shards without blocking the event loop.
+   */
   async #writeSlowly(first: Delivery, count: number): Promise<void> {
     const { session, model } = this.#options;
     model.consumers.extend(first, TRANSACTION_MS_MAX);
@@ -210,7 +226,10 @@ export class BoundTopic {
     return written;
   }
 
-  /** Returns what to wait for before the next event. */
+  /**
+   * Fails or postpones a delivery. Returns a promise if the caller must pause before the next
+   * event.
+   */
   #fail(delivery: Delivery, thrown: unknown): Promise<void> | undefined {
     if (!delivery.isOut || delivery.isSettling || this.#isStopped) return undefined;
     const failure = toCronosError(thrown);

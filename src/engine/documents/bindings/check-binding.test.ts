@@ -8,14 +8,14 @@ function check(update: unknown, filter: object = {}, isMulti = false): void {
   checkUpdate({ filter: documentOf({ ...filter }), update: bson(update) as BsonArray, isMulti });
 }
 
-test("checkUpdate() takes what events have", () => {
+test("checkUpdate() accepts the fields of events", () => {
   check({ $inc: { n: "$$event.payload.n" }, $set: { m: "$$event.meta", at: "$$event.fireAt" } });
   check([{ $set: { all: "$$event", text: { $literal: "$$event.text" } } }]);
   const filter = { _id: "$$event.id", $expr: { $eq: ["$$event", 1] } };
   check({ $set: { a: "$$events.id" } }, filter, true);
 });
 
-test("checkUpdate() refuses names that no event has", () => {
+test("checkUpdate() rejects unknown event fields", () => {
   const cases: readonly (readonly [update: unknown, filter: object, message: RegExp])[] = [
     [
       { $set: { customer: "$$event.paylod.customer" } },
@@ -34,7 +34,7 @@ test("checkUpdate() refuses names that no event has", () => {
   }
 });
 
-test("checkUpdate() refuses to make many documents the same", () => {
+test("checkUpdate() rejects a replacement of many documents", () => {
   check({ a: "$$event.id" }, { _id: 1 });
   assert.throws(() => check({ a: "$$event.id" }, {}, true), /multi update is not supported/);
 });

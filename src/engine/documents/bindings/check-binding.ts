@@ -1,4 +1,7 @@
-/** Finds mistakes in a binding when it is made, and not only with the first event. */
+/**
+ * Validates a binding when it is created, so that mistakes are reported before the first event
+ * arrives.
+ */
 import { invalid, oneOfNames } from "../../../base/invalid-argument.ts";
 import { BsonDate, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -8,12 +11,12 @@ import { compileUpdate } from "../../../mql/update/compile-update.ts";
 import { checkMulti } from "../update-documents.ts";
 import { eventFields, filterFor, updateFor } from "./event-values.ts";
 
-/** Values that an event may have: operators take some of them. */
+/** Sample event values of different types, because each operator accepts only some types. */
 const samples: readonly BsonValue[] = [1, "text", [1], new Map(), new BsonDate(0), true];
 
 /**
- * Throws what is wrong with a filter or an update, whatever an event has. With a sample in place of
- * each value, one of them must be right.
+ * Throws if a filter or an update is invalid for any event. Both are compiled with each sample in
+ * place of the $$event references, and at least one sample must succeed.
  */
 export function checkUpdate({ filter, update, isMulti }: Omit<BoundUpdate, "isUpsert">): void {
   checkMulti({ update, isMulti });
@@ -35,13 +38,16 @@ export function checkUpdate({ filter, update, isMulti }: Omit<BoundUpdate, "isUp
 }
 
 interface Place {
-  /** For errors: "update.$set.total". */
+  /** The path of the value in error messages, such as "update.$set.total". */
   readonly place: string;
-  /** Of a pipeline or $expr, where $$event is a variable. */
+  /** Whether the value is inside a pipeline or $expr, where $$event is a variable. */
   readonly isExpression: boolean;
 }
 
-/** Throws for a name that no event has: its field would be left out of every document. */
+/**
+ * Throws for a reference to an unknown event field, which would otherwise be silently omitted from
+ * every document.
+ */
 function checkNames(value: BsonValue, { place, isExpression }: Place): void {
   if (typeof value === "string") {
     checkName(value, { place, isExpression });

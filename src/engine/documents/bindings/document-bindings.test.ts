@@ -1,4 +1,4 @@
-/** Bindings of topics to buckets, through the engine. */
+/** Tests bindings of topics to buckets through the engine. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { allOf, documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
@@ -27,7 +27,7 @@ async function fixture() {
       await engine.documents.find(session.context, { bucket, sort: documentOf({ _id: 1 }) }),
     );
   };
-  /** Waits until there are so many documents. */
+  /** Waits until the bucket has the given number of documents. */
   const written = (count: number) =>
     until(async () => {
       const documents = await found();
@@ -41,7 +41,7 @@ async function fixture() {
   return { engine, session, bind, publish, found, written, deadLetters };
 }
 
-test("due events are inserted; what is refused becomes a dead letter with the reason", async () => {
+test("due events are inserted, and a rejected event becomes a dead letter with the reason", async () => {
   const { engine, bind, publish, written, deadLetters } = await fixture();
   await publish("early", { _id: 1 });
   assert.equal((await bind({ topic: "t" })).status, "running");
@@ -55,7 +55,7 @@ test("due events are inserted; what is refused becomes a dead letter with the re
   await engine.close();
 });
 
-test("the reason of a dead letter has nothing of its payload", async () => {
+test("the reason of a dead letter does not reveal its payload", async () => {
   const { engine, bind, publish, deadLetters } = await fixture();
   await bind({ topic: "t" });
   const update = documentOf({ $inc: { n: "$$event.payload._id" } });
@@ -71,7 +71,7 @@ test("the reason of a dead letter has nothing of its payload", async () => {
   assert.ok(errors.includes("Document cannot be written: TypeMismatch (code 14)"));
 });
 
-test("due events change documents by their values", async () => {
+test("due events update documents with their values", async () => {
   const { engine, bind, publish, written } = await fixture();
   const filter = documentOf({ _id: "$$event.payload.who" });
   const update = documentOf({
@@ -88,7 +88,7 @@ test("due events change documents by their values", async () => {
   await engine.close();
 });
 
-test("updates that have to look at many documents let others go on", async () => {
+test("updates that scan many documents do not block other requests", async () => {
   const { engine, session, bind, publish } = await fixture();
   const rows = Array.from({ length: 60_000 }, (_, at) => encoded({ _id: at, a: at }));
   await engine.documents.insert(session.context, { bucket: "b", documents: rows });
@@ -105,7 +105,7 @@ test("updates that have to look at many documents let others go on", async () =>
   await engine.close();
 });
 
-test("a binding that is replaced goes on where it was", async () => {
+test("a replaced binding continues from its position", async () => {
   const { engine, session, bind, found } = await fixture();
   const count = 3_000;
   await engine.events.configureTopic("t", { ackTimeoutMs: 3_600_000 });
@@ -124,14 +124,14 @@ test("a binding that is replaced goes on where it was", async () => {
     await bind({ topic: "t", filter, update, isUpsert: true });
     await until(async () => (await sum()) > before, { everyTurn: true });
   }
-  // Long before the time to acknowledge is over.
+  // This is long before the acknowledgement timeout.
   await until(async () => (await sum()) >= count);
   assert.equal(await sum(), count);
   engine.documentBindings.delete(session.context, "b");
   await engine.close();
 });
 
-test("a pattern takes the events of all topics that match, also of new ones", async () => {
+test("a pattern consumes all matching topics, including new ones", async () => {
   const { engine, session, bind, publish, written, found } = await fixture();
   await publish("1", { _id: 1 }, "in.a");
   await bind({ pattern: "in.*" });
@@ -142,7 +142,7 @@ test("a pattern takes the events of all topics that match, also of new ones", as
   await session.settled();
   await publish("4", { _id: 4 }, "in.b");
   assert.deepEqual(engine.documentBindings.list(session.context), []);
-  // A binding that was still running would have had the event before this later one.
+  // If the binding were still running, it would have received the earlier event by now.
   engine.documentBindings.put(session.context, { name: "later", bucket: "later", topic: "in.b" });
   await session.settled();
   await until(async () => (await found("later")).length === 2);
@@ -150,7 +150,7 @@ test("a pattern takes the events of all topics that match, also of new ones", as
   await engine.close();
 });
 
-test("mistakes in a binding show when it is made", async () => {
+test("mistakes in a binding are reported when it is created", async () => {
   const { engine, bind } = await fixture();
   const update = documentOf({ $inc: { n: "$$event.payload.n" } });
   const cases: readonly (readonly [Omit<BindingRequest, "name" | "bucket">, RegExp])[] = [

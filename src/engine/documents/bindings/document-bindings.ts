@@ -1,6 +1,7 @@
 /**
- * Bindings of topics to buckets: what there is, and what of it runs. They begin and end with their
- * definitions, with the rights of the users who made them, and with the topics of their patterns.
+ * Stores and runs the bindings that write a topic's events to a bucket. Bindings are started and
+ * stopped when their definitions change, when their creators' permissions change, and when a new
+ * topic matches their pattern.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
@@ -30,37 +31,37 @@ import { BoundTopic } from "./bound-topic.ts";
 import { checkUpdate } from "./check-binding.ts";
 import { eventWriter } from "./write-event.ts";
 
-/** Bindings of all namespaces: each is looked at when one changes. */
+/** The maximum number of bindings in all namespaces. Every change rechecks all bindings. */
 const BINDINGS_MAX = 10_000;
 const NAME_BYTES_MAX = 200;
 
 export interface BindingRequest {
   readonly name: string;
-  /** Either a topic or a glob pattern of topics. */
+  /** The source topic. Exactly one of `topic` and the glob `pattern` must be set. */
   readonly topic?: string | undefined;
   readonly pattern?: string | undefined;
   readonly bucket: string;
-  /** That of the bucket; default: that of the context. */
+  /** The namespace of the bucket. Defaults to the caller's namespace. */
   readonly namespace?: string | undefined;
-  /** Absent: the payload is inserted. */
+  /** Selects the documents to update. Without a filter and an update, the payload is inserted. */
   readonly filter?: BsonDocument | undefined;
   readonly update?: BsonDocument | BsonArray | undefined;
   readonly isUpsert?: boolean | undefined;
   readonly isMulti?: boolean | undefined;
-  /** In whose name it runs, binary; absent: the server. */
+  /** The user that the binding runs as, as a binary string. If omitted, it runs as the server. */
   readonly user?: string | undefined;
 }
 
 export interface BindingInfo extends BindingRequest {
-  /** "running", or "stopped: " and why. */
+  /** Either "running", or "stopped: " followed by the reason. */
   readonly status: string;
 }
 
-/** What a binding works with, by names. */
+/** The names of the topic and the bucket that a binding needs permissions for. */
 export interface BoundPlaces {
   readonly topic: { readonly namespace: string; readonly name: string };
   readonly target: { readonly namespace: string; readonly bucket: string };
-  /** It changes documents that are there. */
+  /** Whether the binding updates existing documents instead of inserting payloads. */
   readonly isUpdate: boolean;
 }
 
@@ -70,19 +71,19 @@ export interface DocumentBindingsParts {
   readonly model: EventsModel;
   readonly documents: Documents;
   readonly users: Pick<Users, "onChange">;
-  /** Why a binding may not run as this user; undefined: it may. */
+  /** Returns why a binding may not run as this user, or undefined if it may. */
   readonly refusal: (user: string | undefined, places: BoundPlaces) => string | undefined;
   readonly openSession: () => Session;
-  /** Undefined: it does not exist any more. */
+  /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;
   readonly warn: (message: string) => void;
 }
 
 export class DocumentBindings {
   readonly #parts: DocumentBindingsParts;
-  /** Has one entry for each binding and topic. */
+  /** The running consumers, one for each pair of binding and topic. */
   readonly #runner = new BindingRunner<BoundTopic>();
-  /** Why bindings are stopped, as it was reported. */
+  /** The stopped bindings that were already logged, with their reasons. */
   #stopped: ReadonlyMap<string, string> = new Map();
   #isStarted = false;
   #isLooking = false;
@@ -92,7 +93,7 @@ export class DocumentBindings {
     this.#parts = parts;
   }
 
-  /** Not on a follower. */
+  /** Starts the bindings. Must not be called on a follower. */
   start(): void {
     const { shard, users, model } = this.#parts;
     this.#isStarted = true;
@@ -102,14 +103,14 @@ export class DocumentBindings {
     this.#look();
   }
 
-  /** Ends everything; before the shard is closed. */
+  /** Stops all bindings. Must be called before the shard is closed. */
   async close(): Promise<void> {
     this.#isStarted = false;
     this.#forgetRights?.();
     await this.#runner.stopAll();
   }
 
-  /** Those of the session's namespace. */
+  /** Lists the bindings in the caller's namespace. */
   list(context: CallContext): readonly BindingInfo[] {
     const { id } = context.namespace;
     return bindingsIn(context.view(), id).map((binding) => this.#infoOf(binding));
@@ -133,7 +134,7 @@ export class DocumentBindings {
     return this.#infoOf(binding);
   }
 
-  /** False: there was none. */
+  /** Returns false if the binding did not exist. */
   delete(context: CallContext, name: string): boolean {
     const { id } = context.namespace;
     return context.write((tx) => {
@@ -142,7 +143,7 @@ export class DocumentBindings {
     });
   }
 
-  /** Whether there is a binding of this name for topics of a namespace. */
+  /** Returns true if the namespace has a binding with this name. */
   has(namespaceId: number, name: string): boolean {
     return findBinding(this.#parts.shard.tip, namespaceId, name) !== undefined;
   }
@@ -228,7 +229,7 @@ export class DocumentBindings {
     });
   }
 
-  /** Warns of bindings that stop, and of those that continue. */
+  /** Logs a warning for each binding that has stopped or resumed. */
   #logChanges(stopped: ReadonlyMap<string, string>): void {
     const { warn } = this.#parts;
     for (const [title, refusal] of stopped) {
@@ -241,7 +242,7 @@ export class DocumentBindings {
   }
 }
 
-/** Checks a request. Throws INVALID_ARGUMENT. */
+/** Converts a request to a binding. Throws INVALID_ARGUMENT if the request is invalid. */
 function bindingOf(request: BindingRequest, namespaceId: number, targetId: number): Binding {
   const { name, topic, pattern, bucket, filter, update, user } = request;
   const bytes = Buffer.byteLength(name);

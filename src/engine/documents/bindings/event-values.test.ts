@@ -20,7 +20,7 @@ function event(payload: string | Uint8Array, meta: Readonly<Record<string, strin
 const values = valuesOf(eventVariable(event('{"n":5,"list":[1],"sly":{"$gt":0}}', { a: "b" })));
 type Fields = Readonly<Record<string, unknown>>;
 
-test("filterFor() puts values in, never operators", () => {
+test("filterFor() substitutes values, never operators", () => {
   const cases: readonly (readonly [Fields, Fields])[] = [
     [
       { _id: "$$event.id", a: 1 },
@@ -43,7 +43,7 @@ test("filterFor() puts values in, never operators", () => {
   assert.throws(() => filterFor(missing, values), /Event has no \$\$event\.payload\.none/);
 });
 
-test("updateFor() leaves out what the event does not have", () => {
+test("updateFor() omits fields that the event lacks", () => {
   const update = documentOf({ $set: { a: "$$event.payload.none", b: "$$event.meta.a", c: 1 } });
   assert.deepEqual(plain(updateFor(update, values)), { $set: { b: "b", c: 1 } });
   const pipeline = [documentOf({ $set: { a: "$$event.id" } })];

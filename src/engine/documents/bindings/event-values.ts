@@ -1,14 +1,13 @@
 /**
- * What a binding writes for an event. Its filter and its update name values of the event:
+ * Substitutes an event's values into the filter and the update of a binding, which refer to them
+ * as:
  *
  *   $$event.id   $$event.key   $$event.topic   $$event.payload.size   $$event.meta.color
  *   $$event.fireAt   $$event.publishedAt   $$event.priority   $$event.partition   $$event.offset
  *
- * Pipelines and $expr have the variable $$event. Elsewhere a text that is such a name is replaced
- * by the value: never by an operator, whatever a payload has.
- *
- *   in a filter    an event without the value fails
- *   in an update   a field without a value is left out
+ * In pipelines and $expr, $$event is a variable. Elsewhere, a string that is such a reference is
+ * replaced by the value, and a payload can never inject an operator. If the event lacks the value,
+ * a filter fails the event, and an update omits the field.
  */
 import { isUtf8 } from "node:buffer";
 import type { CronosError } from "../../../base/errors.ts";
@@ -18,12 +17,12 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import { unwritable } from "./failure-text.ts";
 
-/** Decides the partition of an event, if it has such a tag. */
+/** The optional metadata tag that determines an event's partition. */
 const KEY_TAG = "partition_key";
 const reference = /^\$\$event\.(.+)$/s;
 const plainBinary = 0;
 
-/** The payload as a document. Throws INVALID_ARGUMENT if it is none. */
+/** Parses the payload as a document. Throws INVALID_ARGUMENT if it is not a JSON object. */
 export function payloadDocument({ payload, id }: DecodedEvent): BsonDocument {
   const text = textOf(payload);
   if (text === undefined) throw unreadable(id, "it is not UTF-8");
@@ -34,7 +33,7 @@ export function payloadDocument({ payload, id }: DecodedEvent): BsonDocument {
   }
 }
 
-/** The value of the variable $$event. */
+/** Returns the value of the variable $$event. */
 export function eventVariable(event: DecodedEvent): BsonDocument {
   const { id, topic, at, createdAt, meta, priority = 0, partition, offset } = event;
   return new Map<string, BsonValue>([
@@ -65,7 +64,7 @@ export const eventFields: ReadonlyMap<string, boolean> = new Map([
   ["offset", false],
 ]);
 
-/** Finds the value of a name such as "payload.size"; undefined: the event has none. */
+/** Returns the event's value at a path such as "payload.size", or undefined if there is none. */
 export type EventValues = (path: string) => BsonValue | undefined;
 
 export function valuesOf(event: BsonDocument): EventValues {
@@ -79,7 +78,10 @@ export function valuesOf(event: BsonDocument): EventValues {
   };
 }
 
-/** JSON as what it means, other text as it is, all else as bytes. */
+/**
+ * Decodes a payload as Extended JSON if possible, otherwise as a UTF-8 string, otherwise as binary
+ * data.
+ */
 function payloadValue(payload: Uint8Array): BsonValue {
   const text = textOf(payload);
   if (text === undefined) return new Binary(plainBinary, Buffer.from(payload));
@@ -98,13 +100,13 @@ function unreadable(id: string, state: string): CronosError {
   return unwritable(`Payload of event ${JSON.stringify(id)} must be a JSON object: ${state}`);
 }
 
-/** The filter with the values of an event. Throws INVALID_ARGUMENT if the event lacks one. */
+/** Substitutes an event's values into a filter. Throws INVALID_ARGUMENT if a value is missing. */
 export function filterFor(filter: BsonDocument, values: EventValues): BsonDocument {
   return new Map(Array.from(filter, ([name, value]) => [name, condition(name, value, values)]));
 }
 
 function condition(name: string, value: BsonValue, values: EventValues): BsonValue {
-  // Its names are variables, which have their values later.
+  // In $expr, $$event is a variable that is resolved when the filter runs.
   if (name === "$expr") return value;
   const path = pathIn(value);
   if (path !== undefined) {
@@ -112,7 +114,7 @@ function condition(name: string, value: BsonValue, values: EventValues): BsonVal
     return name.startsWith("$") ? found : new Map([["$eq", found]]);
   }
   if (isArray(value)) {
-    // Those of $and, $or and $nor are filters, others are values.
+    // The elements of $and, $or and $nor are filters. Elements of other arrays are literals.
     const isOfFilters = /^\$(?:and|n?or)$/.test(name);
     return value.map((each) => {
       return isOfFilters && isDocument(each) ? filterFor(each, values) : literal(each, values);
@@ -124,7 +126,7 @@ function condition(name: string, value: BsonValue, values: EventValues): BsonVal
   return isCondition ? filterFor(value, values) : literal(value, values);
 }
 
-/** A value to compare with: everything in it must be there. */
+/** Substitutes an event's values into a literal of a filter. Throws if a value is missing. */
 function literal(value: BsonValue, values: EventValues): BsonValue {
   const path = pathIn(value);
   if (path !== undefined) return neededAt(values, path);
@@ -133,7 +135,10 @@ function literal(value: BsonValue, values: EventValues): BsonValue {
   return new Map(Array.from(value, ([name, each]) => [name, literal(each, values)]));
 }
 
-/** The update with the values of an event; pipelines have them as a variable. */
+/**
+ * Substitutes an event's values into an update. A pipeline is unchanged, because it reads the
+ * variable $$event.
+ */
 export function updateFor(
   update: BsonDocument | BsonArray,
   values: EventValues,
@@ -159,14 +164,16 @@ function filledValue(value: BsonValue, values: EventValues): BsonValue | undefin
   return isDocument(value) ? filled(value, values) : value;
 }
 
-/** $push and others would take {"$each": …} for their own. */
+/**
+ * Rejects a value such as {"$each": …}, which operators like $push would interpret as a modifier.
+ */
 function withoutOperators(value: BsonValue | undefined, path: string): BsonValue | undefined {
   const [first = ""] = isDocument(value) ? value.keys() : [];
   if (!first.startsWith("$")) return value;
   throw unwritable(`$$event.${path} must not have names that start with "$"`);
 }
 
-/** "payload.size" of the text "$$event.payload.size". */
+/** Returns the path of a reference: "payload.size" for the string "$$event.payload.size". */
 function pathIn(value: BsonValue): string | undefined {
   return typeof value === "string" ? reference.exec(value)?.[1] : undefined;
 }

@@ -1,12 +1,12 @@
 /**
- * Why a binding could not write an event, without anything of its payload: errors of deliveries are
- * shown to users who may not see payloads. Any error of a write may quote the document, or values
- * that were computed from it, so a message is kept only if it is known to have none.
+ * Describes why a binding could not write an event, without revealing the payload. Delivery errors
+ * are shown to users who may not read payloads. A write error can quote the document or values
+ * computed from it, so only messages that are known to be safe are passed on.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { codeNameOf, mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
 
-/** An error of an event, whose text has nothing of the payload. */
+/** Creates an error whose message is marked as free of payload data, and so is safe to show. */
 export function unwritable(text: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", text, { details: { isWithoutPayload: true } });
 }

@@ -1,4 +1,4 @@
-/** Writes the document of an event, as its binding says. */
+/** Performs the insert or update that a binding defines for an event. */
 import { CronosError } from "../../../base/errors.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { Binding } from "../../../models/documents/bindings.ts";
@@ -9,19 +9,19 @@ import type { Documents } from "../documents.ts";
 import { eventVariable, filterFor, payloadDocument, updateFor, valuesOf } from "./event-values.ts";
 
 /**
- * Runs in the operation or the transaction of the session. Throws why nothing can be written; in an
- * operation also MaxTimeMSExpired, if an update looks too long for its documents.
+ * Writes an event in the session's current operation or transaction, and throws if the write fails.
+ * In an operation, an update that scans for too long throws MaxTimeMSExpired.
  */
 export type WriteEvent = (context: CallContext, event: DecodedEvent) => MaybePromise<unknown>;
 
-/** An operation holds up everybody else. */
+/** The time limit in an atomic operation, which blocks all other requests. */
 const OPERATION_MS_MAX = 20;
-/** In a transaction others have their turns. */
+/** The time limit in an interactive transaction, which yields to other requests. */
 const TRANSACTION_MS_MAX = 10_000;
 
 export interface WriterParts {
   readonly documents: Pick<Documents, "insert" | "update">;
-  /** Undefined: it does not exist any more. */
+  /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;
 }
 

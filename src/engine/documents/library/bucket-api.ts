@@ -129,7 +129,7 @@ export interface IndexOptions {
 export interface VectorSearchOptions<T> extends Omit<SearchOptions, "hint"> {
   /** Maximum number of results, up to 10,000. Default: 10. */
   readonly limit?: number;
-  /** Only documents that it matches are results. */
+  /** Restricts the results to documents that match this filter. */
   readonly filter?: Filter<T>;
   /** The lowest score of a result. */
   readonly minScore?: number;
@@ -306,9 +306,9 @@ export interface Change<T extends object = Record<string, unknown>> {
   readonly document: Stored<T> | undefined;
   /** The document before the change. */
   readonly before: Stored<T> | undefined;
-  /** For "update": new values by dotted path. */
+  /** The new values of an "update", by dotted path. */
   readonly updated: Readonly<Record<string, unknown>> | undefined;
-  /** For "update": paths of fields that were removed. */
+  /** The paths of the fields that an "update" removed. */
   readonly removed: readonly string[] | undefined;
 }
 
