@@ -16,7 +16,7 @@ test("many documents are changed in parts, each once", async () => {
   await engine.close();
 });
 
-test("documents that others change meanwhile are checked again", async () => {
+test("documents that are changed concurrently are checked again", async () => {
   const { engine, documents, insert, find, update } = await documentsDatabase(new TickingClock());
   await insert(...numbered(1_000, () => ({ a: 1 })));
   const updating = update({ a: 1 }, { $set: { b: 1 } });

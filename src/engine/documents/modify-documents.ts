@@ -1,7 +1,8 @@
 /**
- * Changes documents that a filter finds. What is done within a few milliseconds is one operation.
- * Otherwise the documents are looked for in a snapshot and changed in parts, each checked once more
- * by the filter. In a transaction that is so, too; if a later part fails, so does the transaction.
+ * Updates or deletes the documents that match a filter. Work that takes a few milliseconds is one
+ * operation. Longer work finds the documents in a snapshot and changes them in parts, checking each
+ * document against the filter again. Transactions also work in parts, and fail as a whole if a
+ * later part fails.
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -30,10 +31,12 @@ import { matchOf, PART_WORK, Verdicts } from "./verdicts.ts";
 import type { Match, Rules } from "./verdicts.ts";
 import { WritePace } from "./write-pace.ts";
 
-/** Documents that are changed in one part, and their bytes. */
+/** The limits on the number and size of the documents that one part changes. */
 const PART_DOCUMENTS = 500;
 const PART_BYTES = 1024 * 1024;
-/** How often a single document is looked for again that others have changed meanwhile. */
+/**
+ * The maximum number of searches for a single-document write whose match is changed concurrently.
+ */
 const TRIES_MAX = 10;
 
 /** The documents to change, if the caller has already found them. */
@@ -52,18 +55,21 @@ export interface Modification {
   readonly skipsValidator?: boolean | undefined;
   readonly maxTimeMs?: number | undefined;
   readonly isDeletion?: boolean | undefined;
-  /** For the bucket as it is in the operation. */
+  /** Compiles the modification for the bucket's definition in the current operation. */
   readonly prepare: (bucket: Bucket) => PreparedModification;
-  /** Called before each operation. The result forgets what was remembered since then. */
+  /**
+   * Called before each operation. Returns a function that discards the results recorded since the
+   * call.
+   */
   readonly mark: () => () => void;
-  /** Called when documents were changed, last in the operation. */
+  /** Called at the end of each operation that has changed documents. */
   readonly onChanged?: ((tx: Transaction) => void) | undefined;
 }
 
 export interface PreparedModification extends Rules {
   /**
-   * Changes a document in an operation that may still be undone: what is to be remembered of it is
-   * what it returns. `changed` is the result of the update, if that changes something.
+   * Writes one document. The operation may still be rolled back, so the result is recorded by the
+   * returned function. `changed` is the updated document, or undefined if the update has no effect.
    */
   readonly change: (
     writer: BucketWriter,
@@ -72,10 +78,13 @@ export interface PreparedModification extends Rules {
   ) => () => void;
 }
 
-/** Thrown to undo an operation that takes too long for one turn. */
+/** Thrown to roll back an operation that exceeds one time slice. */
 class TooLong extends Error {}
 
-/** Whether an operation writes more than fits into a record, and not a document too much. */
+/**
+ * Returns true if the error means that the operation exceeds the record size, not that a document
+ * is too large.
+ */
 function isOfOperation(error: unknown): boolean {
   return isCronosError(error, "TOO_LARGE") && mongoCodeOf(error) === undefined;
 }
@@ -98,7 +107,7 @@ export function modifyDocuments(
   return locks.retrying(() => modifyUnlocked(parts, context, modification), deadline);
 }
 
-/** Throws Locked if it has changed nothing. */
+/** Makes one attempt. If it throws `Locked`, nothing has been changed. */
 function modifyUnlocked(
   parts: WriteParts,
   context: CallContext,
@@ -111,7 +120,7 @@ function modifyUnlocked(
       if (bucket === undefined) return 0;
       const prepared = modification.prepare(bucket);
       const { clock } = parts;
-      // What is atomic must end within this turn, but may be given up.
+      // An atomic call cannot yield, so it runs until it is done or reaches maxTimeMs.
       const { maxTimeMs = 0 } = modification;
       const patience = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
       const deadline = clock.monotonic() + (context.isAtomic ? patience : SLICE_MS);
@@ -138,7 +147,10 @@ function modifyUnlocked(
   });
 }
 
-/** The shard can still undo an operation at its end, such as for a prepared transaction. */
+/**
+ * Runs an operation, and discards its recorded results if it fails. The shard can reject an
+ * operation after it has run, for example if a prepared transaction holds its rows.
+ */
 function writeOrForget(
   { buckets }: WriteParts,
   { context, modification }: { readonly context: CallContext; readonly modification: Modification },
@@ -179,7 +191,7 @@ function collect(
   return found;
 }
 
-/** Throws TooLong if the expressions of the update need a pause. */
+/** Computes the update of each document. Throws `TooLong` if the expressions need a pause. */
 function quickMatches(rules: Rules, documents: readonly Buffer[]): readonly Match[] {
   const workMax = workMeter.done + PART_WORK;
   const own = (document: Buffer): Match => matchOf(rules, document);
@@ -214,7 +226,7 @@ function change({ buckets }: WriteParts, tx: Transaction, part: Part): number {
 
 type Interruptible = Modification & { readonly checkInterrupt: () => void };
 
-/** What does not fit into one turn. */
+/** Runs a modification that needs more than one time slice. */
 class LongModification {
   readonly #parts: WriteParts;
   readonly #context: CallContext;
@@ -226,7 +238,7 @@ class LongModification {
   #found = 0;
   /** The listed keys that had no document when they were last read. */
   #missing: Set<Key> | undefined;
-  /** What the next documents wait for. */
+  /** The lock that the next documents are waiting for. */
   #locked: Locked | undefined;
 
   constructor(parts: WriteParts, context: CallContext, modification: Interruptible) {
@@ -241,7 +253,10 @@ class LongModification {
     };
   }
 
-  /** Looks for all documents first: what is changed could be found again. */
+  /**
+   * Finds all matches before changing any, because the scan could otherwise return a changed
+   * document again.
+   */
   async inTransaction(): Promise<number> {
     const { transaction } = this.#context;
     const reader = this.#reader();
@@ -279,7 +294,7 @@ class LongModification {
 
   async #once(): Promise<void> {
     const pace = new WritePace(this.#parts);
-    // The snapshot must show what the session has written.
+    // The snapshot must include the session's earlier writes.
     await this.#context.settled();
     const reader = this.#reader();
     this.#hadCandidates = false;
@@ -319,9 +334,9 @@ class LongModification {
   }
 
   /**
-   * A snapshot keeps all that is replaced meanwhile: on a full disk that would end a deletion, and
-   * elsewhere an update of some gigabytes. In a newer state the rest is the same, unless an index
-   * leads to documents again that were changed.
+   * Returns a reader of the matching documents. A snapshot retains all data that is overwritten, so
+   * it can be revoked during a delete on a full disk or an update of several gigabytes. The reader
+   * then continues in a newer snapshot, unless an index could return updated documents again.
    */
   #reader(): StepReader<Buffer> {
     const { namespace, bucket: name, prepare, maxTimeMs, isDeletion } = this.#modification;
@@ -351,7 +366,7 @@ class LongModification {
     };
   }
 
-  /** Changes documents for a while, as one operation; returns where it has stopped. */
+  /** Changes documents for one time slice. Returns the position of the first unprocessed key. */
   #writeFrom(keys: readonly Key[], from: number): number {
     this.#modification.checkInterrupt();
     const { clock } = this.#parts;
@@ -367,17 +382,21 @@ class LongModification {
           this.#locked = error;
           return at;
         }
-        // Documents can become much larger.
+        // An update can make documents much larger, so retry with fewer documents.
         if (count === 1 || !isOfOperation(error)) throw error;
         count = Math.ceil(count / 4);
-        // Even if the time is over: the next slice would begin with too many documents again.
+        // Retry even if the time slice is over, because the next slice would begin with too many
+        // documents again.
         continue;
       }
       if (at >= keys.length || this.#verdicts.isWaiting || clock.monotonic() >= deadline) return at;
     }
   }
 
-  /** Changes documents up to so many bytes; returns how many keys it has dealt with. */
+  /**
+   * Changes up to `bytesMax` bytes of documents in one operation. Returns the number of keys
+   * processed.
+   */
   #write(keys: readonly Key[], bytesMax: number): number {
     const modification = this.#modification;
     const { namespace } = modification;

@@ -5,7 +5,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { MovingView } from "./moving-view.ts";
 
-test("scans go on in another view where they are, in both directions", async () => {
+test("scans keep their position when they move to another view, in both directions", async () => {
   const { shard } = await openWithRows("a", "b", "c", "d", "e");
   for (const reverse of [false, true]) {
     const view = new MovingView(shard.durable);
@@ -26,7 +26,7 @@ test("scans go on in another view where they are, in both directions", async () 
   await shard.close();
 });
 
-test("scans go on in a newer view when theirs was ended, if there is one", async () => {
+test("scans continue in a newer view, if available, when their snapshot is revoked", async () => {
   const { shard } = await openWithRows("a", "b", "c");
   const ended = new CronosError("OVERLOADED", "Reading was ended");
   let isEnded = false;

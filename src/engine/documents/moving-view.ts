@@ -1,7 +1,8 @@
 /**
- * A view that is read over several turns of the event loop. It begins as the state of one turn,
- * which costs nothing; who goes on later moves it to a snapshot of the same state first. When that
- * snapshot was ended, because it kept too much of the disk from use, `renew` may have a newer one.
+ * A read view whose underlying state can be replaced while scans are open. A query begins on the
+ * current state, which costs nothing, and moves to a snapshot of that state before it yields to the
+ * event loop. If the snapshot is revoked because it retains too much disk space, `renew` may supply
+ * a newer one.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -18,7 +19,7 @@ export class MovingView implements CheckedView {
     this.#renew = renew;
   }
 
-  /** Goes on in another view of the same state. Scans go on where they are. */
+  /** Switches to another view. Open scans keep their positions. */
   moveTo(target: ReadView): void {
     this.#target = target;
     for (const range of this.#open) range.moveTo(target);
@@ -33,7 +34,10 @@ export class MovingView implements CheckedView {
     }
   }
 
-  /** After an error of the target: moves to a newer state, or throws. */
+  /**
+   * Moves to a newer snapshot if the error means that the current one was revoked, and rethrows
+   * otherwise.
+   */
   readonly #goOn = (error: unknown): void => {
     const newer = isCronosError(error, "OVERLOADED") ? this.#renew() : undefined;
     if (newer === undefined) throw error;
@@ -45,7 +49,7 @@ export class MovingView implements CheckedView {
     return new MovingRange({ ...parts, start, end, options });
   }
 
-  /** Present while it shows a transaction. */
+  /** This method exists only while the target is a transaction. */
   get forQuery(): CheckedView["forQuery"] {
     return this.#target.forQuery && ((query) => this.#forQuery(query));
   }
@@ -74,7 +78,7 @@ interface RangeParts {
   readonly start: Key;
   readonly end: Key | undefined;
   readonly options: RangeOptions;
-  /** What to read after a move, if not the new target itself. */
+  /** Returns the view to read after a move. By default the new target is read. */
   readonly viewAfterMove?: () => ReadView;
 }
 

@@ -1,4 +1,4 @@
-/** The calls on the documents that this shard has. */
+/** Implements `DocumentCalls` for the documents that are stored on this shard. */
 import { figuresOf } from "../../models/documents/figures.ts";
 import { entriesHead, rangeOf } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -19,7 +19,7 @@ import { SlowValues } from "./slow-values.ts";
 import { deleteDocuments, findAndModify, updateDocuments } from "./update-documents.ts";
 import type { UpdateParts } from "./update-documents.ts";
 
-/** Entries that are read to estimate the size of an index. */
+/** The number of entries that are sampled to estimate the size of an index. */
 const SAMPLE_ENTRIES = 100;
 
 type Parts = VectorParts & UpdateParts;
@@ -64,7 +64,10 @@ export function ownCalls(parts: Parts, rebuilds: IndexRebuilds): DocumentCalls {
 
 type Pausable = FindRequest & Partial<Pick<ModifyRequest, "isUpsert" | "isMulti">>;
 
-/** Runs a request, again if it has to compute a slow value first: see slow-values.ts. */
+/**
+ * Wraps a call so that it is restarted after a slow expression has been computed with pauses. See
+ * slow-values.ts.
+ */
 function pausing<Request extends Pausable, T>(
   parts: Parts,
   run: (parts: Parts, context: CallContext, request: Request) => MaybePromise<T>,
@@ -93,7 +96,7 @@ function statsOf({ buckets }: Parts, context: CallContext, name: string): Bucket
   return { documents, bytes, indexes };
 }
 
-/** Bytes of an entry of the index, for each document that has one. */
+/** Returns the average size in bytes of a sample of the index's entries. */
 function averageEntry(view: ReadView, indexId: number): number {
   const { start, end } = rangeOf(entriesHead(indexId));
   let count = 0;

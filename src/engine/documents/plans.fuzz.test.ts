@@ -16,9 +16,9 @@ import type { IndexRequest } from "./documents-api.ts";
 const names = fc.constantFrom("a", "b", "c");
 const scalars: fc.Arbitrary<BsonValue> = fc.oneof(
   { arbitrary: fc.constantFrom<BsonValue[]>(0, 1, 2, 3, "x", "y", "Y", null, true), weight: 12 },
-  // Their keys end with ff, which has no successor.
+  // The keys of these values end in 0xff, which has no successor byte.
   { arbitrary: fc.constantFrom(new BsonDate(255), new BsonDate(511), Number.NaN), weight: 1 },
-  // Keys of these have a hash in place of their end.
+  // These values are so long that the end of their keys is replaced by a hash.
   { arbitrary: fc.constantFrom("a", "b", "").map((end) => `x${"y".repeat(960)}${end}`), weight: 1 },
 );
 const lists = fc.array(scalars, { maxLength: 2 });
@@ -29,7 +29,7 @@ const values: fc.Arbitrary<BsonValue> = fc.oneof(
   { arbitrary: inner, weight: 1 },
   { arbitrary: fc.array(fc.oneof(scalars, inner, lists), { maxLength: 3 }), weight: 2 },
 );
-// One array anywhere changes what an index can do, so some buckets have none.
+// A single array makes an index multikey and changes its plans, so some buckets have no arrays.
 const documents = fc.constantFrom(values, scalars).chain((each) => {
   const size = { minLength: 5, maxLength: 80, size: "max" } as const;
   return fc.array(fc.dictionary(names, each, { maxKeys: 3 }), size);
@@ -136,7 +136,8 @@ test("queries with indexes have the results of a plain scan, in order", async ()
           try {
             void engine.documents.createIndexes(session.context, "b", [index]);
           } catch (error) {
-            // Two arrays in one index, a partial filter beside "sparse", the same key twice.
+            // Some random indexes are invalid: parallel arrays, a partial filter with "sparse", or
+            // a repeated key.
             if (!isRefused(error) && !isCronosError(error, "ALREADY_EXISTS")) throw error;
           }
         }
@@ -158,14 +159,14 @@ test("queries with indexes have the results of a plain scan, in order", async ()
           return await cursor.next(1_000, 1_000_000);
         };
         const expected = await read(documentOf({ $natural: 1 })).catch((error: unknown) => {
-          // A sort by two arrays at once.
+          // A sort by two array fields is invalid.
           if (!isRefused(error)) throw error;
         });
         if (expected === undefined) continue;
         const found = await read();
         const order = sort && compileSort(sort, { now: 0 });
         if (order !== undefined) {
-          // Equal ones may come in any order, and only some of them with a limit.
+          // Ties may come in any order, and a limit may cut off some of them.
           assert.equal(found.length, expected.length);
           for (const [at, each] of found.entries()) {
             const other = order.keyOf(expected[at] as Buffer);

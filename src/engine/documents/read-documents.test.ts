@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
 
-test("find() has all documents when an index is dropped before it can begin", async () => {
+test("find() returns all documents if an index is dropped before it begins", async () => {
   const { engine, documents, session, insert, cursor: cursorOf } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert(...numbered(20, () => ({ a: 1 })));

@@ -1,4 +1,4 @@
-/** Finds, counts and lists distinct values. */
+/** Implements find, count, distinct and the consistency check of a bucket. */
 import { must } from "../../base/assert.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../../mql/collation.ts";
@@ -41,7 +41,7 @@ export interface Compiled {
   readonly bucket: Bucket | undefined;
   readonly environment: QueryContext;
   readonly selection: Selection;
-  /** Nothing can have changed since it was compiled. */
+  /** Returns true if nothing can have changed since the request was compiled. */
   readonly isOfNow: () => boolean;
 }
 
@@ -56,7 +56,7 @@ export function compileRead(
   return { bucket, environment, selection, isOfNow: unchangedSince(parts.shard, context) };
 }
 
-/** Tells whether what the session sees is surely still the same. */
+/** Returns a function that is true as long as the session's view is certainly unchanged. */
 function unchangedSince(shard: Shard, context: CallContext): () => boolean {
   const { written, durableIndex } = shard;
   const isAlone = context.isAutocommit;
@@ -64,8 +64,8 @@ function unchangedSince(shard: Shard, context: CallContext): () => boolean {
 }
 
 /**
- * The selection for each time that reading begins. Where that is not the state for which it was
- * compiled, the bucket may have other indexes.
+ * Returns a function that provides the selection for a view. The request is recompiled if the
+ * bucket's definition, and so possibly its indexes, differs in that view.
  */
 function selections(
   parts: ReadParts,
@@ -119,7 +119,10 @@ function findWithFilter(
   return new StepCursor(reader, { limit, use, memory });
 }
 
-/** The cursor of a transaction shows its later writes, and records what it reads as a query. */
+/**
+ * Tries the fast path of few-documents.ts. Transactions cannot use it, because their cursors must
+ * show later writes and record the query for conflict checks.
+ */
 function findFew(
   context: CallContext,
   { skip, limit, hint, sort }: FindRequest,
@@ -132,7 +135,10 @@ function findFew(
   return fewDocuments(context.view(), bucket, selection)?.slice(0, limit);
 }
 
-/** For most requests of programs one index is the answer: undefined if it is not. */
+/**
+ * Returns a direct cursor if one index range answers the request, as is common. Otherwise returns
+ * undefined.
+ */
 function findDirectly(
   parts: ReadParts,
   context: CallContext,
@@ -213,7 +219,7 @@ export function distinctValues(
   return distinctIn({ ...parts, context, maxTimeMs }, open, { path, collation });
 }
 
-/** The distinct values of any source of documents. */
+/** Returns the distinct values at a path in any source of documents. */
 export function distinctIn(
   parts: ReduceParts,
   open: (view: ReadView) => Steps<Buffer>,
@@ -228,7 +234,7 @@ export function distinctIn(
   });
 }
 
-/** Compares the documents of a bucket with its indexes and figures. */
+/** Checks that a bucket's indexes and statistics agree with its documents. */
 export function checkDocuments(
   parts: ReadParts,
   context: CallContext,
@@ -247,7 +253,7 @@ export function checkDocuments(
   );
 }
 
-/** The values that documents have at a path, each once. */
+/** Collects the distinct values at a path. */
 class DistinctValues {
   readonly #path: string;
   readonly #collation: Collation | undefined;

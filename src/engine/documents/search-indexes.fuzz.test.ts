@@ -1,4 +1,7 @@
-/** Text and geo indexes find what a scan finds, and read little else. */
+/**
+ * Checks that text and geo indexes return the same results as a scan, while reading few other
+ * documents.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BsonArray } from "../../bson/types.ts";
@@ -23,7 +26,9 @@ async function withIndexes(keys: readonly Fields[]): Promise<DocumentsDatabase> 
   return database;
 }
 
-/** With $near the distances must be in the same order; documents at the same one may not be. */
+/**
+ * $near must return the same sequence of distances, but equidistant documents may be in any order.
+ */
 async function compare({ documents, session }: DocumentsDatabase, filter: Fields): Promise<void> {
   const isNear = JSON.stringify(filter).includes("$near");
   const projection = documentOf({ _id: 1, ...(isNear && { d: { $meta: "geoNearDistance" } }) });

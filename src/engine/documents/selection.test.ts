@@ -24,7 +24,7 @@ test("documents come in the order of the sort, the hint, or $natural", async () 
   await engine.close();
 });
 
-test("texts are compared as the collation of the request or of the bucket says", async () => {
+test("strings are compared with the collation of the request or of the bucket", async () => {
   const { engine, documents, session, insert, cursor } = await documentsDatabase();
   const collation: BsonDocument = documentOf({ locale: "en", strength: 2 });
   documents.createBucket(session.context, "b", { collation });

@@ -1,4 +1,7 @@
-/** The documents of a bucket that a request asks for, in its order. */
+/**
+ * Compiles a request's filter, sort and hint, and reads or counts the selected documents with the
+ * planner's help.
+ */
 import { getOrCreate } from "../../base/maps.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
@@ -49,16 +52,18 @@ export interface QueryParts {
   readonly random: Random;
   readonly memory?: SharedMemory | undefined;
   readonly use?: Pick<DocumentUse, "examined"> | undefined;
-  /** Absent: the request has none, or cannot pause. */
+  /** Computes slow expressions with pauses. Omitted if the request has none or cannot pause. */
   readonly slowValues?: SlowValues | undefined;
 }
 
 export interface SelectionContext extends QueryContext {
-  /** What reads add to; absent: a selection has counts of its own. */
+  /** The shared counters that reads increment. If omitted, each selection has its own counters. */
   readonly examined?: ReadCounts | undefined;
 }
 
-/** What the request's expressions and comparisons go by. */
+/**
+ * Returns the context in which a request is evaluated: its time, collation, variables and memory.
+ */
 export function queryContext(
   { clock, random, memory, use, slowValues }: QueryParts,
   bucket: Bucket | undefined,
@@ -82,7 +87,10 @@ export function queryContext(
 
 const collations = new WeakMap<BsonDocument, { readonly collation: Collation | undefined }>();
 
-/** Collators are slow to make: one is kept for as long as its document is. */
+/**
+ * Returns the collation for a specification. Collators are slow to create, so each is cached as
+ * long as its specification is alive.
+ */
 export function collationOf(spec: BsonDocument): Collation | undefined {
   const known = getOrCreate(collations, spec, () => ({ collation: makeCollation(spec) }));
   return known.collation;
@@ -90,13 +98,15 @@ export function collationOf(spec: BsonDocument): Collation | undefined {
 
 export type SelectionRequest = Pick<FindRequest, "filter" | "sort" | "skip" | "limit" | "hint">;
 
-/** How documents are counted: by the figures of their bucket, by an index alone, or by reading. */
+/**
+ * How documents are counted: from the bucket's statistics, from an index alone, or by reading them.
+ */
 export type CountPlan =
   | { readonly kind: "figures" }
   | { readonly kind: "index"; readonly source: Source; readonly plan: Plan }
   | { readonly kind: "documents"; readonly plan: Plan | undefined };
 
-/** Entries of each source that explain reads to name the best one. */
+/** The number of entries that explain reads from each source to find the best source. */
 const EXPLAINED_ENTRIES = 200;
 
 const everything: BsonDocument = new Map();
@@ -106,17 +116,17 @@ const byDistance: BsonDocument = new Map([["distance", new Map([["$meta", "geoNe
 export class Selection {
   readonly filter: Filter;
   readonly order: SortOrder | undefined;
-  /** What was read. */
+  /** The numbers of keys and documents examined. */
   readonly counts: ReadCounts;
   readonly #bucket: Bucket | undefined;
   readonly #request: SelectionRequest;
   readonly #context: QueryContext;
   readonly #hint: Hint;
-  /** What an index could have the order of. */
+  /** The sort fields, if an index could provide their order. */
   readonly #sortFields: readonly SortField[] | undefined;
   readonly #isByDistance: boolean;
 
-  /** Without a bucket it selects nothing. */
+  /** If `bucket` is undefined, the selection is empty. */
   constructor(bucket: Bucket | undefined, request: SelectionRequest, context: SelectionContext) {
     this.counts = context.examined ?? { keys: 0, documents: 0 };
     this.#bucket = bucket;
@@ -134,7 +144,7 @@ export class Selection {
     this.#sortFields = isOfFields ? this.order?.fields : undefined;
   }
 
-  /** Without a sort, $near has the nearest documents first. */
+  /** Returns the effective sort. Without an explicit sort, $near orders by distance. */
   #sortSpec(sort: BsonDocument | undefined): BsonDocument | undefined {
     if (sort !== undefined && sort.size > 0) return sort.has("$natural") ? undefined : sort;
     return this.filter.distance === undefined ? undefined : byDistance;
@@ -165,7 +175,7 @@ export class Selection {
     return { view, bucketId: id, filter: isOfAll ? undefined : filter, counts, sort };
   }
 
-  /** The documents, without what is to be skipped and at most as many as are wanted. */
+  /** Returns the matching documents, with sort, skip and limit applied. */
   documents(view: ReadView): Steps<Buffer> {
     const plan = this.plan();
     const bucket = this.#bucket;
@@ -192,13 +202,16 @@ export class Selection {
     return skip === 0 && limit === undefined ? documents : sliced(documents, skip, limit);
   }
 
-  /** A source whose candidates all match, so that they can be counted or skipped unread. */
+  /**
+   * Returns the plan's source if all its candidates match, so that they can be counted or skipped
+   * without being read.
+   */
   #exactSource({ read }: Plan): Source | undefined {
     const isSource = read.kind !== "document" && read.kind !== "race" && read.kind !== "near";
     return isSource && !this.#hint.rebuilt && isCovered(read) ? read : undefined;
   }
 
-  /** Of a plan with several sources, the one that ends first; undefined: all are long. */
+  /** Returns the source of a race plan that ends first, or undefined if all sources are long. */
   shortestSource({ read }: Plan, view: ReadView): Source | undefined {
     if (read.kind !== "race" || this.#bucket === undefined) return undefined;
     const scan = { ...this.#scan(view, this.#bucket), counts: { keys: 0, documents: 0 } };
@@ -211,7 +224,7 @@ export class Selection {
     return distinctPlan(this.#planRequest(this.#bucket, false), path);
   }
 
-  /** Some of the documents, which together have all values that the documents have at a path. */
+  /** Returns a subset of the matching documents that contains every distinct value at `path`. */
   withDistinct(view: ReadView, path: string): Steps<Buffer> {
     const plan = this.distinctPlan(path);
     if (plan === undefined || this.#bucket === undefined) return this.documents(view);
@@ -226,7 +239,7 @@ export class Selection {
     return plan && source ? { kind: "index", source, plan } : { kind: "documents", plan };
   }
 
-  /** How many there are. */
+  /** Yields pauses while it counts, and finally the number of matching documents. */
   *count(view: ReadView): Steps<number> {
     const plan = this.countPlan();
     if (plan.kind === "figures") return yield this.#countByFigures(view);
@@ -238,7 +251,10 @@ export class Selection {
     return yield count;
   }
 
-  /** As many as documents() has, for who only counts them: they may be empty, in any order. */
+  /**
+   * Yields one item for each result, for callers that only count. The items may be empty documents,
+   * in any order.
+   */
   matches(view: ReadView): Steps<Buffer> {
     return this.#matchesBy(this.countPlan(), view);
   }
@@ -277,16 +293,21 @@ function* blanksFor(items: Steps<unknown>): Steps<Buffer> {
 }
 
 interface Hint {
-  /** The name of an index; "$natural": the documents as they lie. */
+  /** The name of the hinted index, or "$natural" for a collection scan. */
   readonly index: string | undefined;
   readonly isReversed?: boolean;
-  /** Documents that the index lacks are not to be found. */
+  /**
+   * Whether the index is sparse or partial. Documents without an entry must then not be returned.
+   */
   readonly mayLack?: boolean;
-  /** Such an index that is being rebuilt, so that the documents are read instead. */
+  /**
+   * The hinted sparse or partial index, if it is being rebuilt. The documents are then scanned
+   * instead.
+   */
   readonly rebuilt?: IndexRules | undefined;
 }
 
-/** The filter for only those documents that have an entry in the index. */
+/** Restricts a filter to the documents that belong in the index. */
 function withinIndex(filter: Filter, rules: IndexRules): Filter {
   const matches = (document: Buffer): boolean => {
     return filter.matches(document) && rules.storedKeysOf(document).length > 0;

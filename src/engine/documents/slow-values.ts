@@ -1,7 +1,8 @@
 /**
- * Expressions that a request evaluates once, at a point where it cannot pause: its `let`, the
- * document of an upsert, the projection of findAndModify. If one takes long, the request is given
- * up before it has changed anything, the value is computed with pauses, and the request runs again.
+ * Handles expressions that a request evaluates once, at a point where it cannot pause: its `let`,
+ * the document of an upsert, and the projection of findAndModify. If such an expression is slow,
+ * the request is aborted before it changes anything, the value is computed with pauses, and the
+ * request runs again.
  */
 import { mqlError } from "../../mql/mql-error.ts";
 import { attempt, ATTEMPT_WORK, resumed, unfinished, withPauses } from "../../mql/pauses.ts";
@@ -12,12 +13,13 @@ import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { SLICE_MS } from "./step-reader.ts";
 
-/** Runs of a request after which its document counts as contended. */
+/** The number of restarts after which a request's document counts as contended. */
 const UNCONTENDED_RUNS = 5;
 
 /**
- * Work without a pause for a document that others keep changing: about 50 ms. A longer expression
- * is tried again until the document stays the same, as MongoDB does after a write conflict.
+ * The work allowed without a pause for a document that keeps changing concurrently: about 50 ms. A
+ * longer expression is retried until the document stays the same, as in MongoDB after a write
+ * conflict.
  */
 export const CONTENDED_WORK = 16 * ATTEMPT_WORK;
 
@@ -31,7 +33,7 @@ interface Known {
   readonly value: unknown;
 }
 
-/** Gives up a run. */
+/** Thrown to abort a request so that `steps` can compute the slow value. */
 class Postponed extends Error {
   readonly steps: Working<void>;
 
@@ -50,7 +52,10 @@ export class SlowValues {
     this.#parts = parts;
   }
 
-  /** The value with this name. With an `input`, it is computed again when that has changed. */
+  /**
+   * Returns the value cached under `name`, and computes it if it is missing or `input` has changed.
+   * Aborts the request if the computation is slow.
+   */
   of<T>(name: string, compute: () => T, input?: Buffer): T {
     const known = this.#known.get(name);
     const isKnown = known !== undefined && (input === undefined || known.input?.equals(input));
@@ -63,7 +68,10 @@ export class SlowValues {
     return this.#known.get(name)?.value as T;
   }
 
-  /** `deadline` is in monotonic time. */
+  /**
+   * Runs a request, and restarts it after each slow value has been computed. `deadline` is in
+   * monotonic time.
+   */
   run<T>(context: CallContext, request: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
     const again = async (error: unknown): Promise<T> => {
       if (!(error instanceof Postponed)) throw error;
@@ -83,7 +91,9 @@ export class SlowValues {
   }
 }
 
-/** The result of steps: at once if they take less than a slice, otherwise as inTurns(). */
+/**
+ * Runs steps synchronously for one time slice, and continues with inTurns() if they are not done.
+ */
 export function withTurns<T>(
   steps: Working<T>,
   parts: PausingParts,
@@ -109,7 +119,7 @@ export interface TurnLimits {
   readonly deadline: number | undefined;
 }
 
-/** The result of resumed(), over as many turns of the event loop as it takes. */
+/** Runs steps to completion, yielding to the event loop after each time slice. */
 export async function inTurns<T>(
   steps: Working<T>,
   { clock, memory }: PausingParts,

@@ -1,4 +1,7 @@
-/** Results that are there at once, or later: see MaybePromise in documents-api.ts. */
+/**
+ * Helpers for results that may be synchronous or asynchronous. See `MaybePromise` in
+ * documents-api.ts.
+ */
 import { assert } from "../../base/assert.ts";
 import type { MaybePromise } from "./documents-api.ts";
 
@@ -10,7 +13,7 @@ export function afterwards<T, R>(
   return result instanceof Promise ? result.then(next) : next(result);
 }
 
-/** A result in an atomic session, where nothing waits. */
+/** Asserts that a result is synchronous, as it must be in an atomic session, and returns it. */
 export function atOnce<T>(result: MaybePromise<T>): T {
   assert(!(result instanceof Promise), "Nothing must wait in an atomic session");
   return result;

@@ -19,7 +19,7 @@ test("a cursor shows one state, whatever its session does meanwhile", async () =
   await engine.close();
 });
 
-test("a cursor that is read later begins with the state of then", async () => {
+test("a cursor sees the state at the time of its first read", async () => {
   const { engine, session, insert, remove, cursor: cursorOf } = await documentsDatabase();
   await insert(...numbered(300));
   await session.settled();
@@ -52,7 +52,7 @@ test("a cursor that is closed while it reads holds nothing", async () => {
   await engine.close();
 });
 
-test("reading ends when its time is over", async () => {
+test("a read fails at its time limit", async () => {
   const database = await documentsDatabase(new TickingClock());
   const { engine, insert, cursor: cursorOf } = database;
   await insert(...numbered(2_000));
@@ -62,7 +62,7 @@ test("reading ends when its time is over", async () => {
   await engine.close();
 });
 
-test("reading ends when its client has gone, and writing does not", async () => {
+test("a read ends when its client disconnects, but a write continues", async () => {
   const database = await documentsDatabase(new TickingClock());
   const { engine, session, insert, update, cursor: cursorOf } = database;
   await insert(...numbered(2_000));

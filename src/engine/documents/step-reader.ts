@@ -1,11 +1,10 @@
 /**
- * Reads what a query finds, step by step, from one state of the database.
+ * Runs a query in time slices, on one consistent state of the database.
  *
- *   atomically() is running   all in one go
- *   in a transaction          the transaction, over as many turns of the event loop as it takes
- *   otherwise                 what the session sees now. What does not end within this turn goes on
- *                             in a snapshot, which shows the same; if the session saw writes that
- *                             were not durable, it begins again once they are.
+ * Within atomically(), the query runs without yielding. In a transaction, it reads the
+ * transaction's view for as many slices as it needs. Otherwise it begins on the session's current
+ * view, and continues in a snapshot of that view after the first slice. If that view had writes
+ * that were not durable, the query restarts once they are durable.
  */
 import { CronosError } from "../../base/errors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -20,21 +19,23 @@ import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { MovingView } from "./moving-view.ts";
 
-/** Then others have a turn. */
+/** The length of a time slice, after which work yields to the event loop. */
 export const SLICE_MS = 4;
-/** Items between two looks at the clock. */
+/** The number of items between two checks of the clock. */
 const STEP_ITEMS = 32;
 
-/** A reader that waits for other shards looks so often at its time limit and for killOp. */
+/** The interval at which a reader that waits for other shards checks its time limit and killOp. */
 const AWAITED_MS_MAX = 100;
 
-/** What to do next: read on, stop for now, or end. */
+/**
+ * A consumer's decision after an item: continue, stop until the next read(), or close the reader.
+ */
 export type Wish = "more" | "pause" | "end";
 
-/** Takes what is read. */
+/** Receives the items of a `StepReader`. */
 export interface Taker<T> {
   take(item: T): Wish;
-  /** Everything that was taken since the call of read() comes again. */
+  /** Discards the items received since read() was called, because the query restarts. */
   clear(): void;
 }
 
@@ -42,21 +43,24 @@ export interface StepReaderParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly context: CallContext;
-  /** Called again if reading has to begin again. */
+  /** Starts the query on a view. It is called again if the query restarts. */
   readonly open: (view: ReadView) => Steps<unknown>;
-  /** What large intermediate values of expressions count against. */
+  /** The query memory that large intermediate values of expressions count against. */
   readonly memory?: SharedMemory | undefined;
   readonly maxTimeMs?: number | undefined;
-  /** Whether the rest may be read in a newer state when the old one costs too much disk space. */
+  /**
+   * Returns true if the query may continue in a newer snapshot when its snapshot retains too much
+   * disk space.
+   */
   readonly mayMoveOn?: (() => boolean) | undefined;
-  /** It goes on when the client is gone that has asked: it is part of a write. */
+  /** Whether the read is part of a write, and so continues after its client disconnects. */
   readonly isOfWrite?: boolean | undefined;
-  /** The steps read from other shards instead of the view. */
+  /** The remote inputs, if the steps read from other shards instead of the view. */
   readonly inputs?: AwaitedInputs | undefined;
 }
 
 export interface AwaitedInputs {
-  /** What the steps wait for at their pause, if anything. It does not reject. */
+  /** The promise that the paused steps are waiting for, if any. It never rejects. */
   readonly awaited: Promise<void> | undefined;
   close(): void;
 }
@@ -65,14 +69,16 @@ export class StepReader<T> {
   readonly #parts: StepReaderParts;
   readonly #deadline: number;
   #view: MovingView;
-  /** Undefined: nothing was read yet. Then the state is that of the first read. */
+  /**
+   * The running query. It is started by the first read, which determines the state that it sees.
+   */
   #steps: Iterator<unknown> | undefined;
   #snapshot: Snapshot | undefined;
-  /** It is on a state that lasts over turns: a transaction or a snapshot. */
+  /** Whether the view stays valid across event loop ticks, as a transaction or a snapshot does. */
   #isLasting: boolean;
-  /** What is read is part of a transaction, whose later writes it shows. */
+  /** Whether the reader is in a transaction, and so must see the transaction's later writes. */
   readonly #isInside: boolean;
-  /** It sees writes that may still be lost. */
+  /** Whether the view includes writes that are not durable yet. */
   #seesTip = false;
   #isDone = false;
 
@@ -86,12 +92,11 @@ export class StepReader<T> {
     this.#isLasting = this.#isInside || context.hasSnapshot || parts.inputs !== undefined;
   }
 
-  /** Nothing is left. */
   get isDone(): boolean {
     return this.#isDone;
   }
 
-  /** Hands over what comes next until that is enough, or nothing is left. */
+  /** Passes items to `taker` until it asks to stop or the query ends. */
   read(taker: Taker<T>): MaybePromise<void> {
     if (this.#isDone) return undefined;
     const { context } = this.#parts;
@@ -136,7 +141,7 @@ export class StepReader<T> {
 
   async #beginAgain(taker: Taker<T>): Promise<void> {
     await this.#parts.context.settled();
-    // Closed meanwhile: nobody would release a snapshot.
+    // If the reader was closed while it waited, a new snapshot would never be released.
     if (this.#isDone) return;
     this.#steps?.return?.();
     this.#view.close();
@@ -161,7 +166,7 @@ export class StepReader<T> {
     return (this.#snapshot = shard.snapshot());
   };
 
-  /** Reads for a while; false: it is to go on. */
+  /** Reads for one time slice. Returns true if this read() is complete. */
   #slice(taker: Taker<T>, isEndless: boolean): boolean {
     if (isEndless) return this.#take(taker, true);
     return withPauses(this.#parts.memory, () => this.#take(taker, false));
@@ -197,7 +202,7 @@ export class StepReader<T> {
     return this.#parts.open(this.#view)[Symbol.iterator]();
   }
 
-  /** Frees what it holds. Nothing can be read any more. */
+  /** Ends the query and releases its snapshot. */
   close(): void {
     this.#isDone = true;
     this.#steps?.return?.();

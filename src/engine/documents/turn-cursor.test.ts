@@ -9,7 +9,7 @@ import { LocalDocuments } from "./library/local-documents.ts";
 import { SLICE_MS } from "./step-reader.ts";
 import { TurnCursor } from "./turn-cursor.ts";
 
-/** Time passes only when the test says so. */
+/** Time advances only when the test advances it. */
 class WorkClock extends RealClock {
   workedMs = 0;
 
@@ -18,7 +18,7 @@ class WorkClock extends RealClock {
   }
 }
 
-test("TurnCursor gives others a turn after each slice, and no sooner", async () => {
+test("the cursor yields after each time slice, and no sooner", async () => {
   const clock = new WorkClock();
   const next = () => [encoded({})];
   const cursor = new TurnCursor({ isExhausted: false, next, close: () => {} }, clock);
@@ -32,7 +32,7 @@ test("TurnCursor gives others a turn after each slice, and no sooner", async () 
   assert.deepEqual(waits, [false, false, true, false, true, false]);
 });
 
-test("a loop over the documents of the library gives others turns", async () => {
+test("a loop over the library's cursor yields to the event loop", async () => {
   const clock = new WorkClock();
   const { engine, documents, session, insert } = await documentsDatabase(clock);
   await insert(...numbered(2_500, () => ({})));

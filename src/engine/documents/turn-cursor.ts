@@ -1,7 +1,7 @@
 /**
- * A cursor for a loop that reads batch after batch within this process. A cursor gives others a
- * turn only within a batch that takes long, and awaiting a batch that is there gives them none:
- * such a loop would keep the process for as long as there are documents.
+ * Wraps a cursor for a loop that drains it within this process. An ordinary cursor yields to the
+ * event loop only during a slow batch, and awaiting a ready batch does not yield. Such a loop would
+ * therefore block the process until the last document.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
@@ -10,7 +10,9 @@ import { SLICE_MS } from "./step-reader.ts";
 export class TurnCursor implements DocumentCursor {
   readonly #cursor: DocumentCursor;
   readonly #clock: Pick<Clock, "monotonic" | "soon">;
-  /** Of the slice, which includes what the loop does with the documents. */
+  /**
+   * The start of the current time slice, which includes the caller's processing of the documents.
+   */
   #began: number | undefined;
 
   constructor(cursor: DocumentCursor, clock: Pick<Clock, "monotonic" | "soon">) {

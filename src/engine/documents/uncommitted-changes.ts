@@ -1,7 +1,7 @@
 /**
- * The changes that open transactions have made to documents which can change their shard. The
- * shards of a transaction report their changes in any order. So when an _id goes to another shard,
- * its changes go with it, and that shard reports all of them.
+ * Tracks the changes that open transactions have made to documents that can move between shards.
+ * The shards of a transaction report their changes in any order. So when an _id moves to another
+ * shard, its changes move with it, and that shard reports all of them.
  */
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushTo } from "../../base/maps.ts";
@@ -19,7 +19,9 @@ interface Entry {
 export class UncommittedChanges {
   readonly #byTransaction = new WeakMap<Transaction, Map<Key, Entry[]>>();
 
-  /** The returned function lists those of the changes that this shard still has to report. */
+  /**
+   * Records changes. The returned function lists the changes that this shard still has to report.
+   */
   add(tx: Transaction, bucket: Bucket, changes: readonly WrittenDocument[]) {
     const byRow = getOrCreate(this.#byTransaction, tx, () => new Map<Key, Entry[]>());
     const entries = changes.map((change): Entry => ({ change, isHere: true }));

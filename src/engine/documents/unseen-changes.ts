@@ -1,4 +1,7 @@
-/** The time of the oldest change on other shards that was too new for a session's queries. */
+/**
+ * Records, for each session, the time of the oldest change on other shards that its queries could
+ * not see yet.
+ */
 import type { CallContext } from "../sessions/call-context.ts";
 
 const times = new WeakMap<object, number>();
@@ -7,7 +10,10 @@ export function noteUnseen({ sessionKey }: CallContext, time: number): void {
   times.set(sessionKey, Math.min(time, times.get(sessionKey) ?? time));
 }
 
-/** Since the last call. Infinity: there was none. */
+/**
+ * Returns and clears the recorded time. Returns Infinity if nothing was recorded since the last
+ * call.
+ */
 export function takeUnseen({ sessionKey }: CallContext): number {
   const time = times.get(sessionKey);
   if (time === undefined) return Number.POSITIVE_INFINITY;

@@ -5,7 +5,7 @@ import { documentOf, encoded } from "../../../test/support/documents-fixture.ts"
 import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
-test("upserts insert what the filter says, once", async () => {
+test("an upsert inserts the filter's fields, once", async () => {
   const { engine, documents, session, find } = await documentsDatabase();
   const request = {
     bucket: "b",
@@ -20,7 +20,7 @@ test("upserts insert what the filter says, once", async () => {
   await engine.close();
 });
 
-test("upserts at the same time make one document, though they have to look long", async () => {
+test("concurrent upserts create one document, even after long scans", async () => {
   const { engine, documents, insert, find } = await documentsDatabase(new TickingClock());
   await insert(...numbered(1_000));
   const change = { filter: documentOf({ a: 1 }), update: documentOf({ $inc: { n: 1 } }) };
@@ -45,7 +45,7 @@ test("upserts at the same time make one document, though they have to look long"
   await engine.close();
 });
 
-test("findAndModify() returns the document of before or after, the first of its sort", async () => {
+test("findAndModify() returns the old or new version of the first document in sort order", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await insert({ _id: 1, a: 1 }, { _id: 2, a: 2 }, { _id: 3, a: 3 });
   const sort = documentOf({ a: -1 });
@@ -90,7 +90,7 @@ test("transactions change documents together, or conflict", async () => {
   await engine.close();
 });
 
-test("faults of a request show even if there is nothing to change", async () => {
+test("an invalid request fails even if there is nothing to change", async () => {
   const { engine, update, remove } = await documentsDatabase();
   await assert.rejects(update({ a: { $nope: 1 } }, { $set: { a: 1 } }), isCode(2));
   await assert.rejects(update({}, { $nope: { a: 1 } }), isCode(9));

@@ -1,4 +1,4 @@
-/** Updates, deletes, and both with the document as an answer. */
+/** Implements update, delete and findAndModify, including upserts and retried writes. */
 import { isCronosError } from "../../base/errors.ts";
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -35,7 +35,9 @@ import type { QueryParts } from "./selection.ts";
 
 export type UpdateParts = WriteParts & QueryParts;
 
-/** How often an upsert looks again that found nothing, but then its document was there. */
+/**
+ * The maximum number of attempts for an upsert that finds no match but then hits a duplicate key.
+ */
 const UPSERT_TRIES = 5;
 
 export function updateDocuments(
@@ -72,7 +74,7 @@ function repeatedUpdate({ kind, id }: Receipt): UpdateResult {
   return { matched, modified: matched, upsertedId, changedIds, isRepeated: true };
 }
 
-/** Throws for several documents that would all become the same one. */
+/** Rejects a replacement of multiple documents, which would make them all equal. */
 export function checkMulti({ update, isMulti }: Pick<UpdateRequest, "update" | "isMulti">): void {
   if (!isMulti || !isReplacement(update)) return;
   const text = "multi update is not supported for replacement-style update";
@@ -151,11 +153,11 @@ class Modify {
   readonly changedIds: BsonValue[] = [];
   /** The document that findAndModify returns. */
   answer: Buffer | undefined;
-  /** What an upsert has inserted. */
+  /** The document that an upsert inserted. */
   upserted: Buffer | undefined;
-  /** What was done to a single document, if something was: for its receipt. */
+  /** The change of a single document, if any, to be stored in the write receipt. */
   written: Written | undefined;
-  /** What the answer has of a document that an upsert has inserted; absent: it has no place. */
+  /** Computes the reply's document after an upsert. Only findAndModify sets it. */
   answerOf: ((upserted: Buffer) => Buffer | null) | undefined;
   readonly #parts: UpdateParts;
   readonly #context: CallContext;
@@ -180,7 +182,7 @@ class Modify {
     const { bucket, isMulti, maxTimeMs, once } = this.#request;
     const context = this.#context;
     const namespace = isUpsert ? buckets.namespaceToWrite(context) : buckets.namespaceOf(context);
-    // Faults of the request show even if there is nothing to change.
+    // Compile first, so that an invalid request fails even if there is nothing to change.
     const known = namespace && buckets.findIn(context.view(), namespace, bucket);
     const { selection: selected } = this.#compile(known);
     if (isUpsert) checkUpsertFilter(selected.filter.node);
@@ -217,7 +219,10 @@ class Modify {
     };
   }
 
-  /** Waits for a transaction that inserts the same document, and then looks for it again. */
+  /**
+   * Inserts the upsert's document. If a transaction is inserting the same document, waits for it
+   * and searches again.
+   */
   #upsertOrWait(change: Change): MaybePromise<number> {
     const forget = this.#mark();
     try {

@@ -9,8 +9,11 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 
 const index = vectorIndexRequest({ name: "v", field: "e", dimensions: 4, distance: "cosine" });
 
-/** A transaction reads the rows, other searches the image: both must find the same. */
-test("vectors in memory are those of the rows, whatever is written", async () => {
+/**
+ * A transaction searches the rows, and other searches use the in-memory copy. The results must be
+ * equal.
+ */
+test("the vectors in memory match the rows after any writes", async () => {
   const { engine } = await memoryEngine(new RealClock());
   const { documents } = engine;
   const writer = engine.openSession();

@@ -1,6 +1,6 @@
 /**
- * A bucket for users of the library: plain values outside, BSON inside. Its source knows where the
- * documents are.
+ * Implements the library's bucket objects. They convert plain values to and from BSON, and pass
+ * each call to a local or remote `DocumentSource`.
  */
 import type {
   BucketApi,
@@ -18,7 +18,10 @@ import { encodeArguments } from "./write-plain.ts";
 
 type Encode = () => EncodedCall<unknown>;
 
-/** Has a method for each of encodedCalls, which are made once for all buckets. */
+/**
+ * Has one method for each entry of `encodedCalls`. The methods are on the prototype, so all buckets
+ * share them.
+ */
 class BucketCalls {
   readonly #run: (encode: Encode) => unknown;
 
@@ -48,7 +51,7 @@ export function bucketApi<T extends object>(source: DocumentSource, bucket: stri
     aggregate: (pipeline, options) => found(source, aggregateCall(bucket, { pipeline, options })),
     watch: ({ after } = {}) => changesOf<T>(source.watch(bucket, after)),
   };
-  // The types of encodedCalls are those of the interface.
+  // The cast is safe because `encodedCalls` is typed after the same interface.
   return Object.assign(calls, others) as unknown as BucketApi<T>;
 }
 
@@ -79,7 +82,10 @@ function aggregateCall(bucket: string, args: object): ReadingCall {
   return { bucket, operation: "aggregate", args: encodeArguments("bucket.aggregate()", args) };
 }
 
-/** The type of the rows is not checked. */
+/**
+ * Returns an asynchronous cursor over the call's results. The `Row` type is not checked at run
+ * time.
+ */
 function found<Row>(source: DocumentSource, call: ReadingCall): Found<Row> {
   async function* read(): AsyncGenerator<Row, undefined> {
     for await (const { documents, isLast } of source.read(call)) {
@@ -107,11 +113,14 @@ function foundAtOnce<Row>(source: DocumentScope, call: ReadingCall): FoundInTran
   return { [Symbol.iterator]: () => rows, toArray: () => [...rows] };
 }
 
-/** Opens the watch now, and not with the first change that is asked for. */
+/**
+ * Wraps change batches as a `Changes` stream. The feed opens immediately rather than at the first
+ * read.
+ */
 function changesOf<T extends object>(batches: AsyncIterator<ChangeBatch, undefined>): Changes<T> {
   const first = batches.next();
   const opened = first.then(() => {});
-  // Whoever reads the changes gets the error, too.
+  // Avoid an unhandled rejection. Reading the changes throws the same error.
   opened.catch(() => {});
   async function* read(): AsyncGenerator<Change<T>, undefined> {
     for (let next = first; ; next = batches.next()) {
@@ -125,7 +134,7 @@ function changesOf<T extends object>(batches: AsyncIterator<ChangeBatch, undefin
     opened,
     next: () => rows.next(),
     return: async () => {
-      // It ends a next() that waits for a change.
+      // Closing the source first ends any next() that is waiting for a change.
       await batches.return?.();
       await rows.return(undefined);
       return { done: true, value: undefined };

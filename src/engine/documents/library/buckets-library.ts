@@ -1,4 +1,4 @@
-/** db.bucket() and its relatives: buckets of an open database for users of the library. */
+/** Creates the bucket objects that db.bucket() and tx.bucket() return in an embedded database. */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
@@ -14,16 +14,16 @@ import type { LocalDocumentsParts } from "./local-documents.ts";
 export interface BucketsLibraryParts extends Pick<LocalDocumentsParts, "writes"> {
   readonly documents: Documents;
   readonly openSession: () => Session;
-  /** Throws within the function of a transaction, which must not call the database. */
+  /** Throws if called from a transaction's function, which must not use the database directly. */
   readonly checkOutside: () => void;
 }
 
-/** Namespaces whose sessions are kept. */
+/** The maximum number of namespaces whose sessions are cached. */
 const SESSIONS_MAX = 1_000;
 
 export class BucketsLibrary {
   readonly #parts: BucketsLibraryParts;
-  /** By namespace: what a program has written, it sees in its next call. */
+  /** One session for each namespace, so that a program reads its own writes. */
   readonly #contexts = new Map<string, CallContext>();
   readonly #use: DocumentsInUse;
 
@@ -41,12 +41,14 @@ export class BucketsLibrary {
     return bucketApi<T>(this.#sourceOf(context), name);
   }
 
-  /** The documents of a namespace for one client, who sees what is durable and its own writes. */
+  /** Returns a document source for one client, which sees durable data and its own writes. */
   sourceIn(namespace: string): DocumentSource {
     return this.#sourceOf(this.#contextIn(namespace));
   }
 
-  /** The same in a running transaction. Throws NOT_FOUND if there is no such namespace. */
+  /**
+   * Returns a bucket in a running transaction. Throws NOT_FOUND if the namespace does not exist.
+   */
   scope<T extends object>(
     tx: Transaction,
     { namespace, name }: { readonly namespace: string; readonly name: string },

@@ -1,4 +1,4 @@
-/** Arguments of a call as they arrive: fields of a document in BSON, each of any type. */
+/** Reads the arguments of a bucket call from a BSON document, and checks their types. */
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { Double, isArray, isDocument } from "../../../bson/types.ts";
@@ -10,7 +10,7 @@ const nothing: BsonDocument = new Map();
 export class CallArguments {
   readonly #operation: string;
   readonly #fields: BsonDocument;
-  /** Where the fields are, for errors. */
+  /** The prefix of field names in error messages, such as "options.". */
   readonly #place: string;
   #options: CallArguments | undefined;
 
@@ -24,7 +24,7 @@ export class CallArguments {
     return new CallArguments(operation, readDocument(args));
   }
 
-  /** The fields of the argument with this name; there need be none. */
+  /** The fields of the optional `options` argument. */
   get options(): CallArguments {
     if (this.#options === undefined) {
       const fields = this.document("options") ?? nothing;
@@ -45,7 +45,7 @@ export class CallArguments {
     throw this.#refusal(name, value, "an array");
   }
 
-  /** Of an update: operators or a replacement, or a pipeline. */
+  /** Reads a required update: operators, a replacement or a pipeline. */
   change(name: string): BsonDocument | BsonArray {
     const value = this.#fields.get(name);
     if (isDocument(value) || isArray(value)) return value;
@@ -58,7 +58,7 @@ export class CallArguments {
     throw this.#refusal(name, value, "text");
   }
 
-  /** Of an index: its name, or its key. */
+  /** Reads a string or a document, such as the name or the key of an index. */
   textOrDocument(name: string): string | BsonDocument | undefined {
     const value = this.#fields.get(name);
     if (value === undefined || typeof value === "string" || isDocument(value)) return value;
@@ -78,7 +78,7 @@ export class CallArguments {
     throw this.#refusal(name, value, "a number");
   }
 
-  /** An integer, 0 or more. */
+  /** Reads a non-negative integer. */
   amount(name: string): number | undefined {
     const value = this.#fields.get(name);
     if (value === undefined) return undefined;

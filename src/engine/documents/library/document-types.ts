@@ -25,7 +25,7 @@ export type Replacement<T> = "_id" extends keyof T
   ? Without<T, "_id"> & { readonly _id?: T["_id" & keyof T] }
   : NewDocument<T>;
 
-/** Omit, for each member of a union. */
+/** Like Omit, but distributes over the members of a union. */
 type Without<T, Name extends PropertyKey> = T extends unknown ? Omit<T, Name> : never;
 
 /** Fields of embedded documents: "address.city", "items.0.price". */
@@ -46,7 +46,7 @@ interface BsonPackageId {
   toHexString(): string;
 }
 
-/** Fields of arrays match if one element does. */
+/** The element type of an array field. A condition matches the array if it matches any element. */
 type Element<V> = V extends readonly (infer Item)[] ? Item : never;
 type Matched<V> = Comparable<Exclude<V, undefined>> | Comparable<Element<V>> | null;
 type Pattern<V> = string extends V | Element<V> ? RegExp : never;
@@ -119,7 +119,7 @@ interface DocumentConditions<T> {
 export type Filter<T> = FieldConditions<Stored<T>> & DocumentConditions<T> & Paths;
 
 type Fields<T> = { readonly [Name in keyof T]?: T[Name] } & Paths;
-/** The fields whose values are of a kind. */
+/** Maps the fields of `T` that can hold a `Kind` to the operator's `Argument` type. */
 type OfKind<T, Kind, Argument> = {
   readonly [
     Name in keyof T as Kind extends Exclude<T[Name], undefined | null>
@@ -165,7 +165,10 @@ export interface UpdateOperators<T> {
 /** Update operators, or a pipeline of stages such as $set, $unset and $replaceWith. */
 export type Update<T> = UpdateOperators<T> | readonly object[];
 
-/** A value for each of some fields. A Map keeps the order of fields whose names are numbers. */
+/**
+ * Maps fields to a sort direction or an index kind. Use a Map to keep the order of fields with
+ * numeric names.
+ */
 export type FieldOrder<T, V> =
   | ({ readonly [Name in keyof Stored<T>]?: V } & { readonly [path: string]: V })
   | ReadonlyMap<string, V>;

@@ -1,4 +1,4 @@
-/** Buckets of a database that is closed, or about to be. */
+/** Tests buckets while and after their database is closed. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -33,7 +33,7 @@ test("all reads and writes fail with CLOSED from close() on", async (t) => {
   }
 });
 
-test("a session reads nothing behind close()", async (t) => {
+test("a session cannot read after close()", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-closed-"));
   t.after(() => rm(directory, { recursive: true }));
   const engine = await open(directory);

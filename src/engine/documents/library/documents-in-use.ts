@@ -1,4 +1,7 @@
-/** What buckets of one database share: whether they may be used now, and what ends with it. */
+/**
+ * Decides whether the library's buckets may be called now, and closes their change feeds when the
+ * database closes.
+ */
 import { closedError } from "../../../shard/shard-errors.ts";
 import type { ChangeFeed } from "../documents-api.ts";
 
@@ -7,14 +10,14 @@ export class DocumentsInUse {
   readonly #feeds = new Set<ChangeFeed>();
   #isClosed = false;
 
-  /** `checkOutside` throws within the function of a transaction. */
+  /** `checkOutside` must throw if it is called from a transaction's function. */
   constructor(checkOutside: () => void = () => {}) {
     this.#checkOutside = checkOutside;
   }
 
   /**
-   * To be returned instead of a result. The function of a transaction must not call the database:
-   * it fails, and whoever waits for the result waits for ever.
+   * Returns the promise that a refused call must return, or undefined if the call may run. A call
+   * from a transaction's function fails that transaction, and its own promise never settles.
    */
   refusal(): Promise<never> | undefined {
     try {
@@ -25,7 +28,10 @@ export class DocumentsInUse {
     return this.#isClosed ? Promise.reject(closedError()) : undefined;
   }
 
-  /** The error for what was thrown: a search that is cut off finds its rows gone. */
+  /**
+   * Replaces an error with CLOSED after close(), because an interrupted query fails with a
+   * misleading storage error.
+   */
   errorOf(thrown: unknown): unknown {
     return this.#isClosed ? closedError() : thrown;
   }
@@ -34,7 +40,7 @@ export class DocumentsInUse {
     this.#feeds.add(feed);
   }
 
-  /** Whether it was added and is not closed. */
+  /** Returns true if the feed was added and is still open. */
   has(feed: ChangeFeed): boolean {
     return this.#feeds.has(feed);
   }
@@ -44,7 +50,7 @@ export class DocumentsInUse {
     feed.close();
   }
 
-  /** Ends all that watch, and refuses further calls. */
+  /** Closes all change feeds, and refuses further calls. */
   close(): void {
     this.#isClosed = true;
     for (const feed of this.#feeds) this.end(feed);

@@ -1,4 +1,4 @@
-/** Calls of buckets with their arguments as they are sent, and how their answers are read. */
+/** Encodes the arguments of each bucket call as BSON, and decodes its reply. */
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import type { BucketScope } from "./bucket-api.ts";
 import type { AnyDocument } from "./document-types.ts";
@@ -12,7 +12,7 @@ export interface EncodedCall<Answer> {
   readonly read: (answer: Buffer | undefined) => Answer;
 }
 
-/** A function for each operation, which takes its arguments. */
+/** One encoder for each operation, with the same parameters as the bucket's method. */
 type Encoders = {
   readonly [Name in CallName | Alias]: (
     ...args: Parameters<BucketScope<AnyDocument>[Name]>
@@ -74,17 +74,19 @@ function encoded<Answer>(
   return { operation, args: bytes, read: readAnswer };
 }
 
-/** The answer is a document, or there is none. */
+/** Encodes a call whose reply is one document or nothing. */
 function encodedFind<Row>(operation: CallName, args: object): EncodedCall<Row | undefined> {
   const bytes = encodeArguments(`bucket.${operation}()`, args);
   const read = (given: Buffer | undefined): Row | undefined => {
-    // Its type is the caller's word.
+    // The caller's `Row` type is not checked at run time.
     return given === undefined ? undefined : (readPlain(given) as Row);
   };
   return { operation, args: bytes, read };
 }
 
-/** Of the type that the table in document-source.ts says. */
+/**
+ * Returns a function that reads one field of a reply. The fields are listed in document-source.ts.
+ */
 function field<Answer>(name: string): (answer: AnyDocument) => Answer {
   return (answer) => answer[name] as Answer;
 }
@@ -93,7 +95,7 @@ function outcomeOf({ matched, modified, upsertedId }: AnyDocument) {
   return { matched: Number(matched), modified: Number(modified), upsertedId };
 }
 
-/** Without operators it would replace the whole document. */
+/** Rejects an update without operators, which would replace the whole document. */
 function checkOperators(call: string, update: object): void {
   if (Array.isArray(update)) return;
   const names = Object.keys(update);

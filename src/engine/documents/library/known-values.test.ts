@@ -8,7 +8,7 @@ import { encodeArguments } from "./write-plain.ts";
 
 const hex = "0123456789abcdef01234567";
 
-test("documents may have the classes of the bson package, and get the same bytes", () => {
+test("values of the bson package's classes are encoded to the same bytes", () => {
   const document = {
     objectId: new BSON.ObjectId(hex),
     decimal: BSON.Decimal128.fromString("12.50"),
@@ -27,14 +27,14 @@ test("documents may have the classes of the bson package, and get the same bytes
   };
   const bytes = encodeArguments("f()", document);
   assert.deepEqual(bytes, Buffer.from(BSON.serialize(document)));
-  // What was read can be written again, without a loss but of the types of numbers.
+  // A document that was read can be written back, and only the types of numbers may change.
   const plain = readPlain(bytes);
   assert.deepEqual([plain["double"], plain["int32"], plain["long"]], [5, 5, -5]);
   const again = { ...plain, double: document.double, int32: document.int32, long: document.long };
   assert.deepEqual(encodeArguments("f()", again), bytes);
 });
 
-test("ObjectId equals others of its digits, and is made of nothing else", () => {
+test("ObjectId compares by its digits, and rejects invalid input", () => {
   const id = new ObjectId(hex.toUpperCase());
   assert.equal(String(id), hex);
   assert.equal(JSON.stringify({ id }), `{"id":"${hex}"}`);
@@ -49,7 +49,7 @@ test("ObjectId equals others of its digits, and is made of nothing else", () => 
   }
 });
 
-test("Decimal128 is the text that it was made of", () => {
+test("Decimal128 prints the string that it was created from", () => {
   for (const text of ["12.50", "-0.1", "1E+100", "NaN"]) {
     assert.equal(String(new Decimal128(text)), text);
   }
@@ -58,7 +58,7 @@ test("Decimal128 is the text that it was made of", () => {
   }
 });
 
-test("values are shown as they are written, and ids have the method of the `bson` package", () => {
+test("values print as constructor calls, and ids have the method of the `bson` package", () => {
   const id = new ObjectId("65f0a1b2c3d4e5f601234567");
   assert.equal(id.toHexString(), id.hex);
   const shown = '{ id: new ObjectId("65f0a1b2c3d4e5f601234567"), n: new Decimal128("12.50") }';

@@ -1,6 +1,7 @@
 /**
- * Objects that stand for one value of BSON: dates, bytes, regular expressions, those that reading
- * gives, and those of the `bson` package, which are known by their `_bsontype`, as of any version.
+ * Converts objects that represent a single BSON value: dates, bytes, regular expressions, this
+ * package's value classes, and the classes of the `bson` package. The latter are recognized by
+ * `_bsontype`, so any version of that package works.
  */
 import { isBytes } from "../../../base/any-realm.ts";
 import {
@@ -20,17 +21,21 @@ import {
 } from "../../../bson/types.ts";
 import { Decimal128, ObjectId } from "./values.ts";
 
-/** An object that is none of these: a document, or nothing that can be stored. */
+/**
+ * The result of knownValue() for any other object: a document, or a value that cannot be stored.
+ */
 export const notKnown = Symbol("not a BSON value");
 
-/** The tag of an object says what it is, whichever realm it comes from. */
+/**
+ * Returns an object's built-in tag, such as "Date". Unlike instanceof, this works across realms.
+ */
 export function tagOf(value: object): string {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
 /**
- * What the object stands for: a BsonValue, or something plain that does. Undefined: it should, but
- * has no right value.
+ * Returns the BsonValue or plain value that an object represents, or `notKnown`. Returns undefined
+ * if the class is known but the value is invalid.
  */
 export function knownValue(value: object): unknown {
   if (value instanceof BsonObjectId || value instanceof BsonDecimal128) return value;
@@ -61,13 +66,16 @@ const classes = [
   Timestamp,
 ] as const;
 
-/** Flags that change what matches; g and d do not. Undefined: one that a filter does not have. */
+/**
+ * Converts a RegExp, dropping the flags g and d, which do not affect matching. Returns undefined
+ * for the unsupported flag y.
+ */
 function regexOf({ source, flags }: RegExp): BsonRegex | undefined {
   if (flags.includes("y")) return undefined;
   return new BsonRegex(source, flags.replace("v", "u").replaceAll(/[^imsu]/g, ""));
 }
 
-/** The members of those classes that are used here. */
+/** The members of the `bson` package's classes that this file reads. */
 interface Foreign {
   readonly id: Uint8Array;
   readonly bytes: Uint8Array;
@@ -89,12 +97,12 @@ interface Foreign {
 
 const foreign: Readonly<Record<string, (value: Foreign) => unknown>> = {
   ObjectId: ({ id }) => new ObjectId(Buffer.from(id).toString("hex")),
-  // As versions before 5 have it.
+  // Versions of `bson` before 5 use this spelling.
   ObjectID: ({ id }) => new ObjectId(Buffer.from(id).toString("hex")),
   Decimal128: ({ bytes }) => new Decimal128(bytes),
   Int32: ({ value }) => Number(value),
   Double: ({ value }) => new Double(Number(value)),
-  // Its text has the sign that belongs to it.
+  // The string form is correct for both signed and unsigned values.
   Long: (value) => BigInt(String(value)),
   Binary: ({ buffer, position, sub_type: subtype }) => {
     return new Binary(subtype, Buffer.from(buffer.subarray(0, position)));

@@ -1,4 +1,7 @@
-/** The documents of this process, for buckets of the library and for clients over the network. */
+/**
+ * Implements `DocumentSource` on this process's engine, for the embedded library and for remote
+ * clients.
+ */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ChangeFeed, DocumentCursor, MaybePromise, WatchRequest } from "../documents-api.ts";
 import { atOnce } from "../soon.ts";
@@ -15,16 +18,16 @@ import type { DocumentsInUse } from "./documents-in-use.ts";
 import { encodeChange, openCursor, runCall } from "./run-call.ts";
 import type { CallTarget } from "./run-call.ts";
 
-/** Documents and bytes of one batch. */
+/** The limits on the size of one batch. */
 const BATCH_DOCUMENTS = 1_000;
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_CHANGES = 100;
-/** How long one look for changes waits; then there is another one. */
+/** The timeout of one poll for changes, after which the poll is repeated. */
 const WAIT_MS = 60_000;
 
 export interface LocalDocumentsParts extends CallTarget {
   readonly use: DocumentsInUse;
-  /** Calls that write wait for room in the log. */
+  /** Returns true if the call writes, and so is subject to the log's backpressure. */
   readonly writes: (call: BucketCall<CallName> | ReadingCall) => boolean;
 }
 
@@ -136,7 +139,7 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
   }
 }
 
-/** The same in a running transaction, at once. */
+/** Runs bucket calls synchronously in a running transaction. */
 export class DocumentsInTransaction implements DocumentScope {
   readonly #target: CallTarget;
   readonly #tx: Transaction;
@@ -168,7 +171,10 @@ export class DocumentsInTransaction implements DocumentScope {
   }
 }
 
-/** Throws NOT_FOUND while the call's namespace does not exist: writes would create it. */
+/**
+ * Throws NOT_FOUND if the call's namespace does not exist. Without this check, a write would create
+ * it.
+ */
 function checkNamespace({ context }: CallTarget): void {
   void context.namespace;
 }

@@ -1,4 +1,4 @@
-/** The compiler checks the types; running checks that the values have them. */
+/** The compiler checks the projected types, and the tests check that the values match them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openLibrary } from "../../../../test/support/library-database.ts";
@@ -14,7 +14,7 @@ interface Shop {
 
 type Same<A, B> = [A, keyof A] extends [B, keyof B] ? ([B] extends [A] ? unknown : never) : never;
 
-/** Compiles only if the found document has exactly the type of the wanted one. */
+/** Compiles only if the actual and the expected document have exactly the same type. */
 function same<A, B>(found: A | undefined, wanted: B & Same<A, B>): void {
   assert.deepEqual(found, wanted);
 }

@@ -13,7 +13,10 @@ export type Projected<T, P> = string extends keyof T | keyof P
       : never
     : Stored<T>;
 
-/** What a value in a projection does to its field. */
+/**
+ * Classifies the effect of a projection value on its field. "vague" means that the type does not
+ * determine the effect.
+ */
 type Effect<V> = 0 extends 1 & V
   ? "vague"
   : [V] extends [0 | false]
@@ -38,7 +41,7 @@ type OtherEffect<V> = V extends number | true
             : "compute"
           : "compute";
 
-/** The paths that have one of these effects. */
+/** The paths of `P` whose effect is one of `Wanted`. */
 type With<P, Wanted> = {
   [Path in keyof P]-?: Effect<P[Path]> extends Wanted ? Path : never;
 }[keyof P] &
@@ -86,5 +89,5 @@ type OmitPaths<V, Path> = [Path] extends [never]
       ? { [Name in keyof V as Exclude<Name, Path>]: OmitPaths<V[Name], Tail<Path, Name>> }
       : V;
 
-/** One object type, as editors show it best. */
+/** Flattens an intersection into one object type, which editors display more readably. */
 type Flat<V> = { [Name in keyof V]: V[Name] };

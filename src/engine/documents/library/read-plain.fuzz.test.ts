@@ -7,7 +7,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import { readPlain } from "./read-plain.ts";
 import { encodeArguments } from "./write-plain.ts";
 
-test("readPlain() gives what can be written again, whatever was stored", () => {
+test("the result of readPlain() can always be encoded again", () => {
   fc.assert(
     fc.property(bsonDocuments(3), (document) => {
       const plain = readPlain(encodeDocument(document));

@@ -1,12 +1,12 @@
 /**
- * Documents as plain objects, read from where they lie in the bytes.
+ * Decodes BSON directly into plain JavaScript objects:
  *
  *   double, int32            number
- *   int64                    number, or bigint where a number would not be exact
+ *   int64                    number, or bigint if a number would lose precision
  *   date                     Date
- *   binary                   Buffer; of another subtype than 0 a Binary
+ *   binary                   Buffer, or Binary if the subtype is not 0
  *   objectId, decimal128     the classes of values.ts
- *   regular expression       RegExp, where JavaScript has the same
+ *   regular expression       RegExp, if JavaScript supports the pattern and its options
  *   others                   the classes of bson/types.ts
  */
 import { orUndefined } from "../../../base/or-undefined.ts";
@@ -16,7 +16,7 @@ import { Binary, BsonRegex, bsonTypes } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { Decimal128, ObjectId } from "./values.ts";
 
-/** The document at `at`, which must be valid. */
+/** Decodes the document at offset `at`, which must be valid BSON. */
 export function readPlain(bytes: Buffer, at = 0): Record<string, unknown> {
   const fields: Record<string, unknown> = {};
   const elements = new Elements(bytes, at);
@@ -32,7 +32,10 @@ export function readPlain(bytes: Buffer, at = 0): Record<string, unknown> {
 const NAMES_KEPT = 512;
 const NAME_BYTES_KEPT = 32;
 
-/** Names that were read last. Most documents have the same ones, and making a string takes long. */
+/**
+ * A cache of recent field names. Most documents repeat the same names, and creating strings is
+ * slow.
+ */
 const names: string[] = Array.from({ length: NAMES_KEPT }, () => "");
 
 function nameOf(elements: Elements): string {
@@ -47,7 +50,7 @@ function nameOf(elements: Elements): string {
   return (names[place] = elements.name);
 }
 
-/** Whether the text is what these bytes say. Never true for others than ASCII. */
+/** Returns true if the text is ASCII and equals these bytes. */
 function isAscii(
   text: string,
   { bytes, at, length }: { readonly bytes: Buffer; readonly at: number; readonly length: number },
@@ -60,7 +63,7 @@ function isAscii(
   return true;
 }
 
-/** As a field of its own, where assigning would do something else. */
+/** Defines an own property, because assigning to "__proto__" would change the prototype. */
 function addField(fields: object, name: string, value: unknown): void {
   Object.defineProperty(fields, name, {
     value,

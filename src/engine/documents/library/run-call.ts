@@ -1,7 +1,6 @@
 /**
- * Runs calls of buckets on the documents of a session: for the library in this process, in
- * transactions, and for clients over the network. The table of arguments and answers is in
- * document-source.ts.
+ * Executes encoded bucket calls in a session, for the embedded library, transactions and remote
+ * clients. document-source.ts lists the arguments and replies.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { Elements, findElement } from "../../../bson/read.ts";
@@ -25,7 +24,7 @@ import { CallArguments } from "./call-arguments.ts";
 import type { BucketCall, CallName, ReadingCall } from "./document-source.ts";
 import { searchVectorsCall, withVectorDefaults } from "./vector-call.ts";
 
-/** What a call works on. */
+/** The document service and the session context in which a call runs. */
 export interface CallTarget {
   readonly documents: Documents;
   readonly context: CallContext;
@@ -34,7 +33,7 @@ export interface CallTarget {
 interface Running extends CallTarget {
   readonly bucket: string;
   readonly args: CallArguments;
-  /** As they came. */
+  /** The encoded arguments. */
   readonly bytes: Buffer;
 }
 
@@ -42,7 +41,7 @@ type Run = (call: Running) => MaybePromise<Buffer | undefined>;
 
 const nothing: BsonDocument = new Map();
 
-/** The answer is to be given when the session is settled. */
+/** Runs a call. The caller must wait for context.settled() before it passes on the reply. */
 export function runCall(
   target: CallTarget,
   call: BucketCall<CallName>,
@@ -123,7 +122,7 @@ function answer(fields: Readonly<Record<string, BsonValue>>): Buffer {
   return encodeDocument(new Map(Object.entries(fields)));
 }
 
-/** Documents to insert: parts of the bytes, which are not decoded. */
+/** Returns the documents to insert as slices of the encoded arguments, without decoding them. */
 function documentsIn(bytes: Buffer): readonly Buffer[] {
   const single = findElement(bytes, 0, Buffer.from("document"));
   if (single?.type === bsonTypes.document) return [bytes.subarray(single.at, single.end)];
@@ -157,7 +156,10 @@ function bucketRequest({ bucket, args }: Asked): BucketRequest {
   };
 }
 
-/** Not made of bucketRequest(): copies would take a third of the time of a short search. */
+/**
+ * This repeats the fields of bucketRequest(), because spreading them would take a third of the time
+ * of a short query.
+ */
 function findRequest({ bucket, args }: Asked, limit?: number): FindRequest {
   const { options } = args;
   return {
@@ -233,7 +235,10 @@ function findAndModify(
 const searchOptions =
   "weights default_language language_override min max dimensions distance".split(" ");
 
-/** Of text, geo and vector indexes, which check them; undefined: there are none. */
+/**
+ * Returns the options of text, geo and vector indexes, or undefined if there are none. The index
+ * validates them.
+ */
 function searchOptionsIn(options: BsonDocument = nothing): BsonDocument | undefined {
   const found = [...options].filter(([name]) => searchOptions.includes(name));
   return found.length === 0 ? undefined : new Map(found);
@@ -255,7 +260,7 @@ function indexDocument(index: IndexInfo): BsonDocument {
   return new Map(fields.filter((field): field is [string, BsonValue] => field[1] !== undefined));
 }
 
-/** A cursor with what the call finds. */
+/** Opens the cursor of a find or aggregate call. */
 export function openCursor(target: CallTarget, call: ReadingCall): MaybePromise<DocumentCursor> {
   const { documents, context } = target;
   const { bucket, operation } = call;
@@ -265,7 +270,7 @@ export function openCursor(target: CallTarget, call: ReadingCall): MaybePromise<
   return documents.aggregate(context, { ...bucketRequest({ bucket, args }), pipeline });
 }
 
-/** A change in BSON, with its documents as they are. */
+/** Encodes a change as BSON. Its documents are copied without decoding. */
 export function encodeChange(change: DocumentChange): Buffer {
   const { kind, token, time, id, description } = change;
   return written((writer) => {

@@ -1,12 +1,12 @@
 /**
- * Values of documents that JavaScript has no type for, as users of the library have them. What the
- * query language knows them by are the classes that these extend.
+ * The library's classes for BSON values that JavaScript has no type for. They extend the internal
+ * classes that the query language uses.
  */
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { parseDecimal, printDecimal } from "../../../bson/decimal-text.ts";
 import { Decimal128 as BsonDecimal128, ObjectId as BsonObjectId } from "../../../bson/types.ts";
 
-/** Its method says how console.log() shows a value. */
+/** The key of the method that console.log() calls to format a value. */
 const inspect = Symbol.for("nodejs.util.inspect.custom");
 const hexPattern = /^[0-9a-f]{24}$/;
 const DECIMAL_BYTES = 16;

@@ -1,4 +1,4 @@
-/** Vectors in calls of the library. */
+/** Implements the library's searchVectors() call and the defaults of vector indexes. */
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { bsonTypes, doubleOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -56,7 +56,7 @@ function raw(type: number, bytes: Buffer) {
   return { type, bytes, at: 0, end: bytes.length };
 }
 
-/** The options of an index, with the default distance if it is a vector index. */
+/** Adds the default distance to the options of a vector index. Other indexes are unchanged. */
 export function withVectorDefaults(
   key: BsonDocument,
   options: BsonDocument | undefined,

@@ -20,7 +20,7 @@ class Order {
   }
 }
 
-test("encodeArguments() has a type of BSON for each value", () => {
+test("encodeArguments() chooses a BSON type for each value", () => {
   const cases: readonly (readonly [value: unknown, expected: BsonValue])[] = [
     [5, 5],
     [-0, -0],
@@ -56,7 +56,7 @@ test("encodeArguments() has a type of BSON for each value", () => {
   }
 });
 
-test("encodeArguments() leaves out what is undefined, but not in conditions", () => {
+test("encodeArguments() omits undefined fields, and rejects them in conditions", () => {
   const fields = { a: undefined };
   const left = { document: fields, update: { $set: fields }, options: undefined };
   const wanted = mapOf(["document", mapOf()], ["update", mapOf(["$set", mapOf()])]);
@@ -75,11 +75,11 @@ test("encodeArguments() leaves out what is undefined, but not in conditions", ()
     };
     assert.throws(() => encodeArguments("f()", args), isRight, place);
   }
-  // What failed has left nothing behind.
+  // The failed calls have left no state in the shared writer.
   assert.deepEqual(encodeArguments("f()", { a: 1 }), encodeDocument(mapOf(["a", 1])));
 });
 
-test("encodeArguments() takes documents whose getters call it", () => {
+test("encodeArguments() is reentrant from the getters of a document", () => {
   const document = {
     a: 1,
     get b(): number {
@@ -91,7 +91,7 @@ test("encodeArguments() takes documents whose getters call it", () => {
   assert.deepEqual(encodeArguments("f()", document), wanted);
 });
 
-test("encodeArguments() refuses what is nested too deeply", () => {
+test("encodeArguments() rejects values that are nested too deeply", () => {
   let deep: object = {};
   for (let level = 0; level < 250; level++) deep = { deep };
   assert.throws(() => encodeArguments("f()", { deep }), /expected at most 200 levels$/);

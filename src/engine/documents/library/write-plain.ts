@@ -1,11 +1,11 @@
 /**
- * Plain JavaScript values as BSON, written straight into the bytes of a request. The request is one
- * document, with a field for each argument of the call:
+ * Encodes plain JavaScript values directly into a BSON request. The request is one document, with a
+ * field for each argument of the call:
  *
  *   encodeArguments("bucket.find()", { filter: { total: { $gt: 10 } }, limit: 5 })
  *
- * Fields that are undefined are left out of documents and updates. In conditions that would find
- * more than was meant, for all documents in the worst case, so there it is an error.
+ * Undefined fields are omitted from documents and updates. In a condition they are an error,
+ * because omitting them would match more documents than intended, possibly all.
  */
 import { isInt64 } from "../../../base/bigints.ts";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
@@ -15,7 +15,7 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
 import { knownValue, notKnown, tagOf } from "./known-values.ts";
 
-/** Arguments, and fields of arguments, that are conditions or have some. */
+/** The arguments and argument fields that contain conditions. */
 const conditions: ReadonlySet<string> = new Set([
   "filter",
   "pipeline",
@@ -23,10 +23,13 @@ const conditions: ReadonlySet<string> = new Set([
   "update.$pull",
 ]);
 
-/** Undefined while it is used: a getter of a document may call the database, too. */
+/**
+ * The reusable writer. It is undefined while in use, because a document's getter may call the
+ * database again.
+ */
 let free: ArgumentsWriter | undefined;
 
-/** The arguments in BSON; `call` is what errors name. */
+/** Encodes the arguments as BSON. `call` is the name of the call in error messages. */
 export function encodeArguments(call: string, args: object): Buffer {
   const writer = free ?? new ArgumentsWriter();
   free = undefined;
@@ -39,7 +42,7 @@ export function encodeArguments(call: string, args: object): Buffer {
 
 class ArgumentsWriter {
   readonly #writer = new BsonWriter();
-  /** The documents and arrays that are being written, and the names within them. */
+  /** The stack of documents and arrays that are being written. `#names` has their field names. */
   readonly #open: object[] = [];
   readonly #names: string[] = [];
   #call = "";
@@ -136,7 +139,7 @@ class ArgumentsWriter {
     this.#writer.end();
   }
 
-  /** Maps are for documents whose order matters and whose names are numbers. */
+  /** Writes a Map as a document. Unlike an object, a Map keeps the order of numeric field names. */
   #entries(map: ReadonlyMap<unknown, unknown>): void {
     for (const [name, value] of map) {
       if (typeof name !== "string") throw this.#refusal(undefined, name, "a Map with text as keys");
@@ -144,7 +147,10 @@ class ArgumentsWriter {
     }
   }
 
-  /** Others keep their places beside one that is undefined. */
+  /**
+   * Writes an array. An undefined element becomes null, so that later elements keep their
+   * positions.
+   */
   #array(name: string, array: readonly unknown[]): void {
     this.#writer.beginArray(name);
     for (let at = 0; at < array.length; at++) {
@@ -162,12 +168,17 @@ class ArgumentsWriter {
     return conditions.has(length === 0 ? name : `${this.#names[0]}.${name}`);
   }
 
-  /** For a field of what is written now; undefined: for that itself. */
+  /**
+   * Returns an error for a field of the current document, or for the document itself if `name` is
+   * undefined.
+   */
   #refusal(name: string | undefined, value: unknown, expected: string): CronosError {
     return invalidArgument(this.#place(name), value, expected);
   }
 
-  /** For an object that would say nothing as JSON. */
+  /**
+   * Returns an error that names the object's class, because its JSON form would be uninformative.
+   */
   #badObject(name: string | undefined, value: object): CronosError {
     const place = this.#place(name);
     const kind = tagOf(value) === "Date" ? "an invalid Date" : `a ${tagOf(value)}`;
@@ -188,7 +199,10 @@ class ArgumentsWriter {
 
 const storable = "text, a number, a date, bytes, an array or a plain object";
 
-/** Whether a value is an object of bson/types.ts; arrays and plain ones are to be looked at. */
+/**
+ * Distinguishes the classes of bson/types.ts from primitives and plain objects, which need further
+ * conversion.
+ */
 function isBson(value: unknown): value is BsonValue {
   if (typeof value !== "object" || value === null) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
