@@ -1,12 +1,13 @@
 /**
- * Keeps the vectors of indexes that are searched in memory, as the durable state has them.
+ * Caches the vectors of recently searched indexes in memory. The cached copy of an index, its
+ * image, reflects the durable state.
  *
  *   none ── a search ──> loading ── all rows are read ──> ready
- *                          └──────── too many ────────> off <──┘
+ *                          └──────── too large ───────> off <──┘
  *   any ── 10 minutes without a search ──> none
  *
- * Until an image is ready, and for what a transaction sees, searches read the rows. On a node that
- * follows there are no images: it does not hear of each write.
+ * Searches read the rows until the image is ready, and always in transactions. A follower has no
+ * images, because it is not notified of each write.
  */
 import type { Key } from "../../base/key.ts";
 import { VectorImage } from "../../models/documents/vector/vector-image.ts";
@@ -18,18 +19,18 @@ import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { SLICE_MS } from "./step-reader.ts";
 
-/** Memory for all images: 170,000 vectors of 384 dimensions. */
+/** The memory limit for all cached vectors, enough for 170,000 vectors of 384 dimensions. */
 const BYTES_MAX = 256 * 1024 * 1024;
 const IDLE_MS_MAX = 10 * 60 * 1000;
-/** Rows between two looks at the clock. */
+/** The number of rows to load between two checks of the clock. */
 const STEP_ROWS = 64;
 
 interface Entry {
-  /** Undefined: it is off. */
+  /** The cached vectors, or undefined if they exceeded the memory limit. */
   image: VectorImage | undefined;
-  /** Changes since the load began; undefined: it is over. */
+  /** The changes that arrived during loading, or undefined once loading has finished. */
   changes: VectorChange[] | undefined;
-  /** Monotonic ms. */
+  /** The monotonic time of the last search, in ms. */
   usedAt: number;
 }
 
@@ -39,7 +40,7 @@ export interface VectorImagesParts {
 }
 
 export class VectorImages {
-  /** No image has a change of a later log record than this one. */
+  /** The index of the newest log record whose changes the cache may contain. */
   changedAt = 0;
   readonly #parts: VectorImagesParts;
   readonly #entries = new Map<number, Entry>();
@@ -51,7 +52,7 @@ export class VectorImages {
     this.#parts = parts;
   }
 
-  /** From now on it hears of all writes. */
+  /** Enables the cache. From then on, changed() must be called for every write. */
   start(): void {
     this.#isOn = true;
   }
@@ -62,14 +63,16 @@ export class VectorImages {
     await Promise.all(this.#loads);
   }
 
-  /** Forgets everything. */
   clear(): void {
     this.#entries.clear();
     this.#timer?.cancel();
     this.#timer = undefined;
   }
 
-  /** The vectors of the durable state; undefined: they are not there yet, or too many. */
+  /**
+   * Returns the cached vectors of an index, or undefined if they are not loaded yet or are too
+   * large. The first call starts loading.
+   */
   blocksOf(indexId: number, dimensions: number): readonly VectorBlock[] | undefined {
     if (!this.#isOn) return undefined;
     const usedAt = this.#parts.clock.monotonic();
@@ -86,7 +89,7 @@ export class VectorImages {
     return entry.changes === undefined ? entry.image?.blocks() : undefined;
   }
 
-  /** To be called when the changes are durable, in their order. */
+  /** Applies changes to the cache. Must be called in commit order, when the changes are durable. */
   changed(changes: readonly VectorChange[]): void {
     this.changedAt = this.#parts.shard.lastIndex;
     for (const change of changes) {
@@ -127,7 +130,7 @@ export class VectorImages {
       entry.changes = undefined;
       for (const change of changes) this.#apply(entry, change);
     } catch {
-      // A row could not be read: the next search says which.
+      // A row could not be read. The next search reads the rows itself and reports the error.
       if (this.#entries.get(indexId) === entry) this.#entries.delete(indexId);
     } finally {
       snapshot.release();

@@ -6,11 +6,11 @@ import { workMeter } from "../../base/work-meter.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 
-/** Its time is the work that was done. */
+/** This clock advances with the amount of work done. */
 class WorkClock extends SimulatedClock {
   readonly #start = workMeter.done;
   #turnStart = workMeter.done;
-  /** The most work between two turns of the event loop. */
+  /** The largest amount of work done in one event loop tick. */
   longestTurn = 0;
 
   override soon(callback: () => void): void {
@@ -28,13 +28,13 @@ class WorkClock extends SimulatedClock {
   }
 }
 
-/** Takes `rounds` times as many steps as the field n says. */
+/** Returns an expression whose number of steps is `rounds` times the field n. */
 function long(rounds: number): unknown {
   const last = { $max: { $range: [0, "$n"] } };
   return { $sum: { $map: { input: { $range: [0, rounds] }, in: last } } };
 }
 
-test("maxTimeMS ends an expression wherever it stands", async () => {
+test("maxTimeMS interrupts an expression wherever it is used", async () => {
   const { engine, documents, session, insert } = await documentsDatabase(new WorkClock());
   await insert({ _id: 1, n: 100_000 });
   const endless = long(100_000);
@@ -62,7 +62,7 @@ test("maxTimeMS ends an expression wherever it stands", async () => {
   await engine.close();
 });
 
-test("an update with long expressions pauses, and loses no write of others", async () => {
+test("an update with long expressions pauses, and loses no concurrent write", async () => {
   const clock = new WorkClock();
   const { engine, documents, insert, update, find } = await documentsDatabase(clock);
   await insert({ _id: 1, n: 1_000, count: 0 }, { _id: 2, n: 1, count: 0 }, { _id: 3, n: 0 });
@@ -73,7 +73,7 @@ test("an update with long expressions pauses, and loses no write of others", asy
   const updating = update({ $expr: { $gt: [long(100), -1] }, n: { $gt: 0 } }, stages);
   const ended = updating.finally(() => (isRunning = false));
   let increments = 0;
-  // It never has the document to itself for long enough, and ends all the same.
+  // The update must finish even though the document keeps changing.
   for (; increments < 500; increments++) {
     if (!isRunning) break;
     await documents.update(other.context, { bucket: "b", ...increment, isMulti: false });
@@ -88,7 +88,7 @@ test("an update with long expressions pauses, and loses no write of others", asy
   await engine.close();
 });
 
-/** 50 ms. */
+/** This amount of work takes about 50 ms. */
 const TURN_WORK_MAX = 1_000_000;
 
 for (const [count, n] of [
@@ -146,7 +146,7 @@ test("maxTimeMS ends a validator and the expressions of $merge", async () => {
   await engine.close();
 });
 
-test("expressions that cannot pause have their limit", async () => {
+test("expressions that cannot pause have a work limit", async () => {
   const { engine, documents, session, insert, update } = await documentsDatabase();
   const all = { $range: [0, "$n"] };
   const slices = { $map: { input: { $range: [0, 1_000] }, in: { $slice: ["$$all", 1] } } };

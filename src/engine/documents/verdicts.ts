@@ -1,6 +1,7 @@
 /**
- * What a modification does with a document. An operation cannot pause, so expressions that take
- * long are evaluated between operations; their result counts if the document is still the same.
+ * Evaluates a write's filter and update for one document. An operation cannot pause, so slow
+ * expressions are evaluated between operations, and the result is used if the document has not
+ * changed meanwhile.
  */
 import type { Validator } from "../../models/documents/validator.ts";
 import { attempt, ATTEMPT_WORK, resumed, unfinished, withPauses } from "../../mql/pauses.ts";
@@ -9,26 +10,32 @@ import type { Selection } from "./selection.ts";
 import { CONTENDED_WORK, inTurns } from "./slow-values.ts";
 import type { PausingParts } from "./slow-values.ts";
 
-/** Changes by others after which a document counts as contended. */
+/** The number of concurrent changes after which a document counts as contended. */
 const UNCONTENDED_TRIES = 3;
-/** Work for the expressions of one operation. */
+/** The work units that the expressions of one operation may use. */
 export const PART_WORK = 4 * ATTEMPT_WORK;
 
-/** A document that matches. */
+/** A document that matches the write's filter. */
 export interface Match {
   readonly document: Buffer;
-  /** Present if the update was applied already; undefined in it: nothing changes. */
+  /**
+   * The result of the update, if it was already computed. `changed` is undefined if the update has
+   * no effect.
+   */
   readonly applied?: { readonly changed: ChangedDocument | undefined };
 }
 
 export interface Rules {
   readonly selection: Selection;
-  /** Absent: documents are deleted. */
+  /** The update to apply. If omitted, the documents are deleted. */
   readonly update?: Update | undefined;
   readonly validator?: Validator | undefined;
 }
 
-/** Without expressions and a validator, the update is applied later, as it never takes long. */
+/**
+ * Computes and validates the update of a matching document. An update without expressions or a
+ * validator is always fast, so it is deferred until the write.
+ */
 export function matchOf({ update, validator }: Rules, document: Buffer): Match {
   if (update === undefined || (!update.hasExpressions && !validator)) return { document };
   const changed = update.apply(document);
@@ -50,12 +57,15 @@ export class Verdicts<T> {
     this.#deadline = deadline;
   }
 
-  /** A document waits for finish(). */
+  /** Whether a slow evaluation is waiting for finish(). */
   get isWaiting(): boolean {
     return this.#slow !== undefined;
   }
 
-  /** `unfinished`: ask again after finish(). */
+  /**
+   * Evaluates a document. If the result is `unfinished`, the caller must await finish() and call
+   * again.
+   */
   of(document: Buffer, judge: Judge<T>): T | typeof unfinished {
     const known = this.#known;
     if (known?.document.equals(document) === true) {
@@ -69,7 +79,7 @@ export class Verdicts<T> {
     return verdict;
   }
 
-  /** Evaluates the document that waits, if there is one. `check` throws to end that. */
+  /** Completes the waiting evaluation, if any, with pauses. `check` can throw to abort it. */
   async finish(check: () => void): Promise<void> {
     if (this.#slow === undefined) return;
     const { document, judge } = this.#slow;

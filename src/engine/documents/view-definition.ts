@@ -1,6 +1,6 @@
 /**
- * What makes a bucket a view: a pipeline over another bucket, in place of documents. It is one of
- * the options that clients gave.
+ * A view is a bucket that has a pipeline over another bucket instead of documents. Its definition
+ * is stored among the bucket's client-supplied options.
  */
 import { isArray } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
@@ -12,7 +12,7 @@ export interface ViewDefinition {
   readonly pipeline: BsonArray;
 }
 
-/** Undefined: it is a bucket with documents. */
+/** Returns the bucket's view definition, or undefined if the bucket is not a view. */
 export function viewOf({ others }: Pick<BucketOptions, "others">): ViewDefinition | undefined {
   if (others === undefined) return undefined;
   const viewOn = others.get("viewOn");
@@ -20,7 +20,7 @@ export function viewOf({ others }: Pick<BucketOptions, "others">): ViewDefinitio
   return typeof viewOn === "string" && isArray(pipeline) ? { viewOn, pipeline } : undefined;
 }
 
-/** The error of what only buckets with documents can do. */
+/** Returns the error for an operation that views do not support. */
 export function isView(fullName: string): Error {
   const text = `Namespace ${fullName} is a view, not a collection`;
   return mqlError("CommandNotSupportedOnView", text);

@@ -18,7 +18,10 @@ function createView(
   documents.createBucket(session.context, name, { others });
 }
 
-/** "large" has the documents of "b" from a: 2 on, with a sum; "named" is a view on it. */
+/**
+ * The view "large" selects the documents of "b" with a >= 2 and adds a sum. "named" is a view on
+ * "large".
+ */
 async function databaseWithViews(): Promise<DocumentsDatabase> {
   const database = await documentsDatabase();
   await database.insert({ _id: 1, a: 1 }, { _id: 2, a: 2, tags: ["x", "y"] }, { _id: 3, a: 3 });
@@ -67,7 +70,7 @@ test("a view is a source for stages of other pipelines", async () => {
   await database.engine.close();
 });
 
-test("a view refuses what only buckets with documents can do", async () => {
+test("a view rejects operations that need stored documents", async () => {
   const database = await databaseWithViews();
   const { documents, session } = database;
   const bucket = "large";
@@ -100,7 +103,7 @@ test("a view refuses what only buckets with documents can do", async () => {
   await database.engine.close();
 });
 
-test("a view is only made with a pipeline that can be one", async () => {
+test("a view cannot be created with an unsuitable pipeline", async () => {
   const database = await databaseWithViews();
   const create =
     (name: string, on: string, ...stages: readonly Fields[]) =>
@@ -112,7 +115,7 @@ test("a view is only made with a pipeline that can be one", async () => {
   assert.throws(create("v", "v"), isCode(5));
   create("v", "later")();
   assert.throws(create("later", "v"), isCode(5));
-  // Joins are not followed until they are done.
+  // Views that a join refers to are not resolved until the join runs.
   create("w", "b", { $lookup: { from: "w", pipeline: [], as: "w" } })();
   await assert.rejects(database.find({}, "w"), isCode(165));
   await database.engine.close();
@@ -124,7 +127,7 @@ test("distinct on a view can pause inside of a large value", async (t) => {
   t.after(() => database.engine.close());
   await database.insert({ v: { list: Array.from({ length: 40_000 }, (_, at) => at) } });
   createView(database, "all", { on: "b", stages: [] });
-  // The reader looks at the clock wherever it can pause.
+  // The reader checks the clock at every point where it can pause.
   const monotonic = clock.monotonic.bind(clock);
   let last = workMeter.done;
   let most = 0;

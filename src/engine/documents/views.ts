@@ -1,6 +1,6 @@
 /**
- * Reading views. What Buckets.find() refuses because it is a view is done as an aggregation over
- * the bucket behind it, so requests for other buckets never ask whether theirs is one.
+ * Reads views. When Buckets.find() rejects a view, the request is retried as an aggregation over
+ * the underlying bucket. Requests for ordinary buckets therefore need no extra check.
  */
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -22,21 +22,24 @@ import { afterwards } from "./soon.ts";
 import { viewOf } from "./view-definition.ts";
 import type { ViewDefinition } from "./view-definition.ts";
 
-/** Views on views, as in MongoDB. */
+/** The maximum nesting depth of views, as in MongoDB. */
 export const VIEW_DEPTH_MAX = 20;
-/** Documents that are taken from a view at a time to be counted or compared. */
+/** The limits on one batch that is read from a view's cursor. */
 const BATCH_DOCUMENTS = 1000;
 const BATCH_BYTES = 1024 * 1024;
 
 const simple: BsonDocument = new Map([["locale", "simple"]]);
 
-/** What is behind a bucket, which may be a view. */
+/** The result of resolving a bucket name through any views. */
 export interface Source {
-  /** With documents; undefined: there is none of this name. */
+  /** The bucket that stores the documents, or undefined if it does not exist. */
   readonly bucket: Bucket | undefined;
-  /** The pipelines of all views on the way, the innermost first; undefined: it is no view. */
+  /**
+   * The concatenated pipelines of all views, innermost first, or undefined if the name is not a
+   * view.
+   */
   readonly pipeline: BsonArray | undefined;
-  /** That of the outermost view. */
+  /** The collation of the outermost view. */
   readonly collation: BsonDocument | undefined;
 }
 
@@ -63,7 +66,7 @@ export function tooDeep(): Error {
   return mqlError("ViewDepthLimitExceeded", text);
 }
 
-/** The request for what is behind a view. */
+/** Rewrites a request on a view into a request on the underlying bucket. */
 export function withoutView(
   request: AggregateRequest,
   { pipeline, collation }: Source,
@@ -82,7 +85,7 @@ export function isRefusedView(error: unknown): boolean {
   return mongoCodeOf(error) === mongoCodes.CommandNotSupportedOnView;
 }
 
-/** A find as an aggregation. */
+/** Converts a find request to an aggregation, and appends the stages in `last`. */
 export function aggregationOf(request: FindRequest, last: BsonArray = []): AggregateRequest {
   const { filter, sort, projection, skip, limit, hint, ...rest } = request;
   const isNatural = sort?.has("$natural") === true;
@@ -100,7 +103,7 @@ export function aggregationOf(request: FindRequest, last: BsonArray = []): Aggre
   return { ...rest, hint: isNatural ? sort : hint, pipeline: [...pipeline, ...last] };
 }
 
-/** How many documents a find would have. */
+/** Returns an aggregation that counts the results of a find request. */
 export function countRequest({ projection: _, ...request }: FindRequest): AggregateRequest {
   return aggregationOf(request, [new Map([["$count", "n"]])]);
 }
@@ -111,7 +114,7 @@ export function countIn(cursor: DocumentCursor): MaybePromise<number> {
   return afterwards(eachOf(cursor, add), () => count);
 }
 
-/** Hands over all documents of a cursor, and closes it. */
+/** Passes every document of a cursor to `take`, and closes the cursor. */
 function eachOf(cursor: DocumentCursor, take: (document: Buffer) => void): MaybePromise<void> {
   let isWaiting = false;
   try {
@@ -144,7 +147,9 @@ async function readOn(
   }
 }
 
-/** Throws unless the pipeline is one for views, and the view is not, in the end, on itself. */
+/**
+ * Throws if the pipeline has a stage that views do not allow, or if the view would form a cycle.
+ */
 export function checkView(
   { viewOn, pipeline }: ViewDefinition,
   { fullName, isBehind }: { readonly fullName: string; readonly isBehind: (on: string) => boolean },

@@ -4,7 +4,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { WritePace } from "./write-pace.ts";
 
-test("a long write waits for what it has written, with every second slice", async () => {
+test("a long write waits for durability after every second slice", async () => {
   const waits: string[] = [];
   const wait = (what: string) => async (): Promise<void> => void waits.push(what);
   const longWrites = { checkTime: () => {} };

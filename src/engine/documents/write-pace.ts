@@ -1,12 +1,12 @@
 /**
- * The pace of writes that take many operations. The next record holds everything that was written
- * since the last one, and every writer waits until it is on disk: so a long write waits, too,
- * before it has added much.
+ * Throttles writes that take many operations. A log record holds everything written since the
+ * previous record, and all writers wait for its fsync. A long write therefore waits for the disk
+ * regularly, which keeps records small and other writers fast.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 
-/** Slices of work between two waits: each writes for a few milliseconds. */
+/** The number of time slices between two waits for the disk. */
 const SLICES = 2;
 
 export class WritePace {
@@ -19,13 +19,13 @@ export class WritePace {
     this.#clock = clock;
   }
 
-  /** To be awaited between slices; rejects if what was written is lost. */
+  /** Must be awaited between time slices. Rejects if earlier writes failed to become durable. */
   async next(): Promise<void> {
     if (++this.#slices % SLICES === 0) await this.#shard.tipDurable();
     await this.turn();
   }
 
-  /** The same after a slice that has written almost nothing: it does not wait for the disk. */
+  /** Like next(), but never waits for durability. It suits slices that wrote almost nothing. */
   async turn(): Promise<void> {
     await new Promise<void>((resolve) => this.#clock.soon(resolve));
     this.#shard.longWrites.checkTime();

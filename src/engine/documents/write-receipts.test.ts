@@ -15,7 +15,7 @@ const once = { session: writeSession("s"), number: 1n, statement: 0, mayBeDone: 
 const increase = { bucket, update: documentOf({ $inc: { a: 1 } }), isMulti: false, once };
 const shown = (document: Buffer | undefined): unknown => document && plain(readDocument(document));
 
-test("an update that is named twice is done once, and has one result", async () => {
+test("a retried update is applied once, and returns the same result", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await insert({ _id: 1, a: 0 });
   const request = { ...increase, filter: documentOf({ _id: 1 }) };
@@ -26,7 +26,7 @@ test("an update that is named twice is done once, and has one result", async () 
     isRepeated: true,
   });
   assert.deepEqual(await find(), [{ _id: 1, a: 1 }]);
-  // Another number is another write, and the end of this one.
+  // A new number identifies a new write, and invalidates the previous receipt.
   await documents.update(session.context, { ...request, once: { ...once, number: 2n } });
   assert.deepEqual(await find(), [{ _id: 1, a: 2 }]);
   assert.throws(() => documents.update(session.context, request), isCode(225));
@@ -35,7 +35,7 @@ test("an update that is named twice is done once, and has one result", async () 
   await engine.close();
 });
 
-test("an upsert and a delete, too; what did nothing is tried again", async () => {
+test("a retried upsert or delete is applied once, and a write without effect runs again", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   const request = { ...increase, filter: documentOf({ a: 5 }), isUpsert: true };
   const first = await documents.update(session.context, request);
@@ -54,7 +54,7 @@ test("an upsert and a delete, too; what did nothing is tried again", async () =>
   await engine.close();
 });
 
-test("findAndModify() has the document of the first time again", async () => {
+test("a retried findAndModify() returns the original document", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert({ _id: 1, a: 0 });
   let number = 0n;
@@ -80,7 +80,7 @@ test("findAndModify() has the document of the first time again", async () => {
   await engine.close();
 });
 
-test("findAndModify() of a document that fills the operation has it again, too", async () => {
+test("a retried findAndModify() also returns a document that fills a whole operation", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   const rest = encoded({ _id: 1, a: 0, text: "" }).length;
   await insert({ _id: 1, a: 0, text: "x".repeat(DOCUMENT_BYTES_MAX - rest) });
@@ -93,7 +93,7 @@ test("findAndModify() of a document that fills the operation has it again, too",
   await engine.close();
 });
 
-test("an update that looks for its document in many turns is done once", async () => {
+test("a retried update that scans for many time slices is applied once", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase(new TickingClock());
   await insert(...numbered(3_000, (id) => ({ b: id, a: 0 })));
   const request = { ...increase, filter: documentOf({ b: 2_999 }) };
@@ -105,7 +105,7 @@ test("an update that looks for its document in many turns is done once", async (
   await engine.close();
 });
 
-test("an insert goes on where it was, and tries again what has failed", async () => {
+test("a retried insert skips inserted documents, and retries failed ones", async () => {
   const { engine, documents, session, find, remove } = await documentsDatabase();
   const rows = [0, 1, 1, 2, 3].map((_id) => encoded({ _id }));
   const request = { bucket, documents: rows, once, isOrdered: false };
@@ -128,7 +128,7 @@ test("an insert goes on where it was, and tries again what has failed", async ()
   await engine.close();
 });
 
-test("what was done is forgotten with its session, or half an hour later", async () => {
+test("receipts are deleted with their session, or after half an hour", async () => {
   const clock = new SimulatedClock();
   const { engine, documents, session } = await documentsDatabase(clock);
   const request = { bucket, documents: [encoded({})], once };

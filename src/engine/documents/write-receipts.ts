@@ -1,6 +1,6 @@
 /**
- * Writes that are done once, however often they are asked for: what they did is stored with them,
- * and is the result of the next one with the same name.
+ * Makes retryable writes idempotent. Each write stores a receipt with its result, and a retry with
+ * the same identity returns that result instead of writing again.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -23,7 +23,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { InsertRequest, Once } from "./documents-api.ts";
 
-/** Sessions that are forgotten in one operation. */
+/** The maximum number of sessions whose receipts are deleted in one operation. */
 const DROPPED_MAX = 100;
 
 type Change = "insert" | "update" | "delete" | "findAndModify";
@@ -33,7 +33,7 @@ export class WriteReceipts {
   readonly #onFirst: () => void;
   #isKeeping = false;
 
-  /** `onFirst` is called when there is something to prune. */
+  /** `onFirst` is called when the first receipt is stored, so that pruning can be scheduled. */
   constructor(shard: Shard, onFirst: () => void) {
     this.#shard = shard;
     this.#onFirst = onFirst;
@@ -43,12 +43,14 @@ export class WriteReceipts {
     this.#isKeeping = hasReceipts(tip);
   }
 
-  /** Whether prune() may have something to do. */
+  /** Whether any receipts may be stored. */
   get isKeeping(): boolean {
     return this.#isKeeping;
   }
 
-  /** What a change of one document did; undefined: it is to be done. */
+  /**
+   * Returns the receipt of a single-document write, or undefined if the write has not been applied.
+   */
   find(context: CallContext, what: Change, once: Once | undefined): Receipt | undefined {
     if (once?.mayBeDone !== true) return undefined;
     const receipt = context.write((tx) => findReceipt(tx, once));
@@ -56,7 +58,10 @@ export class WriteReceipts {
     return receipt;
   }
 
-  /** What an insert has done before: how many documents, by the place of the first. */
+  /**
+   * Returns the batches that earlier attempts of an insert wrote, as a map from start position to
+   * document count.
+   */
   inserted(context: CallContext, request: InsertRequest): ReadonlyMap<number, number> {
     const { once, documents, positions } = request;
     if (once?.mayBeDone !== true) return nothing;
@@ -76,13 +81,13 @@ export class WriteReceipts {
     this.#keeps(tx);
   }
 
-  /** For a bucket that moves here. */
+  /** Stores a receipt of a bucket that is moving to this shard. */
   adopt(tx: Transaction, key: Key, row: Buffer): void {
     adoptReceipt(tx, key, row);
     this.#keeps(tx);
   }
 
-  /** To be called last in the operation. */
+  /** Stores the receipt of a single-document write. Must be the last step of the operation. */
   putWritten(tx: Transaction, name: WriteName, written: Written): void {
     if (!putWritten(tx, name, written)) {
       tx.onApplied(() => this.#putApart(name, written.answer as Buffer));
@@ -90,12 +95,15 @@ export class WriteReceipts {
     this.#keeps(tx);
   }
 
-  /** Follows its write at once, in a record of its own: only a crash can come between them. */
+  /**
+   * Stores a reply that was too large for the write's operation. It follows immediately in a
+   * separate record, so only a crash can separate the two.
+   */
   #putApart(name: WriteName, document: Buffer): void {
     try {
       this.#shard.run((tx) => putApart(tx, name, document));
     } catch (error) {
-      // The write is done: only its answer cannot be given again.
+      // The write has succeeded. A retry will only be unable to return its document.
       if (!isCronosError(error)) throw error;
     }
   }
@@ -108,7 +116,7 @@ export class WriteReceipts {
     });
   }
 
-  /** Forgets what was done in sessions. What fails is left to prune(). */
+  /** Deletes the receipts of these sessions. If that fails, prune() deletes them later. */
   async drop(sessions: readonly Key[]): Promise<void> {
     if (!this.#isKeeping) return;
     try {
@@ -121,7 +129,7 @@ export class WriteReceipts {
     }
   }
 
-  /** Deletes what is old, in parts. */
+  /** Deletes expired receipts in batches. */
   async prune(isClosed: () => boolean): Promise<void> {
     let next: Key | undefined;
     do {

@@ -46,7 +46,7 @@ test("$out that fails leaves everything as it was", async () => {
   await engine.close();
 });
 
-test("$out is a change of its collection for those who watch", async () => {
+test("change feeds report $out as a change of its collection", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
   await insert({ _id: 1 });
   await documents.createBucket(session.context, "out");
@@ -63,7 +63,7 @@ test("$out is a change of its collection for those who watch", async () => {
   await engine.close();
 });
 
-test("$out gives indexes that are being built to the new collection, ready", async () => {
+test("$out completes unfinished indexes in the new collection", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase(
     new TickingClock(),
   );

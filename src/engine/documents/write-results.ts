@@ -1,7 +1,7 @@
 /**
- * $out and $merge: where the documents of an aggregation go. $out fills a bucket beside the
- * one that it replaces, so that readers see the old documents or the new ones. $merge writes in
- * parts, as an update of many documents does.
+ * Implements $out and $merge. $out fills a temporary bucket and then renames it, so readers see
+ * either the old documents or the new ones. $merge writes in parts, like an update of many
+ * documents.
  */
 import { toCronosError } from "../../base/errors.ts";
 import { workMeter } from "../../base/work-meter.ts";
@@ -36,7 +36,7 @@ import type { StepReader } from "./step-reader.ts";
 import type { UpdateParts } from "./update-documents.ts";
 import { PART_WORK, Verdicts } from "./verdicts.ts";
 
-/** Documents of one operation. */
+/** The limits on the number and size of the documents that one operation writes. */
 const PART_DOCUMENTS = 200;
 const PART_BYTES = 1024 * 1024;
 const DROP_RETRY_MS = 500;
@@ -47,13 +47,16 @@ export interface Results {
   readonly environment: QueryContext;
   readonly skipsValidator: boolean | undefined;
   readonly newIds?: NewIds | undefined;
-  /** In monotonic time. */
+  /** The deadline on the monotonic clock, if any. */
   readonly deadline: number | undefined;
 }
 
 const noDocuments: DocumentCursor = { isExhausted: true, next: () => [], close: () => {} };
 
-/** A refusal is thrown at once, because a synchronous transaction cannot await it. */
+/**
+ * Writes the results of a pipeline to its target. In a transaction it throws synchronously, because
+ * a synchronous transaction cannot await a rejection.
+ */
 export function writeResults(
   parts: UpdateParts,
   context: CallContext,
@@ -85,12 +88,12 @@ export function writeResults(
 }
 
 interface ResultWriter {
-  /** Whether it has written results that abort() cannot take back. */
+  /** Whether the writer has committed results that abort() cannot undo. */
   readonly hasCommitted?: boolean;
   begin(): void;
   write(documents: readonly Buffer[]): Promise<void>;
   end(): void;
-  /** Takes back what nobody should see, after an error. */
+  /** Discards unfinished results after an error. */
   abort(): void;
 }
 
@@ -125,11 +128,11 @@ interface Target extends Omit<Results, "reader" | "end"> {
   readonly namespace: SessionNamespace;
 }
 
-/** In the options of a bucket that $out is filling. */
+/** The option that marks a temporary bucket of $out. */
 const temporary: BsonDocument = new Map([["temp", true]]);
 const temporaryName = "tmp.out.";
 
-/** Drops what $out had begun when the database was stopped. */
+/** Drops the temporary buckets that $out left behind when the database stopped. */
 export function dropUnfinished({ shard, buckets, warn }: LeftoverParts): void {
   const isLeft = ({ name, settings }: Bucket): boolean => {
     return name.startsWith(temporaryName) && settings.others?.get("temp") === true;
@@ -170,11 +173,11 @@ class OutWriter implements ResultWriter {
       const name = `${temporaryName}${takeId(tx)}`;
       this.#filled = name;
       this.#settings = old?.settings ?? defaultSettings;
-      // With the other options, so that a capped bucket is filled as one.
+      // Keep the target's other options, so that a capped bucket is also capped while it is filled.
       const others = new Map([...(this.#settings.others ?? []), ...temporary]);
       const settings = { ...this.#settings, others };
       const bucket = buckets.create(tx, namespace, { name, settings });
-      // All entries are written from the first document on: there is nothing left to build.
+      // The new bucket is empty and every insert maintains its indexes, so they need no build.
       const indexes = old?.indexes.map((index) => {
         return { ...(index.state === "failed" ? index : built(index, "ready")), id: takeId(tx) };
       });
@@ -223,7 +226,8 @@ class OutWriter implements ResultWriter {
     const { parts, namespace } = this.#target;
     const drop = (tx: Transaction): void => parts.buckets.drop(tx, namespace, this.#find(tx));
     parts.shard.execute(drop).catch((error: unknown) => {
-      // The shard takes no writes for now. After a restart, dropUnfinished() drops the bucket.
+      // Retry if the shard is temporarily refusing writes. After a restart, dropUnfinished() drops
+      // the bucket.
       if (toCronosError(error).kind !== "retry") return;
       parts.clock.after(DROP_RETRY_MS, () => this.#dropFilled());
     });
@@ -315,14 +319,14 @@ class MergeWriter implements ResultWriter {
     });
   }
 
-  /** False: the document waits for its verdict. */
+  /** Merges one document. Returns false if a slow expression must be evaluated first. */
   #merge(tx: Transaction, source: Source, { bucket, writer }: Destination): boolean {
     const { environment, skipsValidator } = this.#target;
     const filter = this.#filterFor(source.document);
     const selection = new Selection(bucket, { filter, limit: 1 }, environment);
     let old: Buffer | undefined;
     for (const each of selection.documents(tx)) if (each !== undefined) old = each;
-    // "fail" is an insert, which finds that there is a document already.
+    // whenMatched: "fail" is implemented as an insert, which fails with a duplicate key.
     const replaced = this.#argument.get("whenMatched") === "fail" ? undefined : old;
     const merged = source.verdicts.of(old ?? noMatch, () => {
       const result = old ? this.#matched(old, source, selection) : this.#notMatched(source);
@@ -385,7 +389,7 @@ class MergeWriter implements ResultWriter {
     return { document: encodeDocument(merged) };
   }
 
-  /** Values of the stage's own `let`, for one document. */
+  /** Evaluates the stage's `let` variables for one document. */
   #variables(document: Buffer): Readonly<Record<string, BsonValue>> {
     const given = this.#argument.get("let");
     if (!isDocument(given)) return {};
@@ -405,7 +409,7 @@ const changedId =
 
 const noMatch = Buffer.alloc(0);
 
-/** What is written for a document of the pipeline; undefined: nothing. */
+/** The document to write for one result of the pipeline, or undefined to write nothing. */
 type Merged = (Pick<ChangedDocument, "document"> & Partial<ChangedDocument>) | undefined;
 
 interface Destination {
@@ -414,7 +418,7 @@ interface Destination {
 }
 
 interface Source {
-  /** As the pipeline made it, perhaps without an _id. */
+  /** The document as the pipeline produced it, possibly without an _id. */
   readonly given: Buffer;
   readonly document: Buffer;
   readonly verdicts: Verdicts<Merged>;

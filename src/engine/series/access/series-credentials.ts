@@ -1,5 +1,5 @@
 /**
- * The credentials of a request, in the forms that clients of 1.x and 1.8 send:
+ * Parses the credentials of a request, in the forms that InfluxDB 1.x clients send:
  *
  *   ?u=name&p=password
  *   Authorization: Basic base64(name:password)
@@ -9,14 +9,17 @@
 import { binary } from "../../auth/binary.ts";
 import { loginTokenIn, userOfToken } from "../../auth/login-header.ts";
 
-/** Names and passwords are binary. "none": nothing was brought that can be read. */
+/**
+ * Parsed credentials. Names and passwords are binary strings. "none" means that the credentials are
+ * missing or malformed.
+ */
 export type SeriesCredentials =
   | { readonly kind: "none" }
   | { readonly kind: "password"; readonly name: string; readonly password: string }
   | { readonly kind: "login"; readonly name: string; readonly token: string }
   | { readonly kind: "key"; readonly key: string };
 
-/** Reads them from the parameters of the URL, which come first, and the header. */
+/** Reads credentials from the URL's parameters, or otherwise from the Authorization header. */
 export function seriesCredentials(
   parameters: ReadonlyMap<string, string>,
   header: string | undefined,

@@ -5,7 +5,7 @@ import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { openSeriesModels } from "../state/series-models.ts";
 import { SeriesKeys } from "./series-keys.ts";
 
-test("SeriesKeys: a key is told once, found by its text, and gone when dropped", async () => {
+test("SeriesKeys returns a new key once, and finds it until it is dropped", async () => {
   const { shard, clock } = await openTestShard();
   const models = openSeriesModels(shard, { clock, onError: () => assert.fail() });
   await shard.execute((tx) => models.catalog.createDatabase(tx, "db"));
@@ -35,7 +35,7 @@ test("SeriesKeys: a key is told once, found by its text, and gone when dropped",
   await shard.close();
 });
 
-test("SeriesKeys says what is wrong", async () => {
+test("SeriesKeys explains invalid requests", async () => {
   const { shard, clock } = await openTestShard();
   const models = openSeriesModels(shard, { clock, onError: () => assert.fail() });
   await shard.execute((tx) => models.catalog.createDatabase(tx, "db"));

@@ -13,7 +13,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { ApiKeyContent } from "../state/definition-contents.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
-/** How every key starts, so that one that leaked is recognized. */
+/** The prefix of every key, which makes a leaked key recognizable. */
 const KEY_MARK = "cronos_";
 const SECRET_BYTES = 32;
 
@@ -21,32 +21,32 @@ export interface NewApiKey {
   readonly name: string;
   readonly database: string;
   readonly access: "READ" | "WRITE";
-  /** Regular expression (RE2) of the measurements that the key may access; absent: all. */
+  /** An RE2 pattern of the measurements that the key may access. If omitted, it may access all. */
   readonly pattern?: string;
 }
 
-/** What is shown of a key after its creation. */
+/** The listed properties of a key, which exclude its secret. */
 export interface ApiKeyInfo {
   readonly name: string;
   readonly access: "READ" | "WRITE";
   readonly pattern?: string;
-  /** ms since 1970. */
+  /** The creation time in Unix ms. */
   readonly created: number;
 }
 
-/** Which measurements a key is good for. */
+/** Matches the measurements that a key may access. */
 export interface MeasurementPattern {
   readonly source: string;
   matches(measurement: string): boolean;
 }
 
-/** A key that a client has sent. */
+/** A stored API key that matches the secret that a client sent. */
 export interface ShownKey {
   readonly name: string;
   readonly databaseId: number;
   readonly access: "READ" | "WRITE";
   readonly pattern: MeasurementPattern | undefined;
-  /** Whether it was not dropped meanwhile. */
+  /** Returns false once the key has been dropped. */
   isValid(): boolean;
 }
 
@@ -55,7 +55,10 @@ export class SeriesKeys {
   readonly #random: Random;
   readonly #catalog: SeriesModels["catalog"];
   readonly #keys: Definitions<ApiKeyContent>;
-  /** By hash; of the version of the definitions that it was made of. */
+  /**
+   * A cache of the keys by hash. It is valid while `#version` equals the version of the
+   * definitions.
+   */
   #known = new Map<string, ShownKey>();
   #version = -1;
   readonly #listeners = new Set<() => void>();
@@ -71,7 +74,10 @@ export class SeriesKeys {
     this.#keys = options.models.apiKeys;
   }
 
-  /** Creates a key and resolves with it once it is durable. A name is good for one key. */
+  /**
+   * Creates a key, and resolves with its secret when it is durable. Names are unique within a
+   * database.
+   */
   async create({ name, database, access, pattern }: NewApiKey): Promise<string> {
     if (pattern !== undefined) measurementPattern(pattern);
     const secret = Buffer.from(this.#random.bytes(SECRET_BYTES)).toString("base64url");
@@ -92,7 +98,7 @@ export class SeriesKeys {
     return key;
   }
 
-  /** In the order in which they were made. */
+  /** Lists the keys of a database in creation order. */
   list(database: string): readonly ApiKeyInfo[] {
     const { id } = this.#catalog.needDatabase(database);
     return this.#keys.list(id).map(({ name, content: { access, pattern, created } }) => {
@@ -100,7 +106,7 @@ export class SeriesKeys {
     });
   }
 
-  /** Resolves once it is durable; the key is denied at once. */
+  /** Revokes a key immediately, and resolves when that is durable. */
   async drop(database: string, name: string): Promise<void> {
     await this.#shard.execute((tx) => {
       const { id } = this.#catalog.needDatabase(database);
@@ -110,16 +116,16 @@ export class SeriesKeys {
     for (const listener of this.#listeners) listener();
   }
 
-  /** Reports when a key was dropped; the function returned ends it. */
+  /** Calls `listener` whenever a key is dropped. Returns a function that unsubscribes. */
   onDropped(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** The stored key that matches; undefined: there is none. */
+  /** Returns the stored key for a secret, or undefined if there is none. */
   find(key: string): ShownKey | undefined {
     if (this.#version !== this.#keys.version) this.#readAll();
-    // Hashes are looked up, not keys: so the time of a look-up reveals nothing about a key.
+    // The lookup uses the hash, so its timing reveals nothing about the secret.
     return this.#known.get(hashOf(key));
   }
 

@@ -1,6 +1,7 @@
 /**
- * The sender of a request on time series: a user, or the holder of an API key. Rights are looked up
- * for each request, so a change takes effect at once, also for open streams.
+ * A principal is the sender of a time-series request: a user, or the holder of an API key.
+ * Permissions are looked up at each check, so changes take effect immediately, also for open
+ * streams.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
@@ -8,23 +9,23 @@ import type { MeasurementPattern, ShownKey } from "./series-keys.ts";
 import type { Account } from "../../auth/users.ts";
 
 export interface SeriesPrincipal {
-  /** No other user or key has it. */
+  /** An identifier that is unique among all users and API keys. */
   readonly id: string;
-  /** As messages name it. */
+  /** The principal's name in messages. */
   readonly label: string;
-  /** As the text of 1.x about writing names it. */
+  /** The principal's name in InfluxDB 1.x's error for an unauthorized write. */
   readonly writerLabel: string;
   readonly isAdmin: boolean;
-  /** Absent: the holder of an API key, who reads or writes points and changes nothing. */
+  /** The user's account. It is absent for an API key, which can only read or write points. */
   readonly account?: Account;
-  /** Absent: a user. */
+  /** The API key. It is absent for a user. */
   readonly key?: ShownKey;
   may(privilege: "READ" | "WRITE", database: SeriesDatabase): boolean;
-  /** undefined: all measurements of the database. */
+  /** The measurements that the principal may access, or undefined for all measurements. */
   readonly pattern: MeasurementPattern | undefined;
 }
 
-/** A principal holds no permissions: it reads them from the account at each check. */
+/** Principals can be cached, because they read the account's permissions at each check. */
 const principals = new WeakMap<Account, SeriesPrincipal>();
 
 export function userPrincipal(account: Account): SeriesPrincipal {

@@ -11,7 +11,7 @@ function needs(text: string): string {
     .join(", ");
 }
 
-test("requirementsOf tells what 1.x asks for", () => {
+test("requirementsOf returns the privileges that InfluxDB 1.x requires", () => {
   const cases: readonly (readonly [string, string])[] = [
     ["SHOW DATABASES", ""],
     ["SELECT v FROM m", "READ"],
@@ -43,7 +43,7 @@ test("requirementsOf tells what 1.x asks for", () => {
   for (const [text, expected] of cases) assert.equal(needs(text), expected, text);
 });
 
-test("requirementsOf: a continuous query needs what it reads and writes", () => {
+test("requirementsOf: a continuous query needs access to its sources and its target", () => {
   const query = (into: string, from: string): string => {
     const select = `SELECT mean(v) INTO ${into} FROM ${from} GROUP BY time(1m)`;
     return needs(`CREATE CONTINUOUS QUERY c ON h BEGIN ${select} END`);
@@ -52,7 +52,7 @@ test("requirementsOf: a continuous query needs what it reads and writes", () => 
   assert.equal(query("h2..k", "h3..m"), "READ h, READ h3, WRITE h2");
 });
 
-test("measurementsRead tells them where a statement names them all", () => {
+test("measurementsRead returns measurements only if the statement names all of them", () => {
   const names = (text: string): string | undefined => {
     const [statement] = parseQuery(text);
     assert.ok(statement !== undefined);

@@ -1,16 +1,17 @@
 /**
- * The privileges that a statement needs, as in 1.x. Two rules are stricter: a continuous query
- * needs READ on its sources and WRITE on its target, and cardinalities need READ.
+ * Determines the privileges that a statement needs, as in InfluxDB 1.x. Two rules are stricter: a
+ * continuous query needs READ on its sources and WRITE on its target, and cardinality statements
+ * need READ.
  */
 import { unreachable } from "../../../base/assert.ts";
 import type { Measurement, SelectStatement, Source, Statement } from "../../../influxql/ast.ts";
 
-/** "admin", or a privilege on a database; "" is the database of the request. */
+/** Either "admin", or a privilege on a database. The database "" means the request's database. */
 export type Requirement =
   | "admin"
   | { readonly privilege: "READ" | "WRITE"; readonly database: string };
 
-/** In the order in which they are checked. */
+/** Returns the privileges that a statement needs, in the order in which they are checked. */
 export function requirementsOf(statement: Statement): readonly Requirement[] {
   switch (statement.kind) {
     case "select":
@@ -47,12 +48,15 @@ export function requirementsOf(statement: Statement): readonly Requirement[] {
       return [read(database), ...named.map((source) => read(source.database))];
     }
     default:
-      // Includes any new statement, so that it is not open to all by oversight.
+      // This includes statements added in the future, so that none is unprotected by accident.
       return ["admin"];
   }
 }
 
-/** The databases that statements are about; undefined: one of them is for administrators. */
+/**
+ * Returns the databases that the statements access, or undefined if any statement needs an
+ * administrator.
+ */
 export function databasesOf(
   statements: readonly Statement[],
   given: string,
@@ -65,7 +69,10 @@ export function databasesOf(
   return [...databases];
 }
 
-/** The measurements that a statement reads; undefined: it does not say, or reads more. */
+/**
+ * Returns the measurements that a statement reads, or undefined if it is not limited to the
+ * measurements that it names.
+ */
 export function measurementsRead(statement: Statement): readonly Measurement[] | undefined {
   switch (statement.kind) {
     case "select":

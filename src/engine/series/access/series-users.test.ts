@@ -15,7 +15,7 @@ async function setUp() {
   return { shard, catalog, users, series: new SeriesUsers(users, catalog) };
 }
 
-test("SeriesUsers: the same user twice is fine, another one of the name is not", async () => {
+test("SeriesUsers: creating a user again succeeds only with the same properties", async () => {
   const { shard, users, series } = await setUp();
   const ann = { name: "änn", password: "ü", isAdmin: false };
   await series.create(ann);
@@ -41,7 +41,7 @@ test("SeriesUsers: the same user twice is fine, another one of the name is not",
   await shard.close();
 });
 
-test("SeriesUsers: a grant replaces the one before, a revoke takes its part", async () => {
+test("SeriesUsers: a grant replaces the previous one, and a revoke removes one privilege", async () => {
   const { shard, series } = await setUp();
   await series.create({ name: "bob", password: "x", isAdmin: false });
   const shown = (): string =>
@@ -72,7 +72,7 @@ test("SeriesUsers: a grant replaces the one before, a revoke takes its part", as
   await shard.close();
 });
 
-test("SeriesUsers: a database made anew under an old name has no grants", async () => {
+test("SeriesUsers: a recreated database has no grants", async () => {
   const { shard, catalog, series } = await setUp();
   await series.create({ name: "bob", password: "x", isAdmin: false });
   await series.grant({ user: "bob", database: "b", privilege: "READ" });
@@ -82,7 +82,7 @@ test("SeriesUsers: a database made anew under an old name has no grants", async 
   await shard.close();
 });
 
-test("SeriesUsers: a user with rules of the ACL is changed and deleted there", async () => {
+test("SeriesUsers: a user with ACL rules must be changed and deleted with ACL commands", async () => {
   const { shard, users, series } = await setUp();
   const names = { isCommand: () => true, isCategory: () => true };
   await users.change("root", ["on", ">x", "+@all"], names);

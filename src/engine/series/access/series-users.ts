@@ -1,17 +1,16 @@
 /**
- * Users as the statements of InfluxQL know them: CREATE USER, GRANT and the rest. They are the same
- * users as those of the ACL (users.ts); here belong those that have a part `series`.
+ * Implements InfluxQL's user statements. InfluxQL users are the ACL users (users.ts) whose state
+ * has a `series` section.
  *
- *   CREATE USER   a new user that is on, with a password and no rule of the ACL
- *   GRANT         gives any user the part, also those of ACL SETUSER
- *   DROP USER     deletes a user that has nothing besides
+ *   CREATE USER   creates an enabled user with a password and no ACL rules
+ *   GRANT         adds the section to any user, including users from ACL SETUSER
+ *   DROP USER     deletes a user that has no other permissions
  *
- * For a user with rules of ACL SETUSER, DROP USER and SET PASSWORD are errors that name the command
- * of the ACL to use.
+ * If a user has rules from ACL SETUSER, DROP USER and SET PASSWORD fail with an error that names
+ * the ACL command to use.
  *
- * Grants are kept by the id of the database: they follow when it is renamed, and a database that is
- * made later under the same name has none. Errors have the words of 1.x. All operations resolve
- * once they are durable.
+ * Grants are stored by database id, so they survive a rename and do not apply to a new database of
+ * the same name. Error messages match InfluxDB 1.x. All operations resolve when they are durable.
  */
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
@@ -40,7 +39,7 @@ export class SeriesUsers {
     this.#catalog = catalog;
   }
 
-  /** Users with a part in series, ordered by name. */
+  /** Lists the users that have a `series` section, ordered by name. */
   list(): readonly { readonly name: string; readonly isAdmin: boolean }[] {
     return this.#users.all.flatMap(({ name, access }) => {
       const { series } = access.state;
@@ -48,7 +47,7 @@ export class SeriesUsers {
     });
   }
 
-  /** What was granted to a user, ordered by database. Throws "user not found". */
+  /** Lists a user's grants, ordered by database. Throws if the user does not exist. */
   grants(user: string): readonly (readonly [database: string, privilege: string])[] {
     const state = this.#users.find(binary(user))?.access.state;
     if (state === undefined) throw userNotFound();
@@ -61,7 +60,10 @@ export class SeriesUsers {
       .toSorted(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  /** Making the same user once more is no error; "user already exists" is for another one. */
+  /**
+   * Creates a user. Throws "user already exists" only if the existing user has a different password
+   * or admin flag.
+   */
   create(user: {
     readonly name: string;
     readonly password: string;
@@ -84,7 +86,7 @@ export class SeriesUsers {
   async drop(name: string): Promise<void> {
     const state = this.#users.find(binary(name))?.access.state;
     if (state === undefined) throw userNotFound();
-    // Of the default user delete() says that it stays.
+    // The default user is left to delete(), which rejects it with a more specific error.
     if (name !== defaultUser && hasOtherRules(state)) {
       throw otherRules(`remove it with ACL DELUSER ${name}`);
     }
@@ -92,7 +94,7 @@ export class SeriesUsers {
     if (count === 0) throw userNotFound();
   }
 
-  /** The password of a user with rules of the ACL opens more than time series. */
+  /** Refuses users with ACL rules, because their password gives access to more than time series. */
   setPassword(name: string, password: string): Promise<void> {
     const given = named(binary(password));
     const change = (before: AccessState): AccessState => {
@@ -104,7 +106,7 @@ export class SeriesUsers {
     return this.#change(name, change, [given]);
   }
 
-  /** What was granted on this database before no longer counts, as in 1.x. */
+  /** Replaces the user's previous grant on this database, as in InfluxDB 1.x. */
   grant({ user, database, privilege }: Grant): Promise<void> {
     return this.#change(user, (before) => {
       const { id } = this.#catalog.needDatabase(database);
@@ -114,7 +116,7 @@ export class SeriesUsers {
     });
   }
 
-  /** READ of ALL PRIVILEGES leaves WRITE, and the other way round. */
+  /** Revoking READ from ALL PRIVILEGES leaves WRITE, and vice versa. */
   revoke({ user, database, privilege }: Grant): Promise<void> {
     return this.#change(user, (before) => {
       const { id } = this.#catalog.needDatabase(database);
@@ -160,13 +162,13 @@ function remaining(
   return before;
 }
 
-/** Whether it may do nothing outside of time series. */
+/** Returns true if the user has no permissions outside of time series. */
 export function isOfSeriesAlone(state: AccessState): boolean {
   if (state.roles !== undefined) return false;
   return ruleSetsOf(state).every(({ commands }) => commands.every((rule) => rule.startsWith("-")));
 }
 
-/** Whether ACL SETUSER created it, or gave it commands. */
+/** Returns true if ACL SETUSER created the user or granted it commands. */
 function hasOtherRules(state: AccessState): boolean {
   return state.series === undefined || !isOfSeriesAlone(state);
 }

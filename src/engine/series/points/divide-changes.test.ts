@@ -7,7 +7,7 @@ const one = new SlotMap();
 const moving = one.towards(one.evenlyOver([0, 1]));
 const seriesIds = Uint32Array.of(1, 2, 3, 4);
 
-test("deliveriesOf() and deleteParts() give a series that moves to both its shards", () => {
+test("deliveriesOf() and deleteParts() send a moving series to both of its shards", () => {
   for (const [map, expected] of [
     [one, ["1,2,3,4"]],
     [moving, ["1,2,3,4", "1,3"]],

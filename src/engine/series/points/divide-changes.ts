@@ -1,4 +1,4 @@
-/** Divides changes of points among the shards that must have them. */
+/** Splits writes and deletes of points among the shards that store their series. */
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import { splitBatch } from "../../../models/series/lines/split-batch.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
@@ -8,10 +8,10 @@ import type { SinglePoints } from "./point-views.ts";
 import { seriesSlot } from "./point-calls.ts";
 import type { Delivery } from "./point-calls.ts";
 
-/** Points that one entry of the outbox removes. */
+/** The maximum number of points that one outbox entry removes. */
 const REMOVED_POINTS_MAX = 20_000;
 
-/** By shard, in their order. */
+/** Splits outbox entries by shard, keeping their order. */
 export function deliveriesOf(entries: readonly Delivery[], map: SlotMap): Map<number, Delivery[]> {
   const byShard = new Map<number, Delivery[]>();
   for (const [key, entry] of entries) {
@@ -23,7 +23,10 @@ export function deliveriesOf(entries: readonly Delivery[], map: SlotMap): Map<nu
   return byShard;
 }
 
-/** At most one for a shard: it notes each entry as applied with its part. */
+/**
+ * Splits an entry into at most one part per shard, because a shard marks the whole entry as applied
+ * when it applies a part.
+ */
 function partsOf(entry: OutboxEntry, map: SlotMap): (readonly [number, OutboxEntry])[] {
   if (entry.kind === "points") {
     const { batch } = entry;
@@ -48,7 +51,7 @@ function partsOf(entry: OutboxEntry, map: SlotMap): (readonly [number, OutboxEnt
   });
 }
 
-/** As plain data. */
+/** Splits a delete by shard, into plain data that can be sent to other processes. */
 export function deleteParts(what: PointsDelete, map: SlotMap): (readonly [number, PointsDelete])[] {
   return map.shards.flatMap((shard) => {
     const seriesIds = what.seriesIds.filter((id) => has(map, shard, id));
@@ -60,7 +63,7 @@ export function deleteParts(what: PointsDelete, map: SlotMap): (readonly [number
   });
 }
 
-/** The points by time, in lists that each fit into an entry. */
+/** Groups the points to remove by time, in lists that each fit into one outbox entry. */
 export function* removalLists({ times, ...place }: SinglePoints): Generator<Removal[]> {
   let byTime = new Map<bigint, number[]>();
   let count = 0;

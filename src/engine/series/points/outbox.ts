@@ -1,11 +1,12 @@
 /**
- * On the meta shard: changes of points that are committed with the catalog, the index and whatever
- * else a transaction writes, and brought to the other shards afterwards.
+ * The meta shard's transactional outbox. Changes of points are committed here together with the
+ * catalog, the index and the rest of their transaction, and are delivered to their shards
+ * afterwards.
  *
  *   add() ─▶ row ── durable ──▶ delivered, in order and in rounds ──▶ row deleted
  *
- * A round is repeated until all shards have it; they know what they have applied. Readers wait for
- * drained(), so an entry counts from its commit on.
+ * A round is retried until all shards have applied it; shards skip entries that they already have.
+ * Readers wait for drained(), so an entry is visible as soon as it is committed.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { keyU32, keyU48 } from "../../../base/key.ts";
@@ -23,12 +24,12 @@ import { InOrder } from "../../common/in-order.ts";
 import type { Delivery } from "./point-calls.ts";
 
 const ROUND_BYTES = 512 * 1024;
-/** Above the first, writers wait; above the second, points are refused. */
+/** The backlog above which writers wait. Above `BYTES_MAX`, new points are rejected. */
 const ROOM_BYTES = 4 * 1024 * 1024;
 const BYTES_MAX = 256 * 1024 * 1024;
 const RETRY_MS = 250;
 
-/** Resolves when all shards have their parts durable. */
+/** Sends entries to their shards, and resolves when they are durable there. */
 export type Deliver = (entries: readonly Delivery[], end: Key) => Promise<void>;
 
 interface Waiter {
@@ -41,16 +42,19 @@ export class Outbox {
   readonly #shard: Shard;
   readonly #clock: Clock;
   #deliver: Deliver | undefined;
-  /** Of the rows at the tip, in their order. */
+  /** The size of each outbox row, in key order, including rows that are not durable yet. */
   readonly #sizes = new Map<Key, number>();
   #bytes = 0;
   #last: Key = "";
   #delivered: Key = "";
-  /** Of the next key. */
+  /**
+   * The next key consists of this prefix for the log record and a sequence number within the
+   * record.
+   */
   #record: Key = "";
   #place = 0;
   #waiters: Waiter[] = [];
-  /** Rounds and jobs follow each other. */
+  /** Serializes delivery rounds and the jobs of inTurn(). */
   readonly #turns = new InOrder();
   #isPlanned = false;
   #closed: CronosError | undefined;
@@ -82,14 +86,17 @@ export class Outbox {
     this.#last = "";
     const { start, end } = rangeOf(outboxPrefix);
     for (const [key, value] of view.range(start, end)) this.#note(key, value.length);
-    // They need not wait for what was lost.
+    // Register the waiters again, so that they do not wait for entries that were rolled back.
     for (const { resolve, reject } of this.#waiters.splice(0)) {
       (this.drained() ?? Promise.resolve()).then(resolve, reject);
     }
     this.#plan();
   }
 
-  /** Throws OVERLOADED when too many points wait. A batch must not change before the commit. */
+  /**
+   * Adds an entry, whose batch must not change before the commit. Throws OVERLOADED if the backlog
+   * is too large.
+   */
   add(tx: Transaction, entry: OutboxEntry): void {
     if (entry.kind === "points" && this.#bytes > BYTES_MAX) {
       throw new CronosError("OVERLOADED", "Too many points are waiting to be sent to a shard");
@@ -112,7 +119,9 @@ export class Outbox {
     return this.#bytes > ROOM_BYTES ? this.drained() : undefined;
   }
 
-  /** Resolves when the shards have all that was added until now; rejects if one cannot take it. */
+  /**
+   * Resolves when all entries added so far are delivered. Rejects if a shard cannot accept them.
+   */
   drained(): Promise<void> | undefined {
     if (this.#closed !== undefined) return Promise.reject(this.#closed);
     if (this.isEmpty || this.#delivered >= this.#last) return undefined;
@@ -121,7 +130,9 @@ export class Outbox {
     );
   }
 
-  /** Runs a job after that, at a time when no entry is with some shards and not yet with others. */
+  /**
+   * Waits for drained(), and then runs a job between two rounds, when no entry is partly delivered.
+   */
   async inTurn<T>(job: () => T | Promise<T>): Promise<T> {
     await this.drained();
     return this.#turns.run(job);
@@ -143,7 +154,8 @@ export class Outbox {
         try {
           return await this.#round(deliver);
         } catch (error) {
-          // The next try waits for the process that comes in its place.
+          // If the shard's process was lost, waiters keep waiting, because the next attempt reaches
+          // its replacement.
           const isLost = outcomeOf(error) === "unknown";
           if (!isLost) this.#reject(error);
           await sleep(this.#clock, RETRY_MS);

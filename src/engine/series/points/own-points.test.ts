@@ -5,7 +5,10 @@ import { RETENTION_SOON_MS } from "../statements/retention-keeper.ts";
 
 const WEEK = 7 * 86_400;
 
-/** Of 12 hosts, m has points in two windows, n in the first. Points and series that are left. */
+/**
+ * Each of 12 hosts has points of m in two windows, and of n in the first window. Each case lists
+ * the points and series that remain.
+ */
 const removals = [
   ["DELETE FROM m WHERE time < 1d", 24, 24],
   ["DELETE WHERE time < 1d", 12, 12],
@@ -40,7 +43,7 @@ for (const [statement, points, seriesLeft] of removals) {
 test("each shard removes its own points when they expire", async (t) => {
   const left = await asWithOne(t, async (series) => {
     await series.ask("CREATE RETENTION POLICY short ON db DURATION 3602s REPLICATION 1 DEFAULT");
-    // Their window of an hour expires in two seconds.
+    // The one-hour window of these points expires in two seconds.
     await series.write(`${ofHosts("v=1", START - 3_601)}\nm,host=h00 v=2 ${START}`);
     assert.equal(sum(await series.stored()), hosts.length + 1);
     await series.all.time.advance(2_000);

@@ -1,4 +1,4 @@
-/** The points in the storage of this shard. */
+/** Implements `PointStore` on this shard's own storage. */
 import { unlimitedMemory } from "../../../influxql/held-memory.ts";
 import { addConditionSlots } from "../../../influxql/select/plan/collect-slots.ts";
 import { bindMeasurement, fieldFinder } from "../../../influxql/select/plan/groups.ts";
@@ -23,7 +23,7 @@ import type { EmptySeries, FieldCondition, PointsDelete, PointStore } from "./po
 import { answerOf, rangeOfTimes } from "./point-views.ts";
 import type { PointViews, SinglePoints } from "./point-views.ts";
 
-/** Series of a window that are looked for in one turn. */
+/** The number of series that seriesIn() reads before it yields to the event loop. */
 const SERIES_PER_TURN = 256;
 
 export class OwnPoints implements PointStore {
@@ -73,9 +73,12 @@ export class OwnPoints implements PointStore {
     }
   }
 
-  /** `isNoted`: the log of the meta shard has the notes already. */
+  /**
+   * If `isNoted` is true, no removal notes are written, because the meta shard's log already has
+   * them.
+   */
   async takeBack({ times, ...place }: SinglePoints, isNoted = false): Promise<void> {
-    /** Of the operation that runs: series by time. */
+    /** The series ids that the current operation has removed, by time. */
     const removed = new Map<bigint, number[]>();
     const matches = (batch: PointBatch, seriesId: number): Uint8Array => {
       return Uint8Array.from(batch.offsets(), (offset) => {
@@ -100,7 +103,7 @@ export class OwnPoints implements PointStore {
     });
   }
 
-  /** By the tip. */
+  /** Returns the requested series that have no points in the tip (the newest state). */
   emptyOf({ seriesIds, policyIds, but }: EmptySeries): Uint32Array {
     const { tip } = this.#shard;
     return seriesIds.filter((seriesId) => {

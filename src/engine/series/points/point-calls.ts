@@ -1,4 +1,4 @@
-/** What the meta shard and the others ask of each other about points, and which shard has them. */
+/** Declares the calls between shards that concern points, and maps series to shards. */
 import { SLOTS } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Links, Service } from "../../../cluster/links.ts";
@@ -10,29 +10,30 @@ import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts"
 import type { EmptySeries, PointsDelete } from "./point-store.ts";
 import type { ViewQuestion } from "./point-views.ts";
 
-/** A shard's part of the entry with this key. */
+/** The key of an outbox entry, and one shard's part of that entry. */
 export type Delivery = readonly [key: Key, entry: OutboxEntry];
 
 export interface PointCalls {
   /**
-   * Applies those that it has not yet, and resolves when they are durable: with why it takes no new
-   * points, if so. No entry of this outbox has a key beyond `end`.
+   * Applies the entries that the shard does not have yet, and resolves when they are durable. The
+   * result is the reason why the shard refuses new points, if it does. No entry of the outbox has a
+   * key beyond `end`.
    */
   apply(deliveries: readonly Delivery[], end: Key): string | undefined;
-  /** In their order; durable when it resolves. */
+  /** Writes the batches in order, and resolves when they are durable. */
   store(batches: readonly WriteBatch[]): void;
-  /** See PointStore for these. */
+  /** This call and the next four correspond to methods of `PointStore`. */
   delete(what: PointsDelete): void;
   seal(): void;
   windows(policyId: number | undefined): readonly WindowPlace[];
   seriesIn(at: WindowPlace): Uint32Array;
   empty(what: EmptySeries): Uint32Array;
   export(request: ExportRequest): ExportedPiece;
-  /** Removes the points of series that it does not own; resolves when they are gone. */
+  /** Deletes the points of all series that the shard does not own in this map. */
   keepOnly(map: StoredMap): void;
-  /** By the id of the policy. */
+  /** Returns the stored bytes of each retention policy, by policy id. */
   bytes(): ReadonlyMap<number, number>;
-  /** The caller numbers its views. */
+  /** Opens a snapshot of the shard's points, under an id that the caller chooses. */
   open(view: number): void;
   ask(view: number, name: ViewQuestion, asked: unknown): unknown;
   release(view: number): void;
@@ -44,14 +45,20 @@ export interface PointLinks {
 }
 
 const SLOT_BITS = Math.log2(SLOTS);
-/** 2^32 over the golden ratio: ids that follow each other get slots that are evenly apart. */
+/**
+ * 2^32 divided by the golden ratio. Multiplying by it spreads consecutive ids evenly over the
+ * slots.
+ */
 const GOLDEN = 0x9e3779b9;
 
 export function seriesSlot(seriesId: number): number {
   return Math.imul(seriesId, GOLDEN) >>> (32 - SLOT_BITS);
 }
 
-/** The shard that has all points of a series: while it moves, its source. */
+/**
+ * Returns the shard to read a series from. During a move this is the source shard, which has all
+ * points.
+ */
 export function readerOf(map: SlotMap, seriesId: number): number {
   const slot = seriesSlot(seriesId);
   return map.sourceOf(slot) ?? map.ownerOf(slot);

@@ -1,6 +1,6 @@
 /**
- * Where the points are kept. Catalog and index are always here; the points are in this shard's
- * storage (own-points.ts), or on several shards (spread-points.ts).
+ * The interface to the stored points. The catalog and the index are always local, but the points
+ * are either on this shard (own-points.ts) or on several shards (spread-points.ts).
  */
 import type { Expression } from "../../../influxql/ast.ts";
 import type { FieldInfo, Tags } from "../../../influxql/select-data.ts";
@@ -14,12 +14,12 @@ import type { PointViews, SinglePoints } from "./point-views.ts";
 export interface PointsDelete {
   readonly policyId: number;
   readonly seriesIds: Uint32Array;
-  /** Nanoseconds since 1970, both included. */
+  /** The inclusive time range, in Unix nanoseconds. */
   readonly from: bigint;
   readonly to: bigint;
-  /** Absent: all points between them. */
+  /** A condition on fields. If omitted, all points in the time range are deleted. */
   readonly where?: FieldCondition | undefined;
-  /** Removes only these fields, and the points that have no others. */
+  /** If set, only these fields are deleted, along with points that have no other fields. */
   readonly fieldIds?: readonly number[] | undefined;
 }
 
@@ -30,7 +30,10 @@ export interface FieldCondition {
   readonly tags: Pick<ReadonlyMap<number, Tags>, "get">;
 }
 
-/** Asks which of the series have no points in these policies, but for those in one window. */
+/**
+ * A request to find which of these series have no points in these policies. Points in the window
+ * `but` are ignored.
+ */
 export interface EmptySeries {
   readonly seriesIds: Uint32Array;
   readonly policyIds: readonly number[];
@@ -39,24 +42,29 @@ export interface EmptySeries {
 
 export interface PointStore {
   readonly isSpread: boolean;
-  /** What to wait for before the next write. */
+  /** Returns a promise to await before the next write if there is backpressure. */
   room(): Promise<void> | undefined;
-  /** See SeriesStorage for these. */
+  /** This method and the next four correspond to methods of `SeriesStorage`. */
   write(tx: Transaction, batch: WriteBatch): void;
   drop(tx: Transaction, what: DroppedPoints): void;
   seal(): Promise<void>;
   delete(what: PointsDelete): Promise<void>;
   windows(policyId?: number): Promise<readonly WindowPlace[]>;
-  /** Ids of those that have blocks in the window, ascending. */
+  /** Returns the ids of the series that have blocks in the window, in ascending order. */
   seriesIn(at: WindowPlace): Promise<Uint32Array>;
-  /** Removes single points, and notes in the log which there were: see removal-note.ts. */
+  /**
+   * Deletes individual points, and records in the log which of them existed. See removal-note.ts.
+   */
   takeBack(points: SinglePoints): Promise<void>;
-  /** Runs an operation with an answer that still holds in it. Durable when it resolves. */
+  /**
+   * Finds the empty series, and runs an operation during which they are still empty. Resolves when
+   * the operation is durable.
+   */
   withEmpty<T>(what: EmptySeries, operation: (tx: Transaction, ids: Uint32Array) => T): Promise<T>;
   withWindows(
     policyId: number,
     operation: (tx: Transaction, windows: readonly WindowPlace[]) => void,
   ): Promise<void>;
-  /** With all that was acknowledged until now. */
+  /** Opens snapshots that include all writes acknowledged so far. */
   views(pace: Pace): Promise<PointViews>;
 }

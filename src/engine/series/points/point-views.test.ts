@@ -13,7 +13,9 @@ import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { openToSelect } from "../state/open-to-select.ts";
 import { TagCache } from "../state/stored-select-data.ts";
 
-/** As with very many series, of which all or one point is held. */
+/**
+ * Imitates a query over very many series, which buffers either all points of a series or only one.
+ */
 const ways: readonly Partial<SelectContext>[] = [
   { fewSeries: 0 },
   { fewSeries: 0, pagedValues: 1 },
@@ -64,10 +66,10 @@ function randomBodies(random: SeededRandom): string[] {
     return `${name},host=h${host % 9},zone=z${host % 2} ${fields} ${second}000000000`;
   };
   const some = (count: number): string[] => {
-    // In two windows of the storage.
+    // The points span two storage windows.
     return Array.from({ length: count }, () => line(random.below(18), 345_300 + random.below(600)));
   };
-  // More than one page.
+  // The points fill more than one page.
   const long = Array.from({ length: 1_300 }, (_, at) => line(0, 345_000 + at));
   return [[...long, ...some(300)].join("\n"), some(200).join("\n")];
 }
@@ -138,7 +140,7 @@ for (const seed of seeds(1, 30)) {
   });
 }
 
-test("the views of several shards send no points for aggregates, but those chosen", async (t) => {
+test("for aggregates, shards send only the selected points", async (t) => {
   const { run, shards } = await opened(t, 3, randomBodies(new SeededRandom(1)));
   const { shardOf, fold } = must(shards);
   for (const call of [...mergeable, "top(f, 2)", "top(f, 1), host"]) {
@@ -153,12 +155,13 @@ test("the views of several shards send no points for aggregates, but those chose
         return results;
       },
     };
-    // One window: without any, first() and last() fetch a few points of each series.
+    // Use one time window, because without GROUP BY time, first() and last() fetch a few points of
+    // each series.
     const where = "f >= 1 and time >= 0 and time < 10d";
     const text = `select ${call} from m where ${where} group by time(10d), zone`;
     const lines = await run(text, { shards: counting });
     assert.ok(lines.length >= 4, String(lines));
-    // For each of 2 groups and 3 shards; i has 9 values.
+    // Each of 3 shards sends points for each of 2 groups. The field i has 9 distinct values.
     const each = /^(?:sum|mean|stddev|spread|count\(.\))/.test(call)
       ? 0
       : call.includes("distinct")

@@ -1,4 +1,7 @@
-/** One state of the points of each shard, and what can be asked of it, as plain data. */
+/**
+ * Defines the requests that a query can make on a snapshot of each shard's points. Requests and
+ * replies are plain data, so that they can be sent between processes.
+ */
 import { must } from "../../../base/assert.ts";
 import type { FoldRequest, PointShards, ScanRequest } from "../../../influxql/point-shards.ts";
 import { foldGroups, scanSeries } from "../../../influxql/select/run/read-for-query.ts";
@@ -18,7 +21,7 @@ interface SomeSeries {
   readonly seriesIds: Uint32Array;
 }
 
-/** By series. */
+/** Sets of timestamps, by series id. */
 export type SeriesTimeSets = ReadonlyMap<number, ReadonlySet<bigint>>;
 
 export interface SinglePoints {
@@ -35,7 +38,7 @@ export const viewQuestions = {
 
   windowStarts: async (policyId: number, { view }: ViewReading) => view.windowStarts(policyId),
 
-  /** Those of the series that have a point in one of the spans. */
+  /** Returns the requested series that have a point in any of the time spans. */
   async withPoints(
     asked: SomeSeries & { readonly spans: readonly (ScanRange & { readonly policyId: number })[] },
     { view, pacer }: ViewReading,
@@ -54,7 +57,9 @@ export const viewQuestions = {
     return found;
   },
 
-  /** For EXPLAIN. `files` is of the series that has most. */
+  /**
+   * Estimates the cost of reading the series, for EXPLAIN. `files` is the maximum over all series.
+   */
   async cost(
     asked: SomeSeries & ReadPart & { readonly policyId: number },
     { view, pacer }: ViewReading,
@@ -73,7 +78,7 @@ export const viewQuestions = {
     return cost;
   },
 
-  /** Those of the points that are stored. */
+  /** Returns the requested points that exist. */
   async stored({ times, ...place }: SinglePoints, { view, pacer }: ViewReading) {
     const found = new Map<number, Set<bigint>>();
     for (const [seriesId, wanted] of times) {
@@ -114,7 +119,7 @@ export function answerOf<Name extends ViewQuestion>(
   return viewQuestions[name](asked as never, reading) as Promise<Answer<Name>>;
 }
 
-/** Asks each shard that has some of the series, all at once. */
+/** Groups series by shard, and calls `ask` for all these shards concurrently. */
 export function askOwners<T>(
   { shardOf }: Pick<PointViews, "shardOf">,
   seriesIds: Iterable<number>,
@@ -125,7 +130,7 @@ export function askOwners<T>(
   return Promise.all(byShard.flatMap((own, shard) => [ask(shard, Uint32Array.from(own))]));
 }
 
-/** Those of the points that are stored. Releases the views. */
+/** Returns the given points that exist on any shard, and releases the views. */
 export async function storedOf(views: PointViews, points: SinglePoints): Promise<SeriesTimeSets> {
   const asking = askOwners(views, points.times.keys(), (shard, ids) => {
     const times = new Map(Array.from(ids, (id) => [id, must(points.times.get(id))]));
@@ -143,7 +148,7 @@ export function pointShardsOf(views: PointViews): PointShards {
   };
 }
 
-/** From the first to the last. */
+/** Returns the range from the earliest to the latest of the times. */
 export function rangeOfTimes(times: Iterable<bigint>): ScanRange {
   const [first = 0n] = times;
   let from = first;

@@ -1,4 +1,4 @@
-/** One state of the points of each shard, for a statement that runs on the meta shard. */
+/** Opens a snapshot of each shard's points, for a statement that runs on the meta shard. */
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { Service } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
@@ -8,9 +8,9 @@ import type { PointCalls } from "./point-calls.ts";
 
 interface WantedViews {
   readonly map: SlotMap;
-  /** Their number. */
+  /** The id under which every shard registers its snapshot. */
   readonly view: number;
-  /** Ends what the shards do for the statement, which does not wait for that. */
+  /** Cancels the shards' work for the statement, without waiting for them. */
   readonly signal: CancelSignal;
 }
 
@@ -20,7 +20,7 @@ export async function openViews(
 ): Promise<PointViews> {
   signal.throwIfAborted();
   const waiting = new Set<(reason: unknown) => void>();
-  // One listener for all calls: there may be hundreds at a time.
+  // All calls share one abort listener, because hundreds may be in flight.
   const answered = <T>(call: Promise<T>): Promise<T> => {
     return new Promise((resolve, reject) => {
       waiting.add(reject);
@@ -51,7 +51,7 @@ export async function openViews(
   };
 }
 
-/** A query that is killed does not wait for a shard. */
+/** Rejects as soon as the signal is aborted, so that a killed query does not wait for a shard. */
 export function unlessAborted<T>(work: Promise<T>, signal: CancelSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal.reason);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { asWithOne, ofHosts, SpreadSeries, START } from "../../../../test/support/spread-series.ts";
 import { until } from "../../../../test/support/until.ts";
 
-test("SpreadPoints gives a continuous query late points, and takes its results back", async (t) => {
+test("SpreadPoints passes late points to a continuous query, and retracts its results", async (t) => {
   const results = await asWithOne(t, async (series) => {
     const select = "SELECT sum(v) INTO sums FROM m WHERE v > 0 GROUP BY time(2s), host";
     await series.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
@@ -26,7 +26,7 @@ test("SpreadPoints counts the points of all shards for a quota", async (t) => {
   const series = await SpreadSeries.start(t);
   const { all, engine } = series;
   await all.until(engine.limits.set({ kind: "databases", name: "db" }, { storageBytes: 9_000 }));
-  // No shard has that much.
+  // No single shard reaches the quota.
   await series.write(ofHosts(`s="${"x".repeat(1_000)}"`, 10));
   const admit = (): void => engine.limits.admitPoints({}, "db", Buffer.from("m v=1"));
   await all.time.advance(4_000);
@@ -56,7 +56,7 @@ test("SpreadPoints refuses points while one disk is full, and loses none", async
   const disk = series.all.storages[2]?.disk ?? assert.fail();
   disk.setCapacity(disk.usedBytes + 4_000);
   await series.all.time.advance(3_000);
-  // The shard looks at its disk after a write, and says what it has seen with the next.
+  // The shard checks its disk after a write, and reports the result with the next write.
   for (const value of [1, 2]) {
     await series.write(ofHosts(`v=${value}`, 10));
     assert.deepEqual(await series.ask("SELECT count(v), min(v) FROM m"), [`0 12 ${value}`]);
@@ -94,7 +94,8 @@ test("a continuous query with time_weighted_mean() fills a gap when it has ended
       await series.write(ofHosts("v=5", START + second));
       await series.all.time.advance(15_000);
     }
-    // A run over several shards takes many turns, which the simulated time does not wait for.
+    // A run over several shards takes many event loop ticks, which the simulated clock does not
+    // wait for.
     const hasCaughtUp = async (): Promise<boolean> => {
       await series.all.time.advance(100);
       return / 0s /.test(String(await series.ask("SHOW STANDING QUERIES")));

@@ -1,7 +1,8 @@
 /**
- * On the meta shard: the points when several shards have them, each series on the owner of its
- * slot. They have a map of their own, which follows that of the keys (point-mover.ts). While a slot
- * moves, its points are written to the source and the owner, and read from the source.
+ * The meta shard's `PointStore` when there are several shards. Each series is stored on the owner
+ * of its slot. Points have their own slot map, which follows the slot map of the keys
+ * (point-mover.ts). While a slot moves, its points are written to both the source and the new
+ * owner, and are read from the source.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
@@ -33,10 +34,10 @@ import { readerOf } from "./point-calls.ts";
 import type { Delivery, PointCalls, PointLinks } from "./point-calls.ts";
 import { openViews, unlessAborted } from "./shard-views.ts";
 
-/** How often a shard that takes no points is asked again. */
+/** The interval at which a shard that refuses points is polled. */
 const ASK_AGAIN_MS = 1_000;
 
-/** What was written since somebody has asked the shards. */
+/** The series and windows that were written while a request to the shards was in flight. */
 interface Written {
   readonly series: Set<number>;
   readonly windows: Map<string, WindowPlace>;
@@ -45,9 +46,15 @@ interface Written {
 export class SpreadPoints implements PointStore {
   readonly isSpread = true;
   readonly outbox: Outbox;
-  /** Deletes, and pieces of a move: a copy must not bring back what was deleted since its read. */
+  /**
+   * Serializes deletes and the copy steps of a move, so that a copy cannot restore points deleted
+   * after it read them.
+   */
   readonly alone = new InOrder();
-  /** Copies series that move before their turn. Set by the PointMover; called in `alone`. */
+  /**
+   * Copies moving series ahead of schedule. The PointMover sets this function, and it must be
+   * called within `alone`.
+   */
   copyNow: (measurementId: number, seriesIds: Uint32Array) => Promise<void> = async () => {};
   readonly #shard: Shard;
   readonly #own: PointStore;
@@ -55,10 +62,10 @@ export class SpreadPoints implements PointStore {
   readonly #linked: Promise<PointLinks>;
   #link: (links: PointLinks | Promise<never>) => void = () => {};
   #map: SlotMap;
-  /** Writes that bypass the outbox, until they have ended. */
+  /** The writes in flight that bypass the outbox. */
   readonly #direct = new Set<Promise<unknown>>();
   readonly #watchers = new Set<Written>();
-  /** By shard: why it takes no new points. */
+  /** The shards that refuse new points, with their reasons. */
   readonly #refusals = new Map<number, string>();
   #askedAt = -Infinity;
   #lastView = 0;
@@ -82,13 +89,15 @@ export class SpreadPoints implements PointStore {
     return this.#map.shards.length > 1 || !this.outbox.isEmpty;
   }
 
-  /** Until then, what needs the shards waits. */
+  /** Connects to the shards and starts delivery. Calls that need the shards wait until then. */
   link(links: PointLinks): void {
     this.#link(links);
     this.outbox.start((entries, end) => this.#deliver(entries, end));
   }
 
-  /** The same on a node that follows. What is in its outbox is not seen yet. */
+  /**
+   * Like link(), but for a follower. Its reads do not see the entries that are still in the outbox.
+   */
   readThrough(links: PointLinks): void {
     this.#isCopy = true;
     this.#link(links);
@@ -113,18 +122,21 @@ export class SpreadPoints implements PointStore {
     return shards.length > 1 && !isMoving && this.#watchers.size + this.#refusals.size === 0;
   }
 
-  /** Notes a write that does. */
+  /** Tracks a write that bypasses the outbox. */
   direct<T>(write: Promise<T>): Promise<T> {
     this.#direct.add(write);
     return write.finally(() => this.#direct.delete(write));
   }
 
-  /** Of those that have begun until now. */
+  /** Waits for the direct writes that have begun so far. */
   directWritesDone(): Promise<unknown> | undefined {
     return this.#direct.size === 0 ? undefined : Promise.allSettled(this.#direct);
   }
 
-  /** Resolves with the calls once all shards run, or have had their time to start. */
+  /**
+   * Resolves with the call interface when the shards are up. Throws if a shard does not start in
+   * time.
+   */
   async reach(shards = this.#map.shards): Promise<Service<PointCalls>> {
     const { links, service } = await this.#linked;
     for (const shard of shards) {
@@ -136,7 +148,7 @@ export class SpreadPoints implements PointStore {
 
   room(): Promise<void> | undefined {
     if (this.#isCopy) return undefined;
-    // With one shard left the outbox must become empty.
+    // When only one shard is left, the outbox must drain so that writes can become local again.
     if (this.#map.shards.length === 1) return this.outbox.drained();
     return this.#askRefusers() ?? this.outbox.room();
   }
@@ -166,9 +178,11 @@ export class SpreadPoints implements PointStore {
       while (calls === undefined) {
         const service = await this.reach();
         const map = this.#map;
-        // The new owner can judge a point only if it has all of its fields.
+        // The new owner can evaluate the condition on a point only if it has all of the point's
+        // fields.
         if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
-        // Begun in turn, so that both copies of a series that moves lose the same points.
+        // Start between two delivery rounds, so that both copies of a moving series lose the same
+        // points.
         calls = await this.outbox.inTurn(() => {
           if (map !== this.#map) return undefined;
           return deleteParts(what, map).map(([shard, part]) => service.call(shard, "delete", part));
@@ -193,7 +207,7 @@ export class SpreadPoints implements PointStore {
   async takeBack(points: SinglePoints): Promise<void> {
     const times = await storedOf(await this.views(paceOn(this.#clock)), points);
     for (const removals of removalLists({ ...points, times })) {
-      // One shard is left meanwhile: its outbox must stay empty.
+      // If only one shard is left by now, the outbox must stay empty.
       if (!this.isInUse) return this.#own.takeBack(points);
       await this.#shard.execute((tx) => {
         tx.useReserve();
@@ -235,8 +249,8 @@ export class SpreadPoints implements PointStore {
   }
 
   /**
-   * Calls that are made at once go by a map that the shards have reached: what a change of it drops
-   * is delivered later, over the same links.
+   * Waits until the outbox is drained and the shards are up. Calls made immediately afterwards can
+   * rely on the current map, because drops caused by a later map follow them over the same links.
    */
   async #drainedAndReached(): Promise<Service<PointCalls>> {
     if (!this.#isCopy) await this.outbox.drained();
@@ -248,7 +262,7 @@ export class SpreadPoints implements PointStore {
     return Promise.all(this.#map.shards.map((shard) => ask(service, shard)));
   }
 
-  /** All points that come while it works go through the outbox, and are noted. */
+  /** Runs `work`. Meanwhile all points go through the outbox and are recorded in `written`. */
   async #watching<T>(work: (written: Written) => Promise<T>): Promise<T> {
     const written = { series: new Set<number>(), windows: new Map<string, WindowPlace>() };
     this.#watchers.add(written);
@@ -261,7 +275,7 @@ export class SpreadPoints implements PointStore {
   }
 
   async #deliver(entries: readonly Delivery[], end: Key): Promise<void> {
-    // Points that came after a drop would never be removed.
+    // A direct write that arrived after the drop would leave points that are never deleted.
     if (entries.some(([, { kind }]) => kind === "drop")) await this.directWritesDone();
     const parts = deliveriesOf(entries, this.#map);
     const service = await this.reach([...parts.keys()]);

@@ -1,6 +1,7 @@
 /**
- * Types of fields against a plain model: in each week a field has the type of its first value, a
- * value of another type is refused alone, and a SELECT gives the strongest type of its range.
+ * Checks field types against a simple model. In each week a field has the type of its first value,
+ * only values of another type are rejected, and a SELECT returns the type with the highest
+ * precedence in its range.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,7 +12,7 @@ import { convertValue } from "../../../models/series/columns/convert-column.ts";
 import { fieldType, fieldTypeNames } from "../../../models/series/columns/field-type.ts";
 import type { FieldTypeName } from "../../../models/series/columns/field-type.ts";
 
-/** A Monday: InfluxDB's weeks begin with it. */
+/** This is a Monday, the day on which InfluxDB's weekly shard groups begin. */
 const MONDAY_S = Date.parse("2026-01-05T00:00:00Z") / 1000;
 const WEEK_S = 7 * 86_400;
 const WEEKS = 4;
@@ -36,7 +37,7 @@ const values: readonly (readonly [text: string, Typed])[] = [
 
 class Model {
   readonly #points = new Map<number, Map<string, Typed>>();
-  /** By week and field. */
+  /** The expected types, by week and field. */
   readonly #types = new Map<string, FieldTypeName>();
   readonly #set = new Map<string, FieldTypeName>();
 
@@ -96,7 +97,7 @@ function weekOf(time: number): number {
 
 const field = fc.constantFrom("v", "w");
 const line = fc.record({
-  // Two times of a week, one of them before the storage's window changes and one after.
+  // Each week has two times, one on each side of the boundary between storage windows.
   time: fc.nat(WEEKS * 2 - 1).map((half) => MONDAY_S + half * (WEEK_S / 2) + 3600),
   field,
   value: fc.constantFrom(...values),

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { FirstTexts } from "./first-texts.ts";
 import { finish } from "../state/steps.ts";
 
-test("FirstTexts gives the first texts in their order, whatever order they came in", () => {
+test("FirstTexts returns the smallest strings in order, whatever the input order", () => {
   const texts = Array.from({ length: 30_000 }, (_, i) => String((i * 7919) % 30_011));
   const sorted = texts.toSorted();
   for (const count of [1, 10, 5000, 20_000, Number.POSITIVE_INFINITY]) {

@@ -1,15 +1,21 @@
-/** The first n of many texts, in the order of UTF-16 units. Only n are kept in memory. */
+/**
+ * Collects the n smallest of many strings, in UTF-16 order. Unless n is large, only n strings are
+ * kept in memory.
+ */
 import { Heap } from "../../../base/heap.ts";
 import { sortInSteps } from "../state/steps.ts";
 import type { Steps } from "../state/steps.ts";
 
-/** Above so many, duplicates are removed at the end, when all are sorted. */
+/**
+ * The largest n for which a heap is used. For a larger n, all strings are kept and sorted at the
+ * end.
+ */
 const HEAP_MAX = 10_000;
 
 export class FirstTexts {
   readonly #count: number;
   readonly #all: string[] = [];
-  /** The last of those that are kept is on top. */
+  /** A max-heap of the smallest strings so far. */
   readonly #first = new Heap<string>((a, b) => a > b);
 
   constructor(count: number) {
@@ -22,7 +28,10 @@ export class FirstTexts {
     else if (text < (this.#first.peek() ?? "")) this.#first.replace(text);
   }
 
-  /** All that were added, or the first ones, in their order. Ends it. */
+  /**
+   * Returns the kept strings in order, which may be more than n. The collector cannot be used
+   * afterwards.
+   */
   sorted(): Steps<string[]> {
     for (let last = this.#first.pop(); last !== undefined; last = this.#first.pop()) {
       this.#all.push(last);

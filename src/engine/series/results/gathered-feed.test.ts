@@ -1,4 +1,4 @@
-/** Writes that wait are given together, and count as read when they were worked on. */
+/** Tests that queued writes are combined, and count as read only after they are processed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
@@ -8,7 +8,7 @@ import { GATHERED_BYTES_MAX, GatheredFeed } from "./gathered-feed.ts";
 import { SeriesFeed } from "./series-feed.ts";
 import type { Fed } from "./series-feed.ts";
 
-test("GatheredFeed gives what waits as one, which counts as read when it is done", async () => {
+test("GatheredFeed combines queued writes, and advances its position after they are processed", async () => {
   const { shard, clock } = await openTestShard();
   const points = new SeriesStorage({ shard, clock, onError: assert.ifError });
   const write = async (time: number): Promise<void> => {
@@ -41,7 +41,7 @@ test("GatheredFeed gives what waits as one, which counts as read when it is done
   await shard.close();
 });
 
-test("GatheredFeed gives few writes together when they have long strings", async () => {
+test("GatheredFeed combines fewer writes if they have long strings", async () => {
   const { shard, clock } = await openTestShard();
   const points = new SeriesStorage({ shard, clock, onError: assert.ifError });
   const reader = new GatheredFeed(new SeriesFeed(shard).read(), clock);

@@ -1,13 +1,13 @@
 /**
- * A reader of the feed for those who write or send what they read: all writes that wait are given
- * as one, so that a reader who takes longer for a write than others need to make one keeps up.
+ * Wraps a feed reader and combines all queued writes into one item. A consumer with a high cost per
+ * item, such as a commit or a network request, can then keep up with the writers.
  */
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Fed, FedPlace, FedPoints, FeedReading } from "./series-feed.ts";
 
-/** No further write is given together with those that have so many rows, or so much memory. */
+/** An item takes no further writes once it reaches this number of rows or the size below. */
 export const GATHERED_ROWS_MAX = 10_000;
 export const GATHERED_BYTES_MAX = 2 * 1024 * 1024;
 
@@ -16,9 +16,9 @@ type Next = Promise<IteratorResult<Fed>>;
 export class GatheredFeed implements FeedReading {
   readonly #reader: FeedReading;
   readonly #clock: Clock;
-  /** The next write, which was asked for already. */
+  /** The pending read of the next write. */
   #next: Next | undefined;
-  /** While something is worked on: the last record before it. */
+  /** The position before the item that the consumer is processing, if any. */
   #before: LogIndex | undefined;
   #upToDateAt: number;
 
@@ -36,7 +36,7 @@ export class GatheredFeed implements FeedReading {
     return this.#before === undefined && this.#reader.isUpToDate;
   }
 
-  /** For how long there was always something left to do, ms. */
+  /** The time in ms since the consumer was last up to date. */
   get lagMs(): number {
     return this.isUpToDate ? 0 : Math.max(0, this.#clock.now() - this.#upToDateAt);
   }
@@ -71,7 +71,7 @@ export class GatheredFeed implements FeedReading {
 
   async #first(): Next {
     const next = this.#next ?? this.#ask();
-    // What was given before is done now.
+    // Asking for the next item means that the previous item has been processed.
     this.#before = undefined;
     const { isUpToDate } = this.#reader;
     const first = await next;
@@ -82,7 +82,7 @@ export class GatheredFeed implements FeedReading {
 
   #ask(): Next {
     const next = this.#reader.next();
-    // Its error is for the one who asks for it.
+    // Avoid an unhandled rejection. The next() call that awaits this read gets the error.
     next.catch(() => {});
     this.#next = next;
     return next;

@@ -1,4 +1,3 @@
-/** Durations in Go's form. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { goDuration, shortGoDuration } from "./go-duration.ts";
@@ -15,7 +14,7 @@ test("goDuration() writes hours, minutes and seconds, or one small unit", () => 
   for (const [ns, text] of cases) assert.equal(goDuration(ns), text);
 });
 
-test("shortGoDuration() leaves out what is smaller than the unit", () => {
+test("shortGoDuration() truncates to a whole unit", () => {
   assert.equal(shortGoDuration(63_500_000_000n), "1m3s");
   assert.equal(shortGoDuration(1_234_567n), "1ms");
 });

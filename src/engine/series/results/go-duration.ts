@@ -1,7 +1,7 @@
-/** Durations as Go writes them: clients of 1.x read them. */
+/** Formats durations as Go does, because InfluxDB 1.x clients parse that format. */
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 
-/** "168h0m0s", "1m3.5s", "12ms", "37µs", "0s". */
+/** Formats a duration, for example as "168h0m0s", "1m3.5s", "12ms", "37µs" or "0s". */
 export function goDuration(ns: bigint): string {
   if (ns < 0n) return `-${goDuration(-ns)}`;
   if (ns === 0n) return "0s";
@@ -14,13 +14,13 @@ export function goDuration(ns: bigint): string {
   return minutes < 60n ? `${minutes}m${seconds}` : `${minutes / 60n}h${minutes % 60n}m${seconds}`;
 }
 
-/** The same, with no more digits than people read: whole seconds, ms or µs. */
+/** Like goDuration(), but truncated to whole seconds, milliseconds or microseconds. */
 export function shortGoDuration(ns: bigint): string {
   const unit = [SECOND_NS, 1_000_000n, 1000n].find((each) => ns >= each) ?? 1n;
   return goDuration(ns - (ns % unit));
 }
 
-/** `value` / 10^digits, without zeros at the end. */
+/** Formats `value` / 10^digits without trailing zeros. */
 function decimal(value: bigint, digits: number): string {
   const size = 10n ** BigInt(digits);
   const fraction = String(value % size)

@@ -25,7 +25,7 @@ test("linesOf() writes columns as fields and leaves out rows without values", ()
   assert.equal(written(), 'copy,zone=x\\ y top=5i,host="a" 1');
 });
 
-test("linesOf() keeps tags that top() chose by", () => {
+test("linesOf() keeps the tag arguments of top() as tags", () => {
   const [statement] = parseQuery("SELECT top(v, host, 1) INTO copy FROM m");
   assert.ok(statement?.kind === "select");
   assert.equal(written(tagColumnsOf(statement)), "copy,zone=x\\ y,host=a top=5i 1");

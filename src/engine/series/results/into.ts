@@ -1,4 +1,4 @@
-/** SELECT … INTO: rows of a result become points, as line protocol, and are written. */
+/** Implements SELECT … INTO by converting result rows to line protocol and writing them. */
 import type { Expression, SelectStatement, Target } from "../../../influxql/ast.ts";
 import type { NamedGroup, SeriesChunk, Value } from "../../../influxql/result.ts";
 import { binColumn } from "../../../influxql/functions/histogram.ts";
@@ -10,19 +10,19 @@ import type { ResultSeries } from "./query-result.ts";
 import { fieldText } from "./line-format.ts";
 import { seriesKey } from "../../../models/series/lines/series-key.ts";
 
-/** Writes points; resolves with what was rejected, in the words of 1.x. */
+/** Writes line protocol. If points are rejected, resolves with InfluxDB 1.x's error message. */
 export type WriteLines = (request: {
   readonly database: string;
   readonly policy: string;
   readonly lines: Uint8Array;
 }) => Promise<{ readonly message?: string | undefined }>;
 
-/** Lines of many series are written together: each write is a commit. */
+/** The size of one write. Lines of many series are batched, because each write is a commit. */
 const BULK_CHARACTERS = 512 * 1024;
 
 /**
- * Writes the rows of a SELECT … INTO, durable when it resolves: how many there were, and the first
- * message about what was rejected.
+ * Writes the rows of a SELECT … INTO. When they are durable, resolves with their number and the
+ * first rejection message, if any.
  */
 export async function writeInto(
   chunks: AsyncIterable<SeriesChunk>,
@@ -55,7 +55,7 @@ export async function writeInto(
   return { count, message };
 }
 
-/** Lines for the rows of a chunk; rows without a value make none. */
+/** Converts the rows of a chunk to lines. Rows without any value are skipped. */
 export function linesOf(
   chunk: SeriesChunk,
   target: Target,
@@ -78,7 +78,7 @@ export function linesOf(
   return lines;
 }
 
-/** The tags of the point that linesOf() makes of a row. */
+/** Returns the tags of the point that linesOf() writes for a row. */
 export function tagsOfRow(
   chunk: SeriesChunk,
   row: readonly Value[],
@@ -91,12 +91,12 @@ export function tagsOfRow(
   return [...chunk.tags, ...own];
 }
 
-/** As in 1.x, a field that is given to top() in the place of a tag is not written. */
+/** As in InfluxDB 1.x, a field that is passed to top() instead of a tag is not written. */
 function becomesTag({ columns, types }: SeriesChunk, at: number): boolean {
   return types[at] === "tag" || columns[at] === binColumn;
 }
 
-/** The measurement that rows of a chunk are written to. */
+/** Returns the name of the measurement that a group's rows are written to. */
 export function nameOf({ name, tags }: NamedGroup, target: Target): string {
   const { splitBy } = target;
   if (target.isSameName) return name;
@@ -109,8 +109,8 @@ export function nameOf({ name, tags }: NamedGroup, target: Target): string {
 }
 
 /**
- * Columns that become tags: those by which top() and bottom() choose, and the bins of histogram(),
- * which have the same time and would replace each other.
+ * Returns the columns that become tags: the tag arguments of top() and bottom(), and the bins of
+ * histogram(). Bins share a timestamp, so they would otherwise overwrite each other.
  */
 export function tagColumnsOf({ fields }: Pick<SelectStatement, "fields">): ReadonlySet<string> {
   const names = fields.flatMap(({ expression }) => {
@@ -127,7 +127,7 @@ function isHistogram(expression: Expression): boolean {
   return expression.kind === "call" && expression.name === "histogram";
 }
 
-/** What SELECT … INTO answers. */
+/** Returns the result of SELECT … INTO: a table with the number of points written. */
 export function writtenTable(count: number): ResultSeries {
   return {
     name: "result",

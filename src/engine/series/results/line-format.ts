@@ -1,11 +1,11 @@
-/** Rows of a result as line protocol, as InfluxDB 1.x reads it: what subscriptions send. */
+/** Formats result rows as InfluxDB 1.x line protocol, which subscriptions send. */
 import type { ColumnType } from "../../../influxql/column-type.ts";
 import type { SeriesChunk, Value } from "../../../influxql/result.ts";
 import { seriesKey } from "../../../models/series/lines/series-key.ts";
 
 /**
- * The lines of a chunk that has GROUP BY *: its tags are tags, its columns fields. A row without
- * any field has no line.
+ * Formats a chunk of a query with GROUP BY *. Its columns become fields, and rows without any value
+ * are skipped.
  */
 export function linesOf({ name, tags, columns, types, rows }: SeriesChunk): string {
   const series = seriesKey(name, tags);
@@ -23,7 +23,7 @@ export function linesOf({ name, tags, columns, types, rows }: SeriesChunk): stri
   return lines;
 }
 
-/** The name of a field in a line. */
+/** Escapes a field name for line protocol. */
 export function escapedName(text: string): string {
   return text.replace(/[,= ]/g, "\\$&").replaceAll("\n", "\\n");
 }

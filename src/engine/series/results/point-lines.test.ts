@@ -8,7 +8,7 @@ function cpu(time: number): Point {
   return { measurement: "cpu", tags: { host: "ä" }, fields: { v: time }, time };
 }
 
-test("encodedPoints() gives the lines of few and many points, and lets others work", async () => {
+test("encodedPoints() encodes few and many points, and yields to the event loop", async () => {
   for (const count of [0, 1, 2000, 2001, 50_000]) {
     const points = Array.from({ length: count }, (_, time) => cpu(time));
     const expected = linesOfPoints(points);

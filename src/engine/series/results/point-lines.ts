@@ -1,12 +1,12 @@
-/** Points given as objects, as the line protocol that is written for them. */
+/** Converts the library's point objects to line protocol. */
 import { CronosError } from "../../../base/errors.ts";
 import { textOfNumber } from "../../../base/number-text.ts";
 import { nextTurn } from "../../../ports/machine-time.ts";
 import { seriesKey } from "../../../models/series/lines/series-key.ts";
 
-/** Points that are put into lines at a time: a few milliseconds of work. */
+/** The number of points to encode before yielding: a few milliseconds of work. */
 const sliceMax = 2000;
-/** Pieces that are put together at a time. */
+/** The number of buffers to concatenate before yielding. */
 const piecesMax = 16;
 
 /** A number is a float, a bigint an integer, and `{ unsigned: 17 }` an unsigned integer. */
@@ -27,12 +27,18 @@ export interface Point {
   readonly time?: number | bigint;
 }
 
-/** Lines with timestamps in ns. Throws INVALID_ARGUMENT for what no line can say. */
+/**
+ * Returns line protocol with nanosecond timestamps. Throws INVALID_ARGUMENT if a point cannot be
+ * represented.
+ */
 export function linesOfPoints(points: readonly Point[]): string {
   return points.map(lineOf).join("\n");
 }
 
-/** The same, encoded; other work continues between slices of many points. */
+/**
+ * Like linesOfPoints(), but returns bytes, and yields to the event loop while it encodes many
+ * points.
+ */
 export async function encodedPoints(points: readonly Point[]): Promise<Uint8Array> {
   if (points.length <= sliceMax) return Buffer.from(linesOfPoints(points));
   // A caller that does not wait for the write may reuse the array.
@@ -96,13 +102,16 @@ function timeText(time: number | bigint): string {
   return String(BigInt(ms) * 1_000_000n + BigInt(Math.round((time - ms) * 1e6)));
 }
 
-/** Throws INVALID_ARGUMENT unless it is a text that is not empty. */
+/** Returns `text`, or throws INVALID_ARGUMENT if it is not a non-empty string. */
 export function checkedName(what: string, text: string): string {
   if (typeof text === "string" && text !== "") return text;
   throw refused(what, text, "a non-empty string");
 }
 
-/** The name of a field in a line. Throws INVALID_ARGUMENT. */
+/**
+ * Escapes a field name for line protocol. Throws INVALID_ARGUMENT if the name cannot be
+ * represented.
+ */
 export function fieldKey(name: string): string {
   const isFit = name !== "" && !name.includes("\n") && !name.endsWith("\\");
   if (isFit) return name.replaceAll(/[,= "]/g, "\\$&");

@@ -1,22 +1,28 @@
-/** The sender of a query, as far as results depend on it. Rights are looked up for each query. */
+/**
+ * Describes the caller of a query, whose identity and permissions can affect the results.
+ * Permissions are looked up for each query.
+ */
 export interface QueryAsker {
-  /** Distinguishes the queries of different senders. */
+  /** Identifies the caller, so that it can see its own running queries. */
   readonly id: string;
   /**
-   * The user in whose name background work runs that the query creates, such as a continuous query;
-   * undefined: none.
+   * The user that owns background work created by the query, such as a continuous query. If
+   * undefined, the work runs as the server.
    */
   readonly user: string | undefined;
-  /** The user or API key as people know it, and its address. Absent: this process. */
+  /**
+   * The display name of the user or API key; `client` is its address. Both are absent for
+   * in-process callers.
+   */
   readonly label?: string;
   readonly client?: string | undefined;
   readonly isAdmin: boolean;
-  /** Whether it may know that there is a database. */
+  /** Returns true if the caller may know that the database exists. */
   sees(database: string): boolean;
   mayRead(database: string): boolean;
 }
 
-/** This process, which may do everything. */
+/** The in-process caller, which has all permissions. */
 export const localAsker: QueryAsker = {
   id: "",
   user: undefined,

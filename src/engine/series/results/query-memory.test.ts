@@ -5,7 +5,7 @@ import { QueryMemory } from "./query-memory.ts";
 
 const MB = 1024 * 1024;
 
-test("hold() refuses what all queries together may not hold, and says what to do", () => {
+test("hold() enforces the shared limit, and suggests a remedy", () => {
   const memory = new QueryMemory(10 * MB);
   const one = new HeldPart(memory);
   const two = new HeldPart(memory);
@@ -22,7 +22,7 @@ test("hold() refuses what all queries together may not hold, and says what to do
   assert.equal(memory.held, 5 * MB, "who is done holds nothing");
 });
 
-test("hold() asks for room before it refuses", () => {
+test("hold() tries to evict idle queries before it fails", () => {
   const memory = new QueryMemory(10);
   const idle = new HeldPart(memory);
   idle.hold(8);
@@ -36,7 +36,7 @@ test("hold() asks for room before it refuses", () => {
   assert.equal(memory.held, 9);
 });
 
-test("hold() takes anything without a limit", () => {
+test("hold() accepts any amount if there is no limit", () => {
   const memory = new QueryMemory(0);
   memory.hold(1e15);
   assert.equal(memory.held, 1e15);

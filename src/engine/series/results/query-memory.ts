@@ -1,6 +1,6 @@
 /**
- * The memory limit that all queries of a database share. Queries report what they hold; one that
- * needs more than is left fails, and the others continue.
+ * Enforces the memory limit that all queries of a database share. Each query reports its memory
+ * use. A query that needs more than is left fails, and the others continue.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { HeldMemory } from "../../../influxql/held-memory.ts";
@@ -16,19 +16,19 @@ export class QueryMemory implements HeldMemory {
     this.limitTo(bytesMax);
   }
 
-  /** 0: no limit. Queries keep what they hold. */
+  /** Changes the limit; 0 means no limit. Running queries keep the memory that they hold. */
   limitTo(bytesMax: number): void {
     this.#bytesMax = bytesMax === 0 ? Number.POSITIVE_INFINITY : bytesMax;
   }
 
-  /** What all queries hold, bytes. */
+  /** The total bytes that all queries hold. */
   get held(): number {
     return this.#held;
   }
 
   /**
-   * `end` is called when there is no memory left, to end a query whose client does not read; false:
-   * there is none.
+   * Registers a function that evicts an idle query when memory runs out. It must return false if
+   * there is nothing to evict.
    */
   onFull(end: () => boolean): void {
     this.#ends.push(end);

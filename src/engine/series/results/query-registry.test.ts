@@ -1,4 +1,3 @@
-/** Running queries: ids, kills, timeouts, how many at once. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CancelSignal } from "../../../base/cancellation.ts";
@@ -14,7 +13,7 @@ function reasonOf(signal: CancelSignal): string {
   return reason instanceof Error ? reason.message : String(reason);
 }
 
-test("kill() ends a query by its id, and only one that runs", () => {
+test("kill() aborts a running query by its id, and rejects other ids", () => {
   const registry = new QueryRegistry(new SimulatedClock(), { timeoutMs: 0, concurrentMax: 0 });
   const { query, end } = registry.start(asked);
   registry.kill(BigInt(query.id));
@@ -24,7 +23,7 @@ test("kill() ends a query by its id, and only one that runs", () => {
   assert.deepEqual(registry.list(), []);
 });
 
-test("start() ends a query when its time is over", async () => {
+test("start() aborts a query at its timeout", async () => {
   const clock = new SimulatedClock();
   const registry = new QueryRegistry(clock, { timeoutMs: 1000, concurrentMax: 0 });
   const { query } = registry.start(asked);
@@ -43,7 +42,7 @@ test("start() refuses more queries than may run at once", () => {
   registry.start(asked);
 });
 
-test("start() ends a query when its client has gone, killAll() every one", () => {
+test("a query is aborted when its client disconnects, and by killAll()", () => {
   const registry = new QueryRegistry(new SimulatedClock(), { timeoutMs: 0, concurrentMax: 0 });
   const client = new AbortController();
   const first = registry.start(asked, client.signal);
@@ -54,7 +53,7 @@ test("start() ends a query when its client has gone, killAll() every one", () =>
   assert.ok(second.query.signal.aborted);
 });
 
-test("visibleTo() tells everybody their own queries, and those they could ask themselves", () => {
+test("visibleTo() returns a user's own queries and those on readable databases", () => {
   const registry = new QueryRegistry(new SimulatedClock(), { timeoutMs: 0, concurrentMax: 0 });
   const queries: readonly (readonly [text: string, databases: readonly string[] | undefined])[] = [
     ["of a", ["a"]],
@@ -77,7 +76,7 @@ test("visibleTo() tells everybody their own queries, and those they could ask th
   assert.deepEqual(told({ id: "user bob", mayRead: () => false }), []);
 });
 
-test("start() ends the query that was not read for longest when all places are taken", async () => {
+test("start() evicts the longest-idle query when all slots are taken", async () => {
   const clock = new SimulatedClock();
   const registry = new QueryRegistry(clock, { timeoutMs: 0, concurrentMax: 3 });
   const dropped: string[] = [];
@@ -104,7 +103,7 @@ test("start() ends the query that was not read for longest when all places are t
   assert.throws(() => registry.start(asked), { code: "OVERLOADED" }, "who works is not ended");
 });
 
-test("a query that waits gives its place back when its time is over", async () => {
+test("an idle query releases its slot at its timeout", async () => {
   const clock = new SimulatedClock();
   const registry = new QueryRegistry(clock, { timeoutMs: 1000, concurrentMax: 1 });
   let isDropped = false;

@@ -1,8 +1,10 @@
 /**
- * The running queries: each has an id, can be killed, and ends automatically at its time limit.
+ * Tracks the running queries. Each query has an id, can be killed, and is aborted at its time
+ * limit.
  *
- * A query *waits* while its client does not read results that are ready. It uses no CPU then, but
- * holds a slot and memory: when other queries need these, the one that has waited longest is ended.
+ * A query is idle while its client does not read results that are ready. It then uses no CPU, but
+ * holds a concurrency slot and memory. When other queries need those resources, the longest-idle
+ * query is evicted.
  */
 import { Cancellation } from "../../../base/cancellation.ts";
 import type { CancelSignal } from "../../../base/cancellation.ts";
@@ -10,58 +12,61 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { QueryAsker } from "./query-asker.ts";
 
-/** What is known of a query before it runs. */
+/** The description with which a query is registered. */
 export interface QueryInfo {
-  /** As SHOW QUERIES shows it: without passwords. */
+  /** The text that SHOW QUERIES displays, with passwords redacted. */
   readonly text: string;
-  /** Of the request. */
+  /** The default database of the request. */
   readonly database: string;
-  /** QueryAsker.id. */
+  /** The id of the query's `QueryAsker`. */
   readonly sender?: string | undefined;
-  /** QueryAsker.label and its client. */
+  /** The caller's display name; `client` is its address. */
   readonly user?: string | undefined;
   readonly client?: string | undefined;
-  /** What it is about; undefined: something for administrators. */
+  /** The databases that the query accesses, or undefined if it needs an administrator. */
   readonly databases?: readonly string[] | undefined;
 }
 
 export interface RunningQuery extends QueryInfo {
   readonly id: number;
-  /** Monotonic, ms. */
+  /** The start time on the monotonic clock, in ms. */
   readonly startedAt: number;
-  /** Aborted with the error that the query ends with. */
+  /** The signal that aborts the query. Its reason is the query's error. */
   readonly signal: CancelSignal;
 }
 
 export interface RegistryLimits {
-  /** ms; 0: no limit. */
+  /** The time limit of a query, or 0 for no limit. */
   readonly timeoutMs: number;
-  /** Queries at once; 0: no limit. */
+  /** The maximum number of concurrent queries, or 0 for no limit. */
   readonly concurrentMax: number;
 }
 
-/** How long a client may leave an answer unread while others need the place of its query, ms. */
+/** How long a query must be idle before it can be evicted. */
 export const UNREAD_MS = 5000;
 
 interface Entry extends RunningQuery {
   readonly abort: (reason: CronosError) => void;
-  /** Since when it waits for its client, monotonic; undefined: it works. */
+  /** The monotonic time at which the query became idle, or undefined while it runs. */
   waitsSince: number | undefined;
-  /** Releases its memory while it waits. */
+  /** Releases the query's memory if it is aborted while idle. */
   drop: () => void;
 }
 
-/** A query that was started, as the code that runs it sees it. */
+/** The handle through which the executor reports a query's state. */
 export interface StartedQuery {
   readonly query: RunningQuery;
-  /** It waits until goesOn(); `drop` is called if it is ended meanwhile. */
+  /**
+   * Marks the query as idle until goesOn() is called. `drop` is called if the query is aborted
+   * meanwhile.
+   */
   readonly waits: (drop: () => void) => void;
   readonly goesOn: () => void;
   readonly end: () => void;
 }
 
 export class QueryRegistry {
-  /** For the queries that begin from now on. */
+  /** The current limits. A change affects only queries that start later. */
   limits: RegistryLimits;
   readonly #clock: Clock;
   readonly #running = new Map<number, Entry>();
@@ -72,7 +77,7 @@ export class QueryRegistry {
     this.limits = limits;
   }
 
-  /** Oldest first. */
+  /** Lists the running queries, oldest first. */
   list(): readonly RunningQuery[] {
     return [...this.#running.values()];
   }
@@ -85,17 +90,20 @@ export class QueryRegistry {
     });
   }
 
-  /** Queries since the database was opened. */
+  /** The number of queries started since the database was opened. */
   get started(): number {
     return this.#lastId;
   }
 
-  /** How long a query has been running, ms. */
+  /** Returns how long a query has been running, in ms. */
   age(query: RunningQuery): number {
     return this.#clock.monotonic() - query.startedAt;
   }
 
-  /** Registers a query. `cancelled`: the client has gone. Call `end` whatever happens. */
+  /**
+   * Registers a query. `cancelled` signals that the client has disconnected. The caller must always
+   * call end().
+   */
   start(query: QueryInfo, cancelled?: CancelSignal): StartedQuery {
     const { concurrentMax, timeoutMs } = this.limits;
     const isFull = concurrentMax > 0 && this.#running.size >= concurrentMax;
@@ -148,7 +156,7 @@ export class QueryRegistry {
     return { query: entry, waits, goesOn: () => (entry.waitsSince = undefined), end };
   }
 
-  /** Ends the query whose client has not read for longest; false: all clients read. */
+  /** Evicts the longest-idle query. Returns false if no query has been idle long enough. */
   endUnread(): boolean {
     const now = this.#clock.monotonic();
     let longest: Entry | undefined;
@@ -164,14 +172,14 @@ export class QueryRegistry {
     return true;
   }
 
-  /** Ends a query. Throws "no such query id: 7". */
+  /** Aborts a query. Throws NOT_FOUND if no running query has this id. */
   kill(id: bigint): void {
     const entry = this.#running.get(Number(id));
     if (entry === undefined) throw queryError("NOT_FOUND", `no such query id: ${id}`);
     entry.abort(interrupted());
   }
 
-  /** Ends all of them: the database closes. */
+  /** Aborts all queries when the database closes. */
   killAll(): void {
     for (const { abort } of this.#running.values()) abort(interrupted());
   }

@@ -1,8 +1,8 @@
-/** The result of a query: series of rows, piece by piece, and the outcome of each statement. */
+/** The types of a streamed query result: chunks of rows, and the outcome of each statement. */
 import type { ErrorCode } from "../../../base/errors.ts";
 import type { SeriesChunk, Value } from "../../../influxql/result.ts";
 
-/** A value of a result; lists are destinations of subscriptions. */
+/** One value in a result row. Only the destinations of subscriptions are lists. */
 export type Cell = Value | readonly string[];
 
 /** Some rows of one series. A table without a name has the name "". */
@@ -10,26 +10,29 @@ export interface ResultSeries extends Omit<SeriesChunk, "rows"> {
   readonly rows: readonly (readonly Cell[])[];
 }
 
-/** A message to the user beside the rows. */
+/** A warning or note that accompanies a statement's rows. */
 export interface Message {
   readonly level: "warning" | "info";
   readonly text: string;
 }
 
-/** The statements of a query answer one after the other, each with any series and one end. */
+/**
+ * One item of a query's result. Each statement in turn produces any number of "series" events and
+ * one "end" event.
+ */
 export type QueryEvent =
   | { readonly kind: "series"; readonly statementId: number; readonly series: ResultSeries }
   | {
       readonly kind: "end";
       readonly statementId: number;
       readonly messages: readonly Message[];
-      /** Why the statement failed, in the words of 1.x. */
+      /** The error message if the statement failed, worded as in InfluxDB 1.x. */
       readonly error: string | undefined;
-      /** Of that error; absent for a statement that was not executed. */
+      /** The code of the error. It is absent if the statement was not executed. */
       readonly code?: ErrorCode | undefined;
     };
 
-/** A series without times and tags, as SHOW gives them. */
+/** Returns a result series without times and tags, as SHOW statements produce. */
 export function table(
   columns: readonly string[],
   rows: readonly (readonly Cell[])[],

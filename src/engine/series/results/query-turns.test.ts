@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { QueryTurns } from "./query-turns.ts";
 
-test("one query goes on in a turn; a light one is done while many heavy ones work", async () => {
+test("one query resumes per tick, and a light query finishes while heavy ones run", async () => {
   const clock = new SimulatedClock();
   const turns = new QueryTurns(clock);
   const counts = { all: 0, isOver: false };
@@ -27,7 +27,7 @@ test("one query goes on in a turn; a light one is done while many heavy ones wor
   assert.ok(Math.max(...shares) - Math.min(...shares) <= 10, "all have about as many turns");
 });
 
-test("those that work for long have turns though new queries keep coming", async () => {
+test("long queries make progress even if new queries keep arriving", async () => {
   const turns = new QueryTurns(new SimulatedClock());
   const counts = { others: 0, isOver: false };
   const old = (async () => {

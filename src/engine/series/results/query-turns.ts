@@ -1,13 +1,13 @@
 /**
- * Turns of queries that pause: one continues in each turn of the event loop, so that a request that
- * comes meanwhile waits for one of them and not for all.
+ * Schedules the time slices of paused queries. Only one query resumes in each event loop tick, so a
+ * new request waits for one slice rather than for all queries.
  *
- *   young   has had few turns: goes first, and so a light query is done while heavy ones work
- *   others  in the order in which they paused; every fourth turn is theirs whatever comes
+ * Young queries, which have had few slices, go first, so light queries finish quickly. The other
+ * queries resume in the order in which they paused, and get at least every fourth tick.
  */
 import type { Clock } from "../../../ports/clock.ts";
 
-/** Turns that a query has as a young one: about a tenth of a second of work. */
+/** The number of time slices for which a query has priority: about 100 ms of work. */
 const YOUNG_TURNS = 20;
 const OTHERS_EVERY = 4;
 
@@ -24,7 +24,7 @@ export class QueryTurns {
     this.#clock = clock;
   }
 
-  /** For a query: what it awaits to let others work. */
+  /** Returns the function that one query awaits between its time slices. */
   join(): () => Promise<void> {
     let had = 0;
     return () => {

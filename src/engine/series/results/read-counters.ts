@@ -1,4 +1,4 @@
-/** Counts what a query reads, for EXPLAIN ANALYZE: every scan of the executor is counted. */
+/** Counts the series, batches and points that a query scans, for EXPLAIN ANALYZE. */
 import type { AskedSeries, PointShards, ReadCount } from "../../../influxql/point-shards.ts";
 import type { SelectData } from "../../../influxql/select-data.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
@@ -8,12 +8,12 @@ export class ReadCounters {
   batches = 0;
   points = 0;
 
-  /** Series that were looked at, each once. */
+  /** The number of distinct series scanned. */
   get series(): number {
     return this.#series.size;
   }
 
-  /** The same data; what is read of it counts. */
+  /** Wraps a data source so that its scans are counted. */
   over(data: SelectData): SelectData {
     return {
       policyId: (database, policy) => data.policyId(database, policy),
@@ -30,7 +30,7 @@ export class ReadCounters {
     };
   }
 
-  /** The same for points on several shards. */
+  /** Wraps the shards so that their scans and folds are counted. */
   overShards(shards: PointShards): PointShards {
     const counted = <T extends ReadCount>(asked: readonly AskedSeries[], answers: readonly T[]) => {
       for (const [, id] of asked) this.#series.add(id);

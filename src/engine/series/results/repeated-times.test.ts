@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 
-test("write() tells a repeated timestamp from one with another digit or length", async () => {
+test("write() distinguishes a repeated timestamp from one with another digit or length", async () => {
   const same = "1111111111111111111";
   const times = [...same].flatMap((_, at) => {
     return [same, same, `${same.slice(0, at)}2${same.slice(at + 1)}`, same.slice(at)];

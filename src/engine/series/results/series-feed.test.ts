@@ -1,4 +1,4 @@
-/** The feed of points: every write once, in order, however slow the reader is. */
+/** Tests that the feed returns every write once and in order, however slow the reader is. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
@@ -28,7 +28,7 @@ async function fixture(): Promise<Fixture> {
   return { ...parts, points, feed: new SeriesFeed(parts.shard), write };
 }
 
-/** The next so many, as the times of their points. */
+/** Reads the given number of writes, and returns the times of their points. */
 async function take(reader: AsyncIterator<Fed>, count: number): Promise<(number | string)[]> {
   const times: (number | string)[] = [];
   while (times.length < count) {
@@ -39,7 +39,7 @@ async function take(reader: AsyncIterator<Fed>, count: number): Promise<(number 
   return times;
 }
 
-test("read() gives what is written from now on, to each reader", async () => {
+test("read() returns new writes to each reader", async () => {
   const { feed, write } = await fixture();
   await write(1);
   const first = feed.read();
@@ -50,7 +50,7 @@ test("read() gives what is written from now on, to each reader", async () => {
   assert.deepEqual(await take(second, 1), [3]);
 });
 
-test("read() from the past gives what was written then, and goes on with what comes", async () => {
+test("read() from a past record returns old writes and then new ones", async () => {
   const { feed, shard, write } = await fixture();
   for (const time of [1, 2, 3]) await write(time);
   await shard.execute((tx) => tx.put("other", Buffer.from("row")));
@@ -76,7 +76,7 @@ test("a reader that falls behind takes the rest from the log, in order", async (
   assert.deepEqual(await take(slow, 1), [9]);
 });
 
-test("a reader gives up its queue by the size of what waits, also of few rows", async (t) => {
+test("a reader's queue is limited by bytes, even with few rows", async (t) => {
   const { feed, points, shard } = await fixture();
   const fromLog = t.mock.method(feed, "records");
   const slow = feed.read();
@@ -93,7 +93,7 @@ test("a reader gives up its queue by the size of what waits, also of few rows", 
   assert.deepEqual([await take(slow, 3), fromLog.mock.callCount()], [[2, 3, 4], 1]);
 });
 
-test("what was trimmed is read from what is stored, and is a gap once it is sealed", async () => {
+test("trimmed writes are read from the store, and become a gap once they are sealed", async () => {
   const { feed, points, shard, write } = await fixture();
   for (const time of [1, 2, 3]) await write(time);
   await shard.flush();
@@ -120,7 +120,7 @@ test("a reader misses nothing when the log is trimmed before the feed read it", 
   assert.deepEqual(await next, [1, 2, 3]);
 });
 
-test("a reader ends when it is left and when the shard closes", async () => {
+test("a reader ends when its loop exits and when the shard closes", async () => {
   const { feed, shard, write } = await fixture();
   const left = feed.read();
   const waiting = left.next();

@@ -1,14 +1,14 @@
 /**
- * Every durable write of points, in the order of commits: what streams, subscriptions and late
- * data of continuous queries are built on.
+ * A feed of all durable point writes in commit order. Streams, subscriptions and the late-data
+ * handling of continuous queries are built on it.
  *
  *   log ──▶ pump: reads and decodes each record once ──▶ queue of each reader that keeps up
  *    └───▶ a reader that fell behind (or starts in the past) reads the log by itself until it
  *          has caught up with the pump, and joins it again
  *
- * So a slow reader costs no memory. It holds the log from where it is, within LOG_HELD_BYTES_MAX;
- * when that was trimmed all the same, it continues with what is stored and not sealed yet, and gets
- * a gap instead of what is sealed.
+ * A slow reader therefore costs no memory. It prevents trimming of the log from its position, up to
+ * LOG_HELD_BYTES_MAX. If the log is trimmed anyway, the reader continues with the stored writes
+ * that are not sealed yet, and receives a gap in place of sealed writes.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { logIndex } from "../../../base/ids.ts";
@@ -30,17 +30,20 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { decodeEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { Shard } from "../../../shard/shard.ts";
 
-/** The points of one record, a batch for each write in it; or what can no longer be read. */
+/**
+ * An item of the feed: the points of one log record, with one batch per write, or a gap where
+ * writes can no longer be read.
+ */
 export type Fed =
   | {
       readonly kind: "points";
       readonly index: LogIndex;
       readonly batches: readonly WriteBatch[];
-      /** Results that continuous queries took back. */
+      /** The results that continuous queries retracted. */
       readonly removals: readonly Removal[];
-      /** Whose points these are, each once. */
+      /** The distinct pairs of retention policy and measurement that this item affects. */
       readonly places: readonly FedPlace[];
-      /** About what they take in memory. */
+      /** The approximate size of the item in memory. */
       readonly bytes: number;
     }
   | { readonly kind: "gap"; readonly index: LogIndex };
@@ -50,25 +53,31 @@ export interface FedPlace {
   readonly measurementId: number;
 }
 
-/** Whether a reader wants a write with points of this place. */
+/** Returns true if a reader wants the points of this measurement in this retention policy. */
 export type WantsPlace = (policyId: number, measurementId: number) => boolean;
 
-/** Leave the loop to end it. */
+/** A reader of the feed. Breaking out of the loop closes it. */
 export interface FeedReading extends AsyncIterableIterator<Fed> {
-  /** A reader that starts again after this record misses nothing: all up to it was processed. */
+  /** The last record that was fully processed. A reader that restarts after it misses nothing. */
   readonly position: LogIndex;
-  /** It waits for the next write: nothing that is durable is left to read. */
+  /** Whether the reader has processed all durable writes and is waiting for the next one. */
   readonly isUpToDate: boolean;
 }
 
-/** Memory of the writes that wait for a reader at most; beyond, it reads the log by itself. */
+/**
+ * The maximum size of a reader's queue. Beyond it, the reader drops the queue and reads the log
+ * directly.
+ */
 export const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
-/** What the arrays of a WriteBatch take for a row and for a value, and a string beside its text. */
+/**
+ * The estimated memory that a WriteBatch needs per row, per value, and per string in addition to
+ * its characters.
+ */
 const ROW_BYTES = 28;
 const VALUE_BYTES = 11;
 const TEXT_BYTES = 24;
 
-/** Whether a write can have something for a reader. */
+/** Returns false if the batches certainly contain nothing that a reader wants. */
 export type MayHave = (batches: readonly WriteBatch[]) => boolean;
 
 export type FedPoints = Fed & { readonly kind: "points" };
@@ -82,7 +91,7 @@ export class SeriesFeed {
   /** The last record the pump delivered. */
   #pumped: LogIndex;
 
-  /** `isSpread`: whether other shards have points, too. */
+  /** `isSpread` returns true if other shards also store points. */
   constructor(shard: Source, isSpread = (): boolean => false) {
     this.#shard = shard;
     this.#isSpread = isSpread;
@@ -90,8 +99,8 @@ export class SeriesFeed {
   }
 
   /**
-   * Everything written from now on, or from `from` on, that has a place that is wanted. `mayHave`
-   * is called too, before the reader wakes; it must not throw.
+   * Returns a reader of the writes that `wants` and `mayHave` accept, starting at `from` or now.
+   * `mayHave` runs before the reader is woken, and must not throw.
    */
   read(
     from?: LogIndex,
@@ -105,20 +114,21 @@ export class SeriesFeed {
     });
   }
 
-  /** Ends the pump; readers end with the shard. */
+  /** Stops the shared log reader. Feed readers end when the shard closes. */
   close(): void {
     void this.#pump?.return?.();
     this.#pump = undefined;
   }
 
-  /** Records from `from` on, for a reader that has to catch up. */
+  /** Returns the log records starting at `from`, for a reader that has to catch up. */
   records(from: LogIndex): AsyncIterableIterator<LogRecord> {
     return this.#shard.observe(from);
   }
 
   /**
-   * The first write after the record `last` that is stored, though it left the log; a gap if some
-   * after it are sealed; undefined: there is none.
+   * Reads the first write after record `last` from the store, when the log has been trimmed.
+   * Returns a gap if later writes are sealed or on other shards, and undefined if there is no such
+   * write.
    */
   storedAfter(last: LogIndex): Fed | undefined {
     const { durable, durableIndex } = this.#shard;
@@ -133,17 +143,20 @@ export class SeriesFeed {
     return this.#shard.durableIndex;
   }
 
-  /** The last record that readers which keep up have seen, or need not see. */
+  /** The last record that the pump has dispatched to live readers. */
   get pumped(): LogIndex {
     return this.#pumped;
   }
 
-  /** See Shard.holdLog(). */
+  /** Prevents trimming of the log. See Shard.holdLog(). */
   hold(from: () => LogIndex): () => void {
     return this.#shard.holdLog(from);
   }
 
-  /** Adds a reader that wants the record after `last` next; false: it is not that far yet. */
+  /**
+   * Attaches a reader that has read up to `last` to the pump. Returns false if the reader has not
+   * caught up yet.
+   */
   join(reader: FeedReader, last: LogIndex): boolean {
     if (this.#pump === undefined) {
       if (last < this.#shard.durableIndex) return false;
@@ -183,10 +196,10 @@ export class SeriesFeed {
   }
 }
 
-/** One reader; its iterator's methods are not called while another call is under way. */
+/** One reader of the feed. Calls of next() must not overlap. */
 class FeedReader implements FeedReading {
   readonly #feed: SeriesFeed;
-  /** What waits, oldest first, while the reader is live. */
+  /** The items that the pump has queued, oldest first. */
   #queue: Fed[] = [];
   #queuedBytes = 0;
   #isLive = false;
@@ -194,11 +207,14 @@ class FeedReader implements FeedReading {
   #failure: unknown;
   #wake: (() => void) | undefined;
   #own: AsyncIterableIterator<LogRecord> | undefined;
-  /** The last record that was given, or needs not be. */
+  /** The last record that was returned or skipped. */
   #last: LogIndex;
-  /** The same, but what was given last is being worked on until next() is called again. */
+  /**
+   * The last record that was fully processed. A returned item counts as processed when next() is
+   * called again.
+   */
   #done: LogIndex;
-  /** A call of next() is under way. */
+  /** Whether a call of next() is in progress. */
   #isAsked = false;
   readonly #wants: (fed: FedPoints) => boolean;
   readonly #release: () => void;
@@ -212,7 +228,10 @@ class FeedReader implements FeedReading {
     this.#release = feed.hold(() => logIndex(this.position + 1));
   }
 
-  /** Before the first item is taken: that is a gap, since writes before it were missed. */
+  /**
+   * Makes the first item a gap, to report that earlier writes were missed. Must be called before
+   * next().
+   */
   beginWithGap(): void {
     this.#queue.unshift({ kind: "gap", index: this.#last });
   }
@@ -259,7 +278,7 @@ class FeedReader implements FeedReading {
     return Promise.resolve({ done: true, value: undefined });
   }
 
-  /** The pump has a record. */
+  /** Receives an item from the pump. */
   take(fed: Fed): void {
     if (fed.index <= this.#last) return;
     if (!this.#isWanted(fed)) {
@@ -277,13 +296,13 @@ class FeedReader implements FeedReading {
     this.#wake?.();
   }
 
-  /** The log was trimmed before the pump had read it. */
+  /** Called when the log was trimmed before the pump had read it. */
   fellBehind(): void {
     this.#isLive = false;
     this.#wake?.();
   }
 
-  /** Nothing more comes. */
+  /** Ends the reader, with an error if `failure` is defined. */
   ended(failure: unknown): void {
     this.#isLive = false;
     this.#hasEnded = true;
@@ -309,7 +328,10 @@ class FeedReader implements FeedReading {
     this.#feed.leave(this);
   }
 
-  /** The next record with points from the log; undefined: look again. */
+  /**
+   * Reads one record directly from the log, or rejoins the pump. Returns undefined if that produced
+   * no wanted item.
+   */
   async #readOwn(): Promise<Fed | undefined> {
     if (this.#feed.join(this, this.#last)) {
       this.#isLive = true;
@@ -375,7 +397,7 @@ function fedOf(
   return { kind: "points", index, batches, removals, places: placesIn(batches, removals), bytes };
 }
 
-/** Whose points these are, each once. */
+/** Returns the distinct pairs of retention policy and measurement in the batches and removals. */
 export function placesIn(
   batches: readonly WriteBatch[],
   removals: readonly Removal[] = [],

@@ -21,7 +21,7 @@ function rows(series: ResultSeries): QueryEvent {
   return { kind: "series", statementId: 0, series };
 }
 
-test("RowReader tells times in ms, or exactly", () => {
+test("RowReader returns times in ms or in exact ns", () => {
   const times = [1_700_000_000_123_000_000n, -1_500_000n, 1n];
   const series = { ...piece, columns: ["time"], rows: times.map((time) => [time]) };
   assert.deepEqual(new RowReader().read(series), [
@@ -36,7 +36,7 @@ test("RowReader tells times in ms, or exactly", () => {
   assert.throws(() => new RowReader(JSON.parse('"s"')), /Invalid times "s": expected "ms" or "ns"/);
 });
 
-test("RowReader makes members of columns of any name; a bigint that is no time stays", () => {
+test("RowReader accepts any column name, and converts only bigints that are times", () => {
   const series = { ...piece, columns: ["__proto__", "n"], types: ["float", "integer"] as const };
   const [row] = new RowReader<object>().read({ ...series, rows: [[1, 2n ** 60n]] });
   assert.deepEqual(Object.entries(row ?? {}), [
@@ -45,7 +45,7 @@ test("RowReader makes members of columns of any name; a bigint that is no time s
   ]);
 });
 
-test("collectedSeries puts the pieces of a series together", async () => {
+test("collectedSeries joins the chunks of a series", async () => {
   const other = { ...piece, tags: [["host", "b"]] as const };
   const pieces = [rows({ ...piece, isPartial: true }), rows(piece), rows(other), end];
   const found = await collectedSeries(events(...pieces));
@@ -58,7 +58,7 @@ test("collectedSeries puts the pieces of a series together", async () => {
   );
 });
 
-test("collectedSeries refuses more rows than it may gather", async () => {
+test("collectedSeries rejects a result with too many rows", async () => {
   const half = { ...piece, rows: Array.from({ length: GATHERED_ROWS_MAX / 2 }, () => [0n, 1]) };
   const wide = rows({ ...half, columns: [], types: [], isPartial: true });
   await assert.rejects(collectedSeries(events(wide, wide, rows(piece), end)), {
@@ -67,7 +67,7 @@ test("collectedSeries refuses more rows than it may gather", async () => {
   });
 });
 
-test("rowsOf throws the error of a statement behind its rows", async () => {
+test("rowsOf throws the error of a statement after its rows", async () => {
   const failed: QueryEvent = { ...end, statementId: 1, error: "no", code: "TIMEOUT" };
   const found = rowsOf(events(rows(piece), end, failed));
   assert.deepEqual((await found.next()).value, { time: 1, v: 1 });

@@ -1,12 +1,12 @@
 /**
- * Results of queries as objects: a row has a member for each column. The events of a query, piece
- * by piece, become rows one by one, or all series at once.
+ * Converts the events of a query to row objects with one property per column, either streamed row
+ * by row or collected into series.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Cell, QueryEvent, ResultSeries } from "./query-result.ts";
 
-/** Maximum number of gathered rows; for more, read them one by one. */
+/** The maximum number of rows in a collected result. Larger results must be streamed. */
 export const GATHERED_ROWS_MAX = 1_000_000;
 
 /** The form of times in rows: Unix ms as numbers, or ns since 1970 as bigints. */
@@ -48,19 +48,22 @@ export class RowReader<Row> {
         const cell = row[at] ?? null;
         return [column, types[at] === "time" ? this.#time(cell) : cell] as const;
       });
-      // The caller says what the statement gives.
+      // The caller's `Row` type is not checked at run time.
       return Object.fromEntries(members) as Row;
     });
   }
 
-  /** Exact in ms; below that a double has Unix ms to a quarter of a microsecond. */
+  /**
+   * Converts a time to the requested unit. Whole milliseconds are exact, and fractions are accurate
+   * to a quarter of a microsecond.
+   */
   #time(cell: Cell): Cell {
     if (typeof cell !== "bigint" || this.#times === "ns") return cell;
     return Number(cell / MS_NS) + Number(cell % MS_NS) / 1e6;
   }
 }
 
-/** All rows of all series. Throws the error of a statement when it comes to it. */
+/** Yields the rows of all series. A statement's error is thrown after the rows that precede it. */
 export async function* rowsOf<Row>(
   events: AsyncIterable<QueryEvent>,
   times?: SeriesTimes,
@@ -77,7 +80,9 @@ interface GatheredSeries<Row> extends SeriesResult<Row> {
   readonly rows: Row[];
 }
 
-/** All series. Rejects with the error of a statement, and with TOO_LARGE for too many rows. */
+/**
+ * Collects all series. Rejects if a statement fails, or with TOO_LARGE if there are too many rows.
+ */
 export async function collectedSeries<Row>(
   events: AsyncIterable<QueryEvent>,
   times?: SeriesTimes,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LagWarnings } from "./standing-report.ts";
 
-test("LagWarnings tells once that something is behind, and once that it is not", () => {
+test("LagWarnings logs once when a task falls behind, and once when it catches up", () => {
   const told: string[] = [];
   const lag = new LagWarnings("It", (message) => told.push(message));
   for (const ms of [0, 59_000, 61_000, 90_000, 5000, 3, 1, 70_000]) lag.look(ms);

@@ -1,15 +1,18 @@
-/** How continuous queries, subscriptions, bindings and streams are doing; when that is logged. */
+/** Status reports and lag warnings for continuous queries, subscriptions, bindings and streams. */
 
 export interface StandingReport {
   readonly kind: "continuous query" | "subscription" | "binding" | "stream";
   readonly database: string;
-  /** Of a stream: its query. */
+  /** The name of the definition, or the query text of a stream. */
   readonly name: string;
-  /** Unix ms; absent: it does not run at certain times, or did not yet. */
+  /**
+   * The time of the last run in Unix ms. It is absent if the task has no schedule or has not run
+   * yet.
+   */
   readonly lastRun?: number | undefined;
-  /** For how long there has been something left to do. */
+  /** The time since the task was last up to date. */
   readonly lagMs: number;
-  /** What went wrong the last time. */
+  /** The error of the last attempt, if it failed. */
   readonly error?: string | undefined;
 }
 
@@ -18,18 +21,21 @@ export type StandingState = Omit<StandingReport, "kind" | "database" | "name">;
 /** Names a continuous query, subscription or binding with its database: `"q" on db`. */
 export type ShowDefined = (each: { readonly databaseId: number; readonly name: string }) => string;
 
-/** Lags from here on are logged. */
+/** The lag at which a warning is logged. */
 export const LAG_LOGGED_MS = 60_000;
-/** What keeps up is hardly ever without any lag: timers call late, and points keep coming. */
+/**
+ * The lag below which a task has caught up. It is above zero because timers fire late and points
+ * keep arriving.
+ */
 const LAG_CAUGHT_UP_MS = 5000;
 
-/** Logs once that something falls behind, and once that it has caught up. */
+/** Logs once when a task falls behind, and once when it has caught up. */
 export class LagWarnings {
   readonly #title: string;
   readonly #warn: (message: string) => void;
   #isBehind = false;
 
-  /** `title`: as messages name it, such as `Subscription "s" on db`. */
+  /** `title` names the task in messages, such as `Subscription "s" on db`. */
   constructor(title: string, warn: (message: string) => void) {
     this.#title = title;
     this.#warn = warn;

@@ -1,4 +1,3 @@
-/** Which writes concern a SELECT, by the ids they have. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
@@ -14,7 +13,7 @@ function select(text: string): SelectStatement {
 
 const place = { database: "db", policy: "" };
 
-test("statementReads knows names, patterns, subqueries and joins", async () => {
+test("statementReads handles names, patterns, subqueries and joins", async () => {
   const { models, a } = await openSeriesFixture();
   const reads = (text: string): boolean => {
     return statementReads(select(text), place, models.catalog)(a.policyId, a.measurementId);
@@ -29,7 +28,7 @@ test("statementReads knows names, patterns, subqueries and joins", async () => {
   assert.throws(() => reads("SELECT v FROM db.x.cpu"), /retention policy not found: x/);
 });
 
-test("statementReads follows measurements that come and databases that go", async () => {
+test("statementReads notices new measurements and dropped databases", async () => {
   const { shard, models, a } = await openSeriesFixture();
   const { catalog } = models;
   const reads = statementReads(select("SELECT v FROM /./"), place, catalog);

@@ -1,7 +1,7 @@
 /**
- * Which points a SELECT reads, expressed with the ids that a write has. So continuous queries,
- * streams and subscriptions check for each write only whether it concerns them, without running the
- * query.
+ * Resolves the sources of a SELECT to the policy and measurement ids that writes carry. Continuous
+ * queries, streams and subscriptions can then check whether a write affects them without running
+ * the query.
  */
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { compilePattern } from "../../../influxql/select/plan/evaluate.ts";
@@ -12,10 +12,13 @@ import { databaseNotFound } from "../../../models/series/catalog/series-error.ts
 import { wholeFrom } from "../../../models/series/catalog/retention-policy.ts";
 import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 
-/** Whether points of a measurement in a retention policy are read. */
+/** Returns true if a statement reads this measurement in this retention policy. */
 export type Reads = (policyId: number, measurementId: number) => boolean;
 
-/** Database and policy of sources that name none; "" is the default policy. */
+/**
+ * The database and retention policy for sources that name none. The policy "" means the default
+ * policy.
+ */
 export interface StatementPlace {
   readonly database: string;
   readonly policy: string;
@@ -27,9 +30,9 @@ interface NamedPlace {
 }
 
 /**
- * What the statement reads, subqueries and joins included. Measurements may come and go. Throws
- * NOT_FOUND for a database or policy that does not exist; from then on one that is gone is not
- * read.
+ * Returns a predicate for the sources of a statement, including subqueries and joins. The predicate
+ * follows changes of the catalog. Throws NOT_FOUND if a database or policy does not exist now; if
+ * one is dropped later, it just stops matching.
  */
 export function statementReads(
   statement: SelectStatement,
@@ -39,7 +42,9 @@ export function statementReads(
   const sources = measurementsIn(statement.sources);
   let places = sources.map((source) => namedPlace(source, place, catalog));
   let { generation } = catalog;
-  /** By measurement: its policies; what a measurement is called does not change. */
+  /**
+   * A cache of the policies in which each measurement is read. A measurement's name never changes.
+   */
   const known = new Map<number, ReadonlySet<number>>();
   return (policyId, measurementId) => {
     if (catalog.generation !== generation) {
@@ -57,7 +62,9 @@ export function statementReads(
   };
 }
 
-/** Ids of the policies of all sources. Throws NOT_FOUND like statementReads(). */
+/**
+ * Returns the policy ids of all sources. Throws NOT_FOUND if a database or policy does not exist.
+ */
 export function policyIdsOf(
   statement: SelectStatement,
   place: StatementPlace,
@@ -69,8 +76,8 @@ export function policyIdsOf(
 }
 
 /**
- * The time from which on all points of the sources are there: no retention policy has removed any.
- * `now`: ns since 1970.
+ * Returns the earliest time from which retention has not removed points of any source. Times are in
+ * Unix nanoseconds.
  */
 export function keptFrom(
   { sources }: SelectStatement,
@@ -88,7 +95,7 @@ export function keptFrom(
   return kept;
 }
 
-/** Every measurement among the sources, those of subqueries included. */
+/** Returns all measurements in the sources, including the sources of subqueries. */
 export function measurementsIn(sources: readonly Source[]): Measurement[] {
   return sources.flatMap((source) => {
     switch (source.kind) {

@@ -1,4 +1,4 @@
-/** Background work runs in the name of a user, for as long as that user has the right. */
+/** Tests that background work runs only while its owner has the necessary permissions. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
@@ -25,7 +25,7 @@ async function setUp() {
   return { db, sent, written, status };
 }
 
-test("a continuous query stops when its user loses a right, and goes on with it", async () => {
+test("a continuous query stops when its owner loses a permission, and resumes when it is restored", async () => {
   const losses: readonly (readonly [lost: string, back: string, why: string])[] = [
     ["REVOKE READ ON db FROM ann", "GRANT READ ON db TO ann", "ann has no READ on db"],
     ["REVOKE WRITE ON out FROM ann", "GRANT WRITE ON out TO ann", "ann has no WRITE on out"],
@@ -54,7 +54,7 @@ test("a continuous query stops when its user loses a right, and goes on with it"
   }
 });
 
-test("a continuous query over groups of time makes up for what it missed", async () => {
+test("a continuous query with GROUP BY time catches up on missed windows", async () => {
   const { db, written } = await setUp();
   const select = "SELECT sum(v) AS v INTO out..t FROM cpu GROUP BY time(1m)";
   await db.ask(`CREATE CONTINUOUS QUERY w ON db BEGIN ${select} END`, "ann");
@@ -70,7 +70,7 @@ test("a continuous query over groups of time makes up for what it missed", async
   await db.engine.close();
 });
 
-test("subscriptions and bindings stop with their user's rights, and miss nothing", async () => {
+test("subscriptions and bindings pause without their owner's permissions, and miss nothing", async () => {
   const { db, sent, status } = await setUp();
   const { events, users, clock } = db.engine;
   await db.ask("GRANT ALL ON db TO ann");
@@ -98,13 +98,13 @@ test("subscriptions and bindings stop with their user's rights, and miss nothing
   await db.engine.close();
 });
 
-test("what is made in nobody's name goes on as the server, and SHOW is as in 1.x", async () => {
+test("a definition without an owner runs as the server, and SHOW matches InfluxDB 1.x", async () => {
   const { db, written } = await setUp();
   await db.ask(copying);
   await db.write("cpu v=1 1");
   assert.deepEqual(await written(), ["1"]);
   assert.match(await db.ask("SHOW CONTINUOUS QUERIES"), /"columns":\["name","query"\]/);
-  // When a user creates it again, it belongs to that user.
+  // A user that creates the definition again becomes its owner.
   await db.ask(copying, "ann");
   const shown = await db.ask("SHOW CONTINUOUS QUERIES");
   assert.match(shown, /"query","user","status"\].*"ann","running"/);
