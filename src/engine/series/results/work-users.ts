@@ -1,7 +1,7 @@
 /**
- * The users in whose names continuous queries, subscriptions and bindings run, and whether these
- * users still have the rights. Definitions without a user, and those that earlier versions stored,
- * run as the server.
+ * Checks that the owners of continuous queries, subscriptions and bindings still have the
+ * permissions that these tasks need. Definitions without an owner, including all that earlier
+ * versions stored, run as the server.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
@@ -14,28 +14,31 @@ export type WorkKind = "continuous query" | "subscription" | "binding";
 
 export interface WorkNeeds {
   readonly privileges: readonly Requirement[];
-  /** Whose events it takes. */
+  /** The topic that a binding consumes. */
   readonly topic?: string;
 }
 
 export interface WorkPermissions {
-  /** Why work may not run as this user, whose name is binary; undefined: it may. */
+  /**
+   * Returns why a task may not run as this user, or undefined if it may. The user's name is a
+   * binary string.
+   */
   refusal(user: string, needs: WorkNeeds): string | undefined;
   /** Reports every change that may affect refusal(). Returns the function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }
 
-/** Where a definition is. */
+/** Identifies the definition of a task. */
 export interface WorkPlace {
   readonly databaseId: number;
   readonly name: string;
 }
 
-/** What SHOW adds to a definition. */
+/** The extra columns that SHOW statements display for a task. */
 export interface WorkState {
-  /** undefined: the server. */
+  /** The owner's name, or undefined if the task runs as the server. */
   readonly user: string | undefined;
-  /** "running", or "stopped: " and why. */
+  /** Either "running", or "stopped: " followed by the reason. */
   readonly status: string;
 }
 
@@ -45,9 +48,9 @@ export class WorkUsers {
   readonly #models: Models;
   readonly #rights: Pick<WorkPermissions, "refusal">;
   readonly #warn: (message: string) => void;
-  /** By the text of statements; made anew when something is defined. */
+  /** The required permissions, cached by statement text until a definition changes. */
   readonly #needs = new Map<string, WorkNeeds>();
-  /** What was reported as stopped. */
+  /** The tasks that were already logged as stopped. */
   #told: ReadonlySet<string> = new Set();
 
   constructor(options: {
@@ -60,7 +63,7 @@ export class WorkUsers {
     this.#warn = options.warn;
   }
 
-  /** Why it may not run; undefined: it may, or is gone. */
+  /** Returns why a task may not run, or undefined if it may run or no longer exists. */
   refusal(kind: WorkKind, place: WorkPlace): string | undefined {
     const user = this.#userOf(kind, place);
     return user === undefined ? undefined : this.#rights.refusal(user, this.#needsOf(kind, place));
@@ -75,7 +78,10 @@ export class WorkUsers {
     };
   }
 
-  /** Something was defined, or rights changed: warns of what stops, and of what continues. */
+  /**
+   * Logs the tasks that have stopped or resumed. Must be called when definitions or permissions
+   * change.
+   */
   look(): void {
     this.#needs.clear();
     const stopped = new Map<string, string>();

@@ -79,7 +79,7 @@ test("SeriesWriteService stores lines, again and in other orders of tags and fie
   ]);
 });
 
-test("SeriesWriteService keeps good points and tells of the others as 1.x", async () => {
+test("SeriesWriteService stores valid points and reports the others as InfluxDB 1.x does", async () => {
   const { models, shard, write } = await openWrites();
   const conflict = (type: string): string =>
     `partial write: field type conflict: input field "v" on measurement "m" is type ${type}, ` +
@@ -105,7 +105,7 @@ test("SeriesWriteService keeps good points and tells of the others as 1.x", asyn
   assert.deepEqual(pointsOf(models, shard.tip, "m"), [" v=1 1", " v=3 3", " v=4 4", " v=6 5"]);
 });
 
-test("SeriesWriteService refuses two types of a field as a whole in a new group only", async () => {
+test("SeriesWriteService rejects a whole body with conflicting types only in a new shard group", async () => {
   const { models, shard, write } = await openWrites();
   const detail = 'input field "v" on measurement "m" is type float and type boolean';
   const partial =
@@ -130,7 +130,7 @@ test("SeriesWriteService refuses two types of a field as a whole in a new group 
   assert.deepEqual(pointsOf(models, shard.tip, "o"), [" w=x 3"]);
 });
 
-test("SeriesWriteService drops what the policy does not keep", async () => {
+test("SeriesWriteService drops points beyond the retention policy", async () => {
   const { shard, models, write } = await openWrites();
   await shard.execute((tx) => models.catalog.createPolicy(tx, "db", { name: "p", duration: hour }));
   const old = "partial write: points beyond retention policy dropped=1";
@@ -182,7 +182,7 @@ test("SeriesWriteService.writeIn is undone with its transaction", async () => {
   assert.deepEqual(pointsOf(models, shard.tip, "m"), ["a=1 v=2 2", "a=1 v=3 3"]);
 });
 
-test("write() waits until others' points are sealed instead of being refused", async () => {
+test("write() waits for sealing instead of failing when the head is full", async () => {
   const { models, shard, write } = await openWrites(1);
   const writers = Array.from({ length: 20 }, (_, n) => write(`m,w=${n} v=1 1`));
   assert.deepEqual(new Set(await Promise.all(writers)), new Set(["ok"]));

@@ -1,11 +1,11 @@
 /**
- * Writing points of line protocol. A body is read in slices, each an operation of its own, so that
- * a large one does not hold up everything else; it is answered when all of them are durable.
+ * Writes line protocol. A body is parsed in slices, each a separate operation, so that a large body
+ * does not block other requests. The write resolves when all slices are durable.
  *
  *   body ─▶ slice ─▶ series, fields (made if new), points ─▶ record ─┐
  *     └───▶ slice ─▶ …                                      record ─▶┴─ durable ─▶ report
  *
- * Points that passed the checks are stored even if others did not: the report lists both.
+ * Valid points are stored even if other points are rejected, and the report describes both.
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
@@ -28,11 +28,16 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
-/** What one operation takes of a body: some milliseconds of work. */
+/** The maximum size of one slice: a few milliseconds of work. */
 const slice = { lines: 5000, bytes: 1024 * 1024 };
-/** How often a slice waits until others made room, before it may be rejected with OVERLOADED. */
+/**
+ * The number of times that a slice waits under backpressure before it risks an OVERLOADED error.
+ */
 const WAITS_MAX = 64;
-/** For reading lines; storing them takes several times as long where series are new. */
+/**
+ * The time limit for parsing one slice. Storing the slice takes several times as long if its series
+ * are new.
+ */
 const SLICE_MS = 6;
 
 const eol = Buffer.from("\n");
@@ -40,24 +45,28 @@ const rollBack = new CronosError("INVALID_ARGUMENT", "The lines were only tried"
 
 export interface WriteLines {
   readonly database: string;
-  /** Name of the retention policy; "" or absent: the default one. */
+  /** The name of the retention policy. If it is empty or omitted, the default policy is used. */
   readonly policy?: string;
-  /** Unit of timestamps: n, u, ms, s, m, h or auto; absent: n. */
+  /** The unit of timestamps: n, u, ms, s, m, h or auto. Default: n. */
   readonly precision?: string;
-  /** Line protocol. */
+  /** The points in line protocol. */
   readonly lines: Uint8Array;
   /**
-   * Rejects lines that give a field several types in a shard group that is new, as 1.x does with a
-   * body. The group stays, so the next try stores all points but those of the later types.
+   * If true, the write fails if it gives a field several types in a new shard group, as in InfluxDB
+   * 1.x. The group is still created, so a retry stores all points except those with the later
+   * types.
    */
   readonly isStrict?: boolean;
-  /** The client does not count on an order among writes that are not answered yet. */
+  /** Whether this write may be reordered with the client's other writes in flight. */
   readonly isUnordered?: boolean;
-  /** Stores nothing if a line is refused: the report then has `stored` 0. */
+  /** If true, nothing is stored if any line is rejected. */
   readonly isAllOrNothing?: boolean;
 }
 
-/** Has a body read in another process, or calls `writeHere`: see points/direct-writes.ts. */
+/**
+ * Passes a body to another process for parsing, or falls back to `writeHere`. See
+ * points/direct-writes.ts.
+ */
 export type WriteElsewhere = (source: LineSource, writeHere: () => Promise<void>) => Promise<void>;
 
 export type WatchWrite = (
@@ -66,7 +75,7 @@ export type WatchWrite = (
 ) => void;
 
 export class SeriesWriteService {
-  /** Set with several shards. */
+  /** Offloads bodies to other processes. It is set only if there are several shards. */
   elsewhere: WriteElsewhere | undefined;
   readonly writer: LineWriter;
   readonly #shard: Shard;
@@ -79,7 +88,7 @@ export class SeriesWriteService {
     readonly shard: Shard;
     readonly clock: Clock;
     readonly models: SeriesModels;
-    /** Default: no limits. */
+    /** The cardinality limits. By default there are none. */
     readonly max?: SeriesMaxima;
   }) {
     this.#shard = options.shard;
@@ -97,9 +106,9 @@ export class SeriesWriteService {
   }
 
   /**
-   * Writes lines; resolves with what became of them once what was stored is durable. Rejects with
-   * NOT_FOUND for an unknown database or policy, and with what the shard cannot do: then a part of
-   * the lines may be stored.
+   * Writes lines, and resolves with a report when the stored points are durable. Rejects with
+   * NOT_FOUND for an unknown database or policy. If the shard fails, some lines may have been
+   * stored.
    */
   write(request: WriteLines | Promise<WriteLines>): Promise<WriteReport> {
     return this.#shard.longWrites.run(() => {
@@ -109,7 +118,10 @@ export class SeriesWriteService {
     });
   }
 
-  /** For lines that another process has. `write` says whether it has stored them. */
+  /**
+   * Resolves the target of a body that another process holds, and calls `write`, which returns
+   * whether it stored the body.
+   */
   writeHeld(
     request: WriteLines,
     write: (source: LineSource) => Promise<boolean>,
@@ -120,7 +132,10 @@ export class SeriesWriteService {
     });
   }
 
-  /** Shows what is given to write() to somebody, comments included; in place of any before. */
+  /**
+   * Sets the function that receives every body passed to write(), including its comments. It
+   * replaces any earlier watcher.
+   */
   watch(watcher: WatchWrite): void {
     this.#watcher = watcher;
   }
@@ -136,8 +151,9 @@ export class SeriesWriteService {
   }
 
   /**
-   * A body of one slice is one operation. A longer one is tried first, in operations that are
-   * rolled back; each begins with the earlier lines that decided the types of new fields.
+   * Writes all lines or none. A body of one slice is one operation. A longer body is first
+   * validated in operations that are rolled back; each of them replays the earlier lines that
+   * determined the types of new fields.
    */
   async #writeAll(source: LineSource): Promise<WriteReport> {
     const { bytes, report } = source;
@@ -160,7 +176,10 @@ export class SeriesWriteService {
     return checked.report;
   }
 
-  /** Returns where the next slice starts, unless this one is the whole body and was accepted. */
+  /**
+   * Validates one slice and returns the start of the next. If the slice is the whole body and is
+   * valid, stores it and returns "stored".
+   */
   #trySlice(source: LineSource, from: number): number | "stored" {
     const { catalog, storage, points } = this.#models;
     const batch = this.#batch;
@@ -191,7 +210,8 @@ export class SeriesWriteService {
     for (let at = 0; at < length;) {
       for (let waits = 0; waits < WAITS_MAX; waits++) {
         const room = this.#shard.room() ?? this.#models.points.room();
-        // The room that was found is certain only in this turn of the event loop.
+        // Check again after every wait, because free capacity is guaranteed only within the current
+        // tick.
         if (room === undefined) break;
         await room;
       }
@@ -212,11 +232,11 @@ export class SeriesWriteService {
     await allApplied(durable);
   }
 
-  /** Writes lines in a running operation. Throws NOT_FOUND. */
+  /** Writes lines in a running operation. Throws NOT_FOUND for an unknown database or policy. */
   writeIn(tx: Transaction, request: WriteLines): WriteReport {
     const source = this.#source(request);
     for (let at = 0; at < source.bytes.length;) {
-      // Each slice has a batch of its own: all of them are rolled back if the operation fails.
+      // Each slice needs its own batch, because none is committed until the operation ends.
       const body = { source, batch: new BatchBuilder(), isOver: () => false, isStrict: false };
       at = this.#writeSlice(tx, body, at);
     }
@@ -252,7 +272,7 @@ export class SeriesWriteService {
     return next;
   }
 
-  /** Makes the shard groups again that were undone with a field of several types. */
+  /** Recreates the shard groups that were rolled back because of a field type conflict. */
   #keepGroups({ policy, report: { torn } }: LineSource): void {
     if (torn === undefined) return;
     const { catalog, storage } = this.#models;
@@ -267,7 +287,8 @@ export class SeriesWriteService {
     const database = catalog.needDatabase(name);
     const policy = catalog.needPolicy(database, policyName);
     const precision = precisionOf(unit ?? "");
-    // The wall clock: shard time may be ahead, so points could seem too old, or be in the future.
+    // Use the wall clock. The shard's time may be ahead, which would expire points early or
+    // timestamp them in the future.
     const now = this.#clock.now();
     const bytes = plainLines(lines);
     return {
@@ -293,7 +314,7 @@ export class SeriesWriteService {
 interface OpenBody {
   readonly source: LineSource;
   readonly batch: BatchBuilder;
-  /** Whether the slice has taken long enough. */
+  /** Returns true when the slice has used up its time. */
   readonly isOver: () => boolean;
   readonly isStrict: boolean;
 }

@@ -1,4 +1,3 @@
-/** EXPLAIN. */
 import { testAnswers } from "../../../../test/support/query-fixture.ts";
 
 const lines = ["cpu,host=a v=1,i=2i 1", "cpu,host=b v=1 1", "mem,host=a v=1 1"].join("\n");

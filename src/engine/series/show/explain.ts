@@ -1,8 +1,8 @@
 /**
- * EXPLAIN: what a SELECT would read, found from the catalog, the index of tags and the rows of
- * points, without computing anything. In the form of 1.x: for each function (or once, for columns
- * alone) and source the expression with the types of its columns, and what it costs. A file is a
- * window's part of the storage here; series are counted in each window that has points of them.
+ * Implements EXPLAIN, which estimates what a SELECT would read without running it. The output has
+ * the format of InfluxDB 1.x: one section for each function and source (or each source, for raw
+ * columns), with the typed expression and its cost. A "file" corresponds to a storage window, and a
+ * series is counted once for each window in which it has points.
  */
 import { must } from "../../../base/assert.ts";
 import { compareKeys } from "../../../base/key.ts";
@@ -32,11 +32,13 @@ import type { PointViews } from "../points/point-views.ts";
 export interface ExplainContext {
   readonly select: SelectContext;
   readonly views: PointViews;
-  /** Length of a policy's windows, hours. */
+  /** Returns the length of a policy's storage windows in hours. */
   readonly windowHours: (policyId: number) => number;
 }
 
-/** The lines of the answer. Throws what the query itself would fail with before it reads. */
+/**
+ * Returns the lines of the output. Throws the same compile and planning errors as the query itself.
+ */
 export async function explainLines(
   select: SelectStatement,
   context: ExplainContext,
@@ -55,7 +57,7 @@ export async function explainLines(
   return sections;
 }
 
-/** What is read at once: a function's argument, or the columns, of one source. */
+/** One section of the output: a function's argument, or the raw columns, of one source. */
 interface Section {
   readonly plan: SelectPlan;
   readonly call: Call | undefined;
@@ -74,7 +76,10 @@ function sectionsOf(compiled: CompiledSelect, context: ExplainContext): Section[
   return sections;
 }
 
-/** Plans of what reads points: inside subqueries and joins, too. */
+/**
+ * Returns the plans of all measurements that a source reads, including those in subqueries and
+ * joins.
+ */
 function plansOf(compiled: CompiledSelect, source: Source, context: ExplainContext): SelectPlan[] {
   switch (source.kind) {
     case "subquery": {
@@ -90,7 +95,7 @@ function plansOf(compiled: CompiledSelect, source: Source, context: ExplainConte
       return [planSelect({ ...compiled, statement }, settings)];
     }
     default: {
-      // A side of a join is read whole; its condition is looked at afterwards.
+      // Each side of a join is read completely, and the condition is applied afterwards.
       const fields = [{ expression: { kind: "wildcard", type: undefined }, alias: "" }] as const;
       const side = { ...compiled, fields, condition: undefined };
       return source.sources.flatMap((each) => plansOf(side, each, context));
@@ -178,7 +183,7 @@ async function addCost(
 
 const summed = ["series", "cachedValues", "blocks", "bytes"] as const;
 
-/** Functions that 1.x computes where it reads. */
+/** The functions that InfluxDB 1.x pushes down to its storage engine. */
 const computedAtSource: ReadonlySet<string> = new Set([
   "count",
   "first",
@@ -189,14 +194,17 @@ const computedAtSource: ReadonlySet<string> = new Set([
   "sum",
 ]);
 
-/** What is read for a call: itself, or what is inside. */
+/**
+ * Returns the expression that is read for a call: the call itself if it is pushed down, otherwise
+ * its argument.
+ */
 function readBy(call: Call): Expression {
   const [first] = call.args;
   if (first?.kind === "call") return readBy(first);
   return first === undefined || computedAtSource.has(call.name) ? call : first;
 }
 
-/** Columns outside of calls. */
+/** Returns the columns that an expression uses outside of aggregate and selector calls. */
 function columnsIn(expression: Expression): readonly Reference[] {
   if (expression.kind === "call" && !isMathFunction(expression.name)) return [];
   if (expression.kind === "reference") return expression.name === "time" ? [] : [expression];
@@ -208,7 +216,7 @@ function referencesIn(expression: Expression): readonly Reference[] {
   return partsOf(expression).flatMap(referencesIn);
 }
 
-/** The same, with the type of each column that is a field or a tag. */
+/** Annotates each field and tag in an expression with its type. */
 function typed(expression: Expression, plan: SelectPlan): Expression {
   if (expression.kind === "call") {
     return { ...expression, args: expression.args.map((each) => typed(each, plan)) };

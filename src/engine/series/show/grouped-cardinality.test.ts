@@ -2,7 +2,7 @@ import { testAnswers } from "../../../../test/support/query-fixture.ts";
 
 const lines = ["m,host=a x=1 1", "m,host=b,dc=b x=1 1", "m,dc=c y=1 1", "n,rack=1 z=1 1"];
 
-/** A table for each group: its name, the values of its tags, its count. */
+/** Returns the name, tag values and count of each group. */
 function tables(...groups: readonly [name: string, tags: object, count: number][]): string {
   const series = groups.map(([name, tags, count]) => ({
     ...(name === "" ? {} : { name }),

@@ -1,7 +1,7 @@
 /**
- * SHOW … CARDINALITY … GROUP BY: how many there are among the series that have the same values of
- * some tags. Each series counts for what it has itself, a tag key only where a series has the tag;
- * but all of them for every field of their measurement, as in 1.x.
+ * Implements SHOW … CARDINALITY … GROUP BY, which counts within each group of series with equal tag
+ * values. A series contributes only its own tag keys and values, but all fields of its measurement,
+ * as in InfluxDB 1.x.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Expression, StatementOf } from "../../../influxql/ast.ts";
@@ -21,7 +21,7 @@ type Statement = StatementOf<"show cardinality">;
 
 interface Group {
   readonly tags: readonly Tag[];
-  /** What was counted, where several series may have the same. */
+  /** The distinct names counted so far, since several series may share a name. */
   readonly seen: Set<string>;
   count: number;
 }
@@ -52,7 +52,7 @@ export function* groupedCardinality(
   yield* tablesOf(groups, "");
 }
 
-/** The tags that the statement groups by; none: it gives one count for all. */
+/** Returns the tags that the statement groups by, which may be none. */
 export function dimensionsOf(statement: Statement, state: ShowState): string[] {
   if (statement.dimensions.length === 0) return [];
   const isTag = ({ kind }: Expression): boolean =>
@@ -69,7 +69,10 @@ export function dimensionsOf(statement: Statement, state: ShowState): string[] {
 
 type NamesOf = (measurement: Measurement, tags: readonly Tag[]) => readonly string[];
 
-/** What is counted of a series; undefined: the series itself. */
+/**
+ * Returns a function that lists the names that a series contributes, or undefined if series
+ * themselves are counted.
+ */
 function counted({ of, filter }: Statement): NamesOf | undefined {
   switch (of) {
     case "series":
@@ -99,7 +102,7 @@ function groupOf(
   return getOrCreate(groups, key, () => ({ tags: grouped, seen: new Set(), count: 0 }));
 }
 
-/** A table for each group that has any, by their tags. */
+/** Yields a table for each group with a nonzero count, ordered by tags. */
 function* tablesOf(groups: ReadonlyMap<string, Group>, name: string): Tables {
   for (const [, { tags, seen, count }] of [...groups].toSorted(([a], [b]) => compareNames(a, b))) {
     const total = count + seen.size;

@@ -1,4 +1,4 @@
-/** What a policy that was made shorter is going to delete, and how it is kept. */
+/** Warns about the data that a shortened retention policy will delete, and says how to keep it. */
 import type { Statement } from "../../../influxql/ast.ts";
 import { formatDuration } from "../../../influxql/duration.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
@@ -9,7 +9,10 @@ import type { Message } from "../results/query-result.ts";
 import { databaseOf } from "../state/series-state.ts";
 import type { SeriesState } from "../state/series-state.ts";
 
-/** For statements about policies: a warning for each such one, while its grace lasts. */
+/**
+ * Returns a warning for each shortened policy that is still in its grace period. Only ALTER
+ * RETENTION POLICY and SHOW RETENTION POLICIES get warnings.
+ */
 export function retentionNotes(statement: Statement, state: SeriesState): Message[] {
   const { kind } = statement;
   if (kind !== "alter retention policy" && kind !== "show retention policies") return [];

@@ -1,4 +1,4 @@
-/** What SHOW STATS, SHOW DIAGNOSTICS and /debug/vars report of the time series of this server. */
+/** Collects the time-series statistics for SHOW STATS, SHOW DIAGNOSTICS and /debug/vars. */
 import { productVersion } from "../../../base/product-version.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
@@ -7,7 +7,7 @@ import type { QueryRegistry } from "../results/query-registry.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import type { StatsModule } from "./show-server.ts";
 
-/** Figures by module, in the order of their names. */
+/** Returns the statistics of each module, ordered by module name. */
 export function statisticsOf(
   { catalog, index, storage, subscriptions }: SeriesModels,
   registry: QueryRegistry,

@@ -1,4 +1,3 @@
-/** Cardinalities. */
 import { testAnswers } from "../../../../test/support/query-fixture.ts";
 
 const lines = ["cpu,host=a v=1 1", "cpu,host=b,dc=eu v=1,w=2 1", "mem used=5i 1"].join("\n");

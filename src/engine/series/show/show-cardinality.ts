@@ -1,6 +1,6 @@
 /**
- * SHOW … CARDINALITY: how many there are. Everything comes from the index and is exact; where 1.x
- * estimates, the column is named as there.
+ * Implements SHOW … CARDINALITY. All counts come from the index and are exact, but columns keep
+ * their InfluxDB 1.x names even where those say "estimation".
  */
 import type { StatementOf } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
@@ -30,7 +30,7 @@ export function* showCardinality(asked: Statement, state: ShowState): Tables {
     refuseTime(condition, `SHOW ${of.toUpperCase()}${exact} CARDINALITY`);
   }
   const groupedBy = dimensionsOf(statement, state);
-  // Each count is the one row of its table.
+  // Each table has only one row, so any offset skips everything.
   if (offset > 0) return;
   if (groupedBy.length > 0) return yield* groupedCardinality(statement, groupedBy, state);
   if (of === "measurement") {
@@ -71,7 +71,8 @@ function* countOf(measurement: Measurement, statement: Statement, state: ShowSta
       return (yield* keysWith(measurement, condition, state)).length;
     case "tag values": {
       if (filter === undefined) return 0;
-      // Those of one tag are distinct already, and may be many.
+      // The values of a single tag are already distinct and may be numerous, so the set is used
+      // only for several tags.
       const hasSeveral = tagKeysWith(measurement, filter, state).length > 1;
       const values = new Set<string>();
       let count = 0;

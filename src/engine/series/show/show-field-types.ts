@@ -1,6 +1,7 @@
 /**
- * SHOW FIELD TYPES: the types in which the values of fields were written, by retention policy and
- * time. Adjacent shard groups are one row. The type of SET TYPE is a row without policy and times.
+ * Implements SHOW FIELD TYPES, which lists the types that each field was written with, by retention
+ * policy and time. Adjacent shard groups are merged into one row. A type assigned with SET TYPE is
+ * a row without a policy and times.
  */
 import type { StatementOf } from "../../../influxql/ast.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
@@ -18,7 +19,7 @@ import type { ShowState } from "../state/series-state.ts";
 import type { Tables } from "./show-schema.ts";
 
 const columns = ["fieldKey", "fieldType", "retentionPolicy", "startTime", "endTime"];
-/** The seconds that points can have. */
+/** The range of all valid timestamps, in seconds. */
 const allTime = { from: -9_223_372_037, to: 9_223_372_037 };
 
 interface Span {

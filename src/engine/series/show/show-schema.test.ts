@@ -1,4 +1,3 @@
-/** SHOW of measurements, series, tags and fields. */
 import { testAnswers } from "../../../../test/support/query-fixture.ts";
 
 const lines = [

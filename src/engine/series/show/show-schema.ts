@@ -1,4 +1,6 @@
-/** SHOW statements about what there is in a database: measurements, series, tags and fields. */
+/**
+ * Implements the SHOW statements for a database's schema: measurements, series, tags and fields.
+ */
 import type {
   Expression,
   Measurement as MeasurementSource,
@@ -23,16 +25,21 @@ import { seriesInRange } from "../state/series-in-range.ts";
 import type { Steps } from "../state/steps.ts";
 import { STEP_ITEMS } from "../state/steps.ts";
 
-/** Tables, in steps: undefined is where it may be paused. */
+/**
+ * The lazily computed result of a SHOW statement. An undefined item marks a point where the query
+ * may pause.
+ */
 export type Tables = Iterable<ResultSeries | undefined>;
 
-/** Rows of a piece of a table. */
+/** The number of rows in one chunk of a table. */
 const PIECE_ROWS = 1000;
 
-/** Rows in groups: after each, an empty one too, it may be paused. */
+/** Batches of rows. The query may pause after each batch, even an empty one. */
 type RowGroups<T = readonly string[]> = Iterable<readonly T[]>;
 
-/** The rows that LIMIT and OFFSET leave, in pieces; rows after them are not computed. */
+/**
+ * Applies LIMIT and OFFSET, and yields the rows in chunks. Rows beyond the limit are not computed.
+ */
 function* pieces(
   columns: readonly string[],
   groups: RowGroups,
@@ -69,7 +76,7 @@ export function* showMeasurements(
 ): Tables {
   const { condition, filter } = statement;
   const name = statement.database === "" ? state.database : statement.database;
-  // 1.x answers nothing for a database that it does not know.
+  // InfluxDB 1.x returns an empty result for an unknown database.
   if (name !== "" && state.models.catalog.database(name) === undefined) return;
   const database = databaseOf(state, statement.database);
   refuseTime(condition, "SHOW MEASUREMENTS");
@@ -80,7 +87,7 @@ export function* showMeasurements(
   yield* pieces(columns, rows, { limit, offset, name: "measurements" });
 }
 
-/** Columns that exist when something of the table has a unit or a description. */
+/** The extra columns of a table in which some row has a unit or a description. */
 const aboutColumns = ["unit", "description"];
 
 function isDescribed({ about }: Measurement): boolean {
@@ -104,7 +111,7 @@ function* measurementRows(
   }
 }
 
-/** Whether a measurement has series for which the condition holds, in steps. */
+/** Returns true if any series of the measurement satisfies the condition. */
 export function* hasSeries(
   measurement: Measurement,
   condition: Expression | undefined,
@@ -114,7 +121,7 @@ export function* hasSeries(
   return (yield* seriesInRange(measurement, condition, state)).length > 0;
 }
 
-/** Throws if a condition is about time, in the words of 1.x. */
+/** Throws InfluxDB 1.x's error if the condition refers to time. */
 export function refuseTime(condition: Expression | undefined, what: string): void {
   if (!mentionsTime(condition)) return;
   throw seriesError("INVALID_ARGUMENT", `${what} doesn't support time in WHERE clause`);
@@ -150,7 +157,7 @@ function* keyOperations(keys: readonly string[]): RowGroups {
   }
 }
 
-/** The measurements of ON and FROM. */
+/** Returns the measurements that the ON and FROM clauses select. */
 export function chosen(
   statement: { readonly database: string; readonly sources: readonly MeasurementSource[] },
   state: ShowState,
@@ -173,7 +180,7 @@ export function* showTagKeys(statement: StatementOf<"show tag keys">, state: Sho
   }
 }
 
-/** Tag keys of the series for which the condition holds, in steps. */
+/** Returns the tag keys of the series that satisfy the condition. */
 export function* keysWith(
   measurement: Measurement,
   condition: Expression | undefined,
@@ -197,7 +204,7 @@ export function* keysWith(
   return found;
 }
 
-/** Which tag keys WITH KEY takes. */
+/** Compiles a WITH KEY clause into a predicate on tag keys. */
 export function keyTester(filter: TagKeyFilter | undefined): (key: string) => boolean {
   if (filter === undefined) return () => true;
   const { operator, key } = filter;
@@ -219,7 +226,7 @@ export function* showTagValues(
   }
 }
 
-/** Tag keys of a measurement that WITH KEY takes. */
+/** Returns the tag keys of a measurement that match a WITH KEY clause. */
 export function tagKeysWith(
   measurement: Measurement,
   filter: TagKeyFilter,
@@ -228,7 +235,10 @@ export function tagKeysWith(
   return models.index.tagKeys(view, measurement.id).filter(keyTester(filter));
 }
 
-/** Keys and values of series for which the condition holds, by key, then value. */
+/**
+ * Yields the tag keys and values of the series that satisfy the condition, ordered by key and then
+ * by value.
+ */
 export function* tagPairs(
   measurement: Measurement,
   { filter, condition }: { filter: TagKeyFilter; condition: Expression | undefined },

@@ -1,4 +1,3 @@
-/** SHOW about databases and the server. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture, testAnswers } from "../../../../test/support/query-fixture.ts";
@@ -31,7 +30,7 @@ testAnswers("SHOW of the server", "", [
   ["SHOW API KEYS", '"series":[{"columns":["name","privilege","pattern","created"]}]'],
 ]);
 
-test("SHOW SHARDS tells the windows that have blocks", async () => {
+test("SHOW SHARDS lists the windows that have blocks", async () => {
   const { ask, models } = await openQueryFixture("m v=1 1000000000000");
   await models.storage.seal();
   const shards = await ask("SHOW SHARDS");
@@ -40,7 +39,7 @@ test("SHOW SHARDS tells the windows that have blocks", async () => {
   assert.match(await ask("SHOW STATS FOR 'database'"), /"numMeasurements","numSeries"/);
 });
 
-test("SHOW DIAGNOSTICS tells the version", () => {
+test("SHOW DIAGNOSTICS reports the version", () => {
   const [system] = diagnosticsOf(new RealClock());
   assert.equal(system?.values.get("cronosdb_version"), productVersion);
 });

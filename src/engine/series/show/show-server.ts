@@ -1,4 +1,4 @@
-/** SHOW statements about databases and about the server. */
+/** Implements the SHOW statements for databases, background tasks and the server. */
 import type { StatementOf } from "../../../influxql/ast.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
@@ -43,7 +43,7 @@ export function showPolicies(
   return [table(columns, rows)];
 }
 
-/** What SHOW needs to list background work. */
+/** The dependencies of the SHOW statements that list background tasks. */
 export interface DefinedParts {
   readonly state: SeriesState;
   readonly asker: QueryAsker;
@@ -54,7 +54,7 @@ export interface StandingWork extends Pick<WorkUsers, "state"> {
   readonly reports?: () => readonly StandingReport[];
 }
 
-/** Of databases that the asker may read. */
+/** Lists the continuous queries of the databases that the caller may read. */
 export function showContinuousQueries({ state: { models }, asker, work }: DefinedParts): Tables {
   const databases = models.catalog.databases.filter(({ id, name }) => {
     const isListed = name !== serverDatabase || models.continuousQueries.list(id).length > 0;
@@ -71,7 +71,7 @@ export function showContinuousQueries({ state: { models }, asker, work }: Define
 export function showSubscriptions({ state: { models }, work }: DefinedParts): Tables {
   const tables = models.catalog.databases.map(({ id, name }) => {
     const defined = models.subscriptions.list(id);
-    // Where none has a condition the columns are those of 1.x.
+    // Unless some subscription has a condition, the columns are the same as in InfluxDB 1.x.
     const hasConditions = defined.some(({ content }) => content.condition !== undefined);
     const more = hasConditions ? ["condition"] : [];
     const columns = ["retention_policy", "name", "mode", "destinations", ...more];
@@ -99,8 +99,8 @@ export function showBindings(
 }
 
 /**
- * A table of definitions; where one of them runs in a user's name, two more columns say whose,
- * and whether it does. Without users the columns are those of 1.x.
+ * Returns a table of definitions. The columns "user" and "status" are added only if some definition
+ * has an owner; otherwise the columns match InfluxDB 1.x.
  */
 function tableWithUsers({
   name,
@@ -121,7 +121,7 @@ function tableWithUsers({
   return table([...columns, "user", "status"], more, name);
 }
 
-/** Everything that runs in the background, or until its client goes. */
+/** Lists the status of all continuous queries, subscriptions, bindings and streams. */
 export function showStandingQueries(reports: readonly StandingReport[]): Tables {
   const columns = ["kind", "database", "name", "last_run", "lag", "error"];
   const rows = reports.map(({ kind, database, name, lastRun, lagMs, error }): Cell[] => {
@@ -140,7 +140,9 @@ export function showQueries(registry: QueryRegistry, asker: QueryAsker): Tables 
   return [table(["qid", "query", "database", "duration", "status"], rows)];
 }
 
-/** A window of a policy: what 1.x calls a shard, and a shard group of one. */
+/**
+ * A storage window of a policy, presented as an InfluxDB 1.x shard that forms its own shard group.
+ */
 interface ShownShard {
   readonly id: number;
   readonly policyId: number;
@@ -152,7 +154,10 @@ interface ShownShard {
   readonly expiry: bigint;
 }
 
-/** Ids are places in this list: of an embedded server they need not outlive it. */
+/**
+ * Lists storage windows as InfluxDB shards. Their ids are positions in this list, so they change
+ * when windows are added or dropped.
+ */
 export function shardsOf(
   { catalog }: SeriesState["models"],
   windows: readonly WindowPlace[],
@@ -170,7 +175,7 @@ export function shardsOf(
         const end = start + BigInt(policy.windowHours) * HOUR_NS_BIG;
         const id = shards.length + 1;
         const name = { database, policy: policy.name, policyId: policy.id, startHour };
-        // 1.x shows the end of the shard for one that stays for ever.
+        // For a shard that never expires, InfluxDB 1.x shows its end time as the expiry.
         shards.push({ id, ...name, start, end, expiry: expiryOf(policy, end) ?? end });
       }
     }
@@ -202,7 +207,7 @@ function timesOf({ start, end, expiry }: ShownShard): string[] {
   return [start, end, expiry].map(printTime);
 }
 
-/** Figures of one part of the server. */
+/** The statistics of one component of the server. */
 export interface StatsModule {
   readonly name: string;
   readonly tags: readonly (readonly [string, string])[];

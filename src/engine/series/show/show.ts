@@ -1,4 +1,4 @@
-/** SHOW statements by their kind. */
+/** Dispatches SHOW statements to their implementations. */
 import type { Statement } from "../../../influxql/ast.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
@@ -34,7 +34,7 @@ export interface ShowParts extends DefinedParts {
   readonly diagnostics: () => readonly StatsModule[];
 }
 
-/** The answer, in steps; throws for statements that are no SHOW of time series. */
+/** Returns the result of a SHOW statement. Throws for an unsupported statement. */
 export function show(statement: Statement, parts: ShowParts): Tables {
   const { state, registry, asker } = parts;
   switch (statement.kind) {

@@ -37,7 +37,7 @@ test("bindingLine() takes a bare number as value", () => {
   assert.equal(lineOf(event("42"), all), "my\\ m value=42 1234");
 });
 
-test("bindingLine() refuses what has no field and what is not JSON", () => {
+test("bindingLine() rejects events without fields and payloads that are not JSON", () => {
   assert.throws(() => lineOf(event("{}"), all), hasCode("INVALID_ARGUMENT"));
   assert.throws(() => lineOf(event("no json"), all), hasCode("INVALID_ARGUMENT"));
   const spec = { measurement: "m", tags: [], fields: ["n"] };

@@ -1,8 +1,7 @@
 /**
- * The point that an event writes through a binding (CREATE BINDING), as a line of line protocol:
- * its time is that of the event (point-times.ts). A payload that is a JSON object gives fields and
- * tags by the names of its members; metadata gives tags, and fields where the payload has no such
- * member.
+ * Converts an event to the line of line protocol that a binding (CREATE BINDING) writes. Tags and
+ * fields are looked up by name in the JSON payload, and then in the event's metadata.
+ * point-times.ts determines the timestamp.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
@@ -12,17 +11,20 @@ import { seriesKey } from "../../../models/series/lines/series-key.ts";
 
 export interface BindingSpec {
   readonly measurement: string;
-  /** Names of what becomes tags; none: all metadata. */
+  /** The names of the values that become tags. If the list is empty, all metadata is used. */
   readonly tags: readonly string[];
-  /** Names of what becomes fields; none: every number, text and boolean of the payload. */
+  /**
+   * The names of the values that become fields. If the list is empty, all numbers, strings and
+   * booleans of the payload are used.
+   */
   readonly fields: readonly string[];
 }
 
 type Scalar = string | number | boolean;
 
 /**
- * The line, without its end; `timeOf` gives the time of a point of this series, ns. Throws
- * INVALID_ARGUMENT if the event has no field to write.
+ * Returns an event's line, without a newline. `timeOf` supplies the timestamp in nanoseconds.
+ * Throws INVALID_ARGUMENT if the event has no field to write.
  */
 export function bindingLine(
   event: DecodedEvent,
@@ -31,7 +33,7 @@ export function bindingLine(
 ): string {
   const payload = readPayload(event);
   const value = (name: string): Scalar | undefined => payload.get(name) ?? event.meta[name];
-  // As a tag, the trace context would make a series of each event.
+  // Skip the trace context, which as a tag would create a new series for every event.
   const metaNames = Object.keys(event.meta).filter((name) => !isTraceField(name));
   const tagNames = spec.tags.length > 0 ? spec.tags : metaNames.toSorted();
   const others = [...payload.keys()].filter((name) => !tagNames.includes(name));
@@ -52,12 +54,12 @@ export function bindingLine(
   return `${series} ${fields.join(",")} ${timeOf(event, series)}`;
 }
 
-/** Numbers are floats, whatever they look like: a field must not change its type. */
+/** Numbers are always written as floats, even whole ones, so that a field keeps one type. */
 function fieldText(value: Scalar): string {
   return typeof value === "string" ? `"${value.replace(/["\\]/g, "\\$&")}"` : String(value);
 }
 
-/** Members that a point can hold. */
+/** Returns the scalar members of the payload. A bare number becomes the member "value". */
 function readPayload({ id, payload }: DecodedEvent): ReadonlyMap<string, Scalar> {
   const members = new Map<string, Scalar>();
   if (payload.length === 0) return members;

@@ -20,7 +20,7 @@ test("rows are copied as they are written, until the query is dropped", async ()
   await db.engine.close();
 });
 
-test("BACKFILL copies what is there first, then what comes", async () => {
+test("BACKFILL copies existing points first, then new ones", async () => {
   const db = await openSeriesEngine();
   await db.write("cpu,host=a v=1 -10000000", "cpu,host=a v=2 -1", "cpu,host=a v=3 10000000");
   await db.ask(`CREATE CONTINUOUS QUERY q ON db BACKFILL ${copying}`);
@@ -41,7 +41,7 @@ test("RUN CONTINUOUS QUERY copies a span again", async () => {
   await db.engine.close();
 });
 
-test("what the target refuses is told once, and the rest goes on", async () => {
+test("a rejection by the target is logged once, and copying continues", async () => {
   const db = await openSeriesEngine();
   await db.write('copies v="text" 1');
   await db.ask(`CREATE CONTINUOUS QUERY q ON db ${copying}`);

@@ -1,11 +1,11 @@
 /**
- * Continuous queries without GROUP BY time: rows are copied as their points are written.
+ * Runs continuous queries without GROUP BY time, which copy rows as their points are written.
  *
- *   feed ──▶ SELECT over the points of the writes that wait ──▶ target ──▶ position
+ *   feed ──▶ SELECT over the points of the queued writes ──▶ target ──▶ position
  *
- * The position, the last record that was copied, is kept in the row of the query once a second, and
- * the log is held from there on. After a restart the last second may be copied again, in the same
- * order: points overwrite themselves. What BACKFILL requests is copied before everything else.
+ * The position, the last record that was copied, is saved in the query's row once a second, and the
+ * log is retained from there. After a restart the last second may be copied again, which is
+ * harmless because the points overwrite themselves in the same order. A BACKFILL is copied first.
  */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
@@ -20,20 +20,23 @@ import type { Reads } from "../results/statement-places.ts";
 import type { FeedWorkOptions } from "./feed-consumer.ts";
 import { FeedConsumer } from "./feed-consumer.ts";
 
-/** After a failure that may pass, such as a full disk. */
+/** The retry delay after a transient failure, such as a full disk. */
 const RETRY_MS = 1000;
 
-/** A query as it copies. Each of its functions resolves with what the target rejected. */
+/**
+ * The executable form of a copying query. Its copy functions resolve with an error message if the
+ * target rejected points.
+ */
 export interface CopyPlan {
   readonly reads: Reads;
   readonly copy: (fed: FedPoints) => Promise<string | undefined>;
   readonly copySpan: (span: TimeSpan) => Promise<string | undefined>;
-  /** The spans of BACKFILL, oldest first. */
+  /** Yields the time spans that BACKFILL must copy, oldest first. */
   readonly past: () => AsyncIterable<TimeSpan>;
 }
 
 export interface ContinuousCopierOptions extends FeedWorkOptions<ContinuousContent> {
-  /** Throws if the query cannot be run as things are. */
+  /** Plans a query. Throws if it cannot run with the current catalog. */
   readonly plan: (text: string) => CopyPlan;
 }
 
@@ -42,7 +45,10 @@ type Query = Defined<ContinuousContent>;
 export class ContinuousCopier {
   readonly #options: ContinuousCopierOptions;
   readonly #running = new Map<string, CopyingQuery>();
-  /** Those that cannot be planned as things are: since when (Unix ms), and why. */
+  /**
+   * The queries that currently cannot be planned, with the error and the Unix ms of the first
+   * failure.
+   */
   readonly #waiting = new Map<string, { readonly since: number; readonly error: string }>();
   #isClosed = false;
 
@@ -50,7 +56,7 @@ export class ContinuousCopier {
     this.#options = options;
   }
 
-  /** Starts what is defined and does not run, stops what is no longer defined. */
+  /** Starts newly defined queries and stops dropped ones. */
   changed(): void {
     if (this.#isClosed) return;
     const wanted = new Map<string, Query>();
@@ -111,7 +117,7 @@ class CopyingQuery extends FeedConsumer<ContinuousContent> {
   readonly #options: ContinuousCopierOptions;
   readonly #plan: CopyPlan;
   readonly #ended: Promise<void>;
-  /** Copies follow each other: a later value of a point must be written later. */
+  /** Serializes copies, so that a point's newer value is always written last. */
   readonly #copies = new InOrder();
 
   constructor(options: ContinuousCopierOptions, query: Query) {
@@ -164,8 +170,8 @@ class CopyingQuery extends FeedConsumer<ContinuousContent> {
   }
 
   /**
-   * Retries until it succeeds or fails for good: then a warning is logged, and the rows are
-   * skipped.
+   * Retries a copy after transient errors. After a permanent error, it logs a warning and skips the
+   * rows.
    */
   async #copyWithRetries(copy: () => Promise<string | undefined>): Promise<void> {
     while (await this.mayRun()) {
@@ -181,7 +187,7 @@ class CopyingQuery extends FeedConsumer<ContinuousContent> {
     }
   }
 
-  /** Logs a problem, once for as long as it is the same. */
+  /** Records the current problem, and logs it if it has changed. */
   #report(refused: string | undefined): void {
     if (refused !== undefined && refused !== this.problem) {
       const { shown, warn } = this.#options;

@@ -1,11 +1,11 @@
-/** What continuous queries need of the database. */
+/** Declares the database services that continuous queries depend on. */
 import type { SelectStatement, Target } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { SelectRunner } from "./select-runner.ts";
 
-/** Some points of a series. */
+/** Identifies points of one series by its tags and their timestamps. */
 export interface SeriesTimes {
   readonly tags: SeriesChunk["tags"];
   readonly times: ReadonlySet<bigint>;
@@ -26,11 +26,11 @@ export interface ContinuousParts {
     readonly policy: string;
     readonly lines: Uint8Array;
   }) => Promise<WriteReport>;
-  /** Those of the points that are stored. */
+  /** Returns the given points that exist. */
   readonly find: (points: TargetPoints) => Promise<readonly SeriesTimes[]>;
-  /** Removes points; those that are written after the call stay. */
+  /** Deletes points. Points that are written after the call are not affected. */
   readonly remove: (points: TargetPoints) => Promise<void>;
-  /** ns since 1970. */
+  /** Returns the current time in Unix nanoseconds. */
   readonly now: () => bigint;
   /** The statements of all continuous queries. */
   readonly queries: () => readonly SelectStatement[];

@@ -24,7 +24,7 @@ test("a continuous query writes groups as they end, and again when points come l
   await db.engine.close();
 });
 
-test("BACKFILL computes what is there when a continuous query is made", async () => {
+test("BACKFILL computes existing data when a continuous query is created", async () => {
   const db = await openSeriesEngine();
   await db.write("cpu,host=a v=1 -600", "cpu,host=a v=2 -59", "cpu,host=a v=9 1");
   await db.ask(`CREATE CONTINUOUS QUERY q ON db BACKFILL ${means}`);
@@ -33,7 +33,7 @@ test("BACKFILL computes what is there when a continuous query is made", async ()
   await db.engine.close();
 });
 
-test("RUN CONTINUOUS QUERY computes what it is asked for", async () => {
+test("RUN CONTINUOUS QUERY computes the requested range", async () => {
   const db = await openSeriesEngine();
   await db.ask(`CREATE CONTINUOUS QUERY q ON db ${means}`);
   await db.write("cpu,host=a v=1 -600", "cpu,host=a v=2 -540", "cpu,host=a v=4 -480");
@@ -53,7 +53,7 @@ test("RUN CONTINUOUS QUERY computes what it is asked for", async () => {
   await db.engine.close();
 });
 
-test("a continuous query over months of the calendar writes months that are over", async () => {
+test("a continuous query over calendar months writes only completed months", async () => {
   const db = await openSeriesEngine();
   await db.write("cpu v=1 -8640000", "cpu v=2 0");
   const select = "SELECT sum(v) INTO months FROM cpu GROUP BY time(1M) FILL(none)";
@@ -64,7 +64,7 @@ test("a continuous query over months of the calendar writes months that are over
   await db.engine.close();
 });
 
-test("a continuous query over points on their way counts them when they are there", async () => {
+test("a continuous query counts points in flight once they are durable", async () => {
   const db = await openSeriesEngine();
   const select = "SELECT count(v) INTO counts FROM cpu GROUP BY time(10s)";
   await db.ask(`CREATE CONTINUOUS QUERY q ON db RESAMPLE EVERY 5s FOR 15s BEGIN ${select} END`);
@@ -79,7 +79,7 @@ test("a continuous query over points on their way counts them when they are ther
   await db.engine.close();
 });
 
-test("a continuous query that writes into what it reads computes each group once", async () => {
+test("a continuous query that writes to its own source computes each group once", async () => {
   const db = await openSeriesEngine();
   const query = (name: string, from: string, to: string): string => {
     const select = `SELECT sum(v) AS v INTO ${to} FROM ${from} GROUP BY time(10s) FILL(none)`;
@@ -92,7 +92,7 @@ test("a continuous query that writes into what it reads computes each group once
   await db.pass(60_000);
   assert.deepEqual(await rowsOf(db, "cpu"), ["0  2", "1 a 2"]);
   assert.deepEqual(await rowsOf(db, "two"), ["0 2"]);
-  // Another field of the same measurement does not come back.
+  // Writing another field of the same measurement does not form a cycle.
   await db.ask("DROP CONTINUOUS QUERY own ON db");
   const select = "SELECT mean(v) INTO mem FROM mem GROUP BY time(10s) FILL(none)";
   await db.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
@@ -104,9 +104,9 @@ test("a continuous query that writes into what it reads computes each group once
   await db.engine.close();
 });
 
-test("with RESAMPLE it includes its own result as often as InfluxDB does", async () => {
+test("with RESAMPLE, a query includes its own result as often as InfluxDB does", async () => {
   const db = await openSeriesEngine();
-  // The sums at which influxd 1.6.7 stays.
+  // These are the final sums in influxd 1.6.7.
   const cases = {
     "FOR 6s": 6,
     "FOR 5s": 4,
@@ -148,7 +148,7 @@ test("a group keeps its result when retention has removed a part of its points",
   await db.ask(`CREATE RETENTION POLICY raw ON db ${rule}`);
   const select = "SELECT count(v) INTO db.autogen.totals FROM cpu GROUP BY time(4h)";
   await db.ask(`CREATE CONTINUOUS QUERY q ON db RESAMPLE EVERY 1h BEGIN ${select} END`);
-  // To the start of a group.
+  // Advance to the start of a window.
   const into = (db.engine.clock.now() / 1000) % (4 * hour);
   const first = into === 0 ? 0 : 4 * hour - into;
   await db.pass(first * 1000);
@@ -158,14 +158,14 @@ test("a group keeps its result when retention has removed a part of its points",
   await db.pass(2 * hour * 1000);
   await db.write(`cpu v=1 ${first + 3.9 * hour}`);
   await db.pass(60_000);
-  // From what is left it would be 1.
+  // Recomputing from the remaining points would give 1.
   const totals = await db.ask("SELECT * FROM db.autogen.totals");
   assert.match(totals, new RegExp(`"values":\\[\\[${db.at(first)},2\\]\\]`));
   assert.match(db.warnings.join(), /dropped points: groups keep their results when retention/);
   await db.engine.close();
 });
 
-test("it keeps it when the policy is made longer afterwards; whole groups follow", async () => {
+test("a partly expired group keeps its result after the policy is extended", async () => {
   const db = await openSeriesEngine();
   const hour = 3600;
   const rule = "DURATION 2h REPLICATION 1 SHARD DURATION 1h DEFAULT";
@@ -184,7 +184,7 @@ test("it keeps it when the policy is made longer afterwards; whole groups follow
   await db.engine.close();
 });
 
-test("a corrected point takes back the result that it had", async () => {
+test("correcting a point retracts its earlier result", async () => {
   const db = await openSeriesEngine();
   const query = (name: string, where: string): string => {
     const select = `SELECT count(v) AS ${name} INTO found FROM cpu WHERE ${where}`;
@@ -195,7 +195,7 @@ test("a corrected point takes back the result that it had", async () => {
   await db.ask(query("low", "v < 9"));
   await db.write("cpu,host=a v=7 1", "cpu,host=b v=9 1", "cpu,host=b v=9 11", "cpu,host=c v=9 1");
   await db.pass(20_000);
-  // From other queries, or written by hand.
+  // These points stand for results of other queries and for manual writes.
   await db.write("found,host=c high=1i 0", "found,host=d high=1i 0", "found,host=a high=1i 3");
   const before = ["0 1 a 1", "0 1 b ", "0 1 c ", "0 1 d ", "10 1 b ", "3 1 a "];
   assert.deepEqual((await rowsOf(db, "found")).toSorted(), before);
@@ -247,7 +247,8 @@ test("results that the target rejected are written once it takes them", async ()
   await db.ask("ALTER MEASUREMENT m FIELD v SET TYPE float");
   await db.write("m v=2.5 11", "m v=3.5 21");
   await db.pass(20_000);
-  // Its result is an integer, and accepted: the error stays for as long as others are missing.
+  // This result is an integer and is accepted, but the error remains while other results are
+  // missing.
   await db.write("m v=4 31");
   await db.pass(20_000);
   const [report] = db.engine.seriesWork.reports();
@@ -291,7 +292,7 @@ test("RUN CONTINUOUS QUERY corrects results after a DELETE, except of empty grou
   await db.engine.close();
 });
 
-test("CREATE CONTINUOUS QUERY warns of what cannot run, and of nothing else", async () => {
+test("CREATE CONTINUOUS QUERY warns only about queries that cannot run", async () => {
   const db = await openSeriesEngine();
   await db.write('cpu,host=a v=1,s="x" 1');
   const cannot = "the query cannot run:";
@@ -315,7 +316,7 @@ test("CREATE CONTINUOUS QUERY warns of what cannot run, and of nothing else", as
   await db.engine.close();
 });
 
-test("rows of top() and histogram() go when a late point takes their place", async () => {
+test("rows of top() and histogram() are deleted when a late point displaces them", async () => {
   const db = await openSeriesEngine();
   const selects = {
     tops: "top(v, 2)",

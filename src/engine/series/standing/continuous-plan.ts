@@ -1,6 +1,6 @@
 /**
- * The plan of a continuous query, from its statement: when it runs, what it reads and what a run
- * does.
+ * Turns the statement of a continuous query into a plan: its schedule, the points that it reads,
+ * and the function that computes its windows.
  */
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { CreateContinuousQuery, SelectStatement } from "../../../influxql/ast.ts";
@@ -26,30 +26,33 @@ import { windowsBefore } from "./windows-before.ts";
 import { keptFrom, measurementsIn, statementReads } from "../results/statement-places.ts";
 import type { Reads, StatementPlace } from "../results/statement-places.ts";
 
-/** A query as it is run. */
+/** The executable form of a continuous query with GROUP BY time. */
 export interface ContinuousPlan extends LateReads {
-  /** Where its first run begins if it is to compute what is past, ns. */
+  /** Returns the start of the BACKFILL in Unix nanoseconds, or undefined if the query has none. */
   readonly firstPast: () => Promise<bigint | undefined>;
   /**
-   * The span without groups that keep their result: those before `known` have one, and it must not
-   * be computed again from the rest of their points when retention removed some.
+   * Removes the windows that must not be recomputed from a span: windows before `known`, which
+   * already have results, if retention has deleted some of their points.
    */
   readonly wholePart: (span: TimeSpan, known: bigint) => TimeSpan | undefined;
   /**
-   * Computes the whole part of a span, and the groups that depend on it, and writes the result
-   * durably; resolves with what could not be written.
+   * Computes the recomputable windows of a span and the windows that depend on them. Resolves when
+   * the results are durable, with the target's rejection, if any.
    */
   readonly run: (span: TimeSpan, state: RunState) => Promise<Rejection | undefined>;
 }
 
 export interface RunState {
-  /** Groups before it were computed already: they may change, and lose their results. */
+  /**
+   * The time before which windows were already computed. Their results may have to be replaced or
+   * retracted.
+   */
   readonly known: bigint;
-  /** Points of its sources that were taken back. */
+  /** The source points that other queries have retracted. */
   readonly removals: readonly Removal[];
 }
 
-/** Reads the statement of a row. Throws if it cannot be run as things are. */
+/** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
 export function continuousPlan(text: string, parts: ContinuousParts): ContinuousPlan {
   const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
@@ -60,7 +63,7 @@ export function continuousPlan(text: string, parts: ContinuousParts): Continuous
   const interval = intervalOf(select, parts.now());
   let isCircle: boolean | undefined;
   const comesBackToIt = (): boolean => (isCircle ??= comesBack(select, parts.queries()));
-  /** The start of the first group that may be written. */
+  /** Returns the start of the first window that may be written. */
   const firstWhole = (known: bigint): bigint => {
     const kept = keptFrom(select, place, { catalog: parts.catalog, now: parts.now() });
     return minOf(firstWithout(select, interval, kept), known);
@@ -71,7 +74,8 @@ export function continuousPlan(text: string, parts: ContinuousParts): Continuous
     const first = firstWhole(known);
     const from = first === TIME_MIN ? first : windowOf(interval, first - 1n).end;
     const open = { from, to: maxOf(span.to, windowOf(interval, known).start) };
-    // What comes back to it is computed when the schedule says, and no more.
+    // A query that reads its own results computes only the scheduled span, so that it cannot
+    // trigger itself.
     const request = comesBackToIt()
       ? { span, open: { from: maxOf(from, span.from), to: span.to }, known: TIME_MIN, removals }
       : { span, open, known, removals };
@@ -93,7 +97,7 @@ export function continuousPlan(text: string, parts: ContinuousParts): Continuous
   };
 }
 
-/** The windows of GROUP BY time. Throws if there are none: a run computes windows. */
+/** Returns the interval of GROUP BY time. Throws if the statement has none. */
 export function intervalOf(select: SelectStatement, now: bigint): TimeInterval {
   const interval = compileInterval(select, now);
   if (interval !== undefined) return interval;
@@ -101,8 +105,8 @@ export function intervalOf(select: SelectStatement, now: bigint): TimeInterval {
 }
 
 /**
- * Whether a point changes a group of the query. If what it writes comes back to it there is no
- * right result to compute again: each group is computed once, as in 1.x.
+ * Returns a predicate for the points that affect the query's results. If the query reads its own
+ * results, recomputing would never converge, so late points are ignored as in InfluxDB 1.x.
  */
 function pointReads(
   select: SelectStatement,
@@ -115,7 +119,7 @@ function pointReads(
     readonly comesBackToIt: () => boolean;
   },
 ): ContinuousPlan["readsPoint"] {
-  // Not before a point is there: a plan whose policy is gone still tells when it should have run.
+  // Resolve the sources lazily, so that a query whose policy was dropped still has a schedule.
   let reads: Reads | undefined;
   const names = fieldsRead(select);
   return (batch, row) => {
@@ -127,7 +131,7 @@ function pointReads(
     const fields = catalog.measurementById(measurementId)?.fields ?? [];
     const start = batch.fieldStart[row] as number;
     const end = batch.fieldStart[row + 1] as number;
-    // A removed point, which may have had any field.
+    // A row without fields stands for a retracted point, which may have had any field.
     if (start === end) return true;
     for (let at = start; at < end; at++) {
       if (names.has(fields[batch.fieldIds[at] as number]?.name ?? "")) return true;
@@ -136,7 +140,10 @@ function pointReads(
   };
 }
 
-/** Months and days of a zone are looked at each day: a run takes those that are over. */
+/**
+ * Returns a query's schedule. Calendar months are scheduled daily, and each run computes the
+ * windows that have ended.
+ */
 function continuousIntervals(
   { resampleEveryNs, resampleForNs }: CreateContinuousQuery,
   { ns, months, offsetNs }: TimeInterval,
@@ -146,7 +153,7 @@ function continuousIntervals(
   return { interval, offset, every: resampleEveryNs, for: resampleForNs };
 }
 
-/** The groups that a span stands for; undefined: none of them is over. */
+/** Aligns a scheduled span to the query's windows. Returns undefined if none of them has ended. */
 function groupsOver(interval: TimeInterval, span: TimeSpan, now: bigint): TimeSpan | undefined {
   if (isUniform(interval)) return span;
   const last = windowOf(interval, span.to - 1n);
@@ -155,14 +162,17 @@ function groupsOver(interval: TimeInterval, span: TimeSpan, now: bigint): TimeSp
   return to > from ? { from, to } : undefined;
 }
 
-/** The groups of a span that begin at `first` or later. */
+/** Returns the windows of a span that begin at `first` or later. */
 function wholePart(interval: TimeInterval, span: TimeSpan, first: bigint): TimeSpan | undefined {
   if (windowOf(interval, span.from).start >= first) return span;
   const from = windowOf(interval, first - 1n).end;
   return from < span.to ? { from, to: span.to } : undefined;
 }
 
-/** From when on groups need no point before `time`, if every window has points. */
+/**
+ * Returns the start of the first window that needs no point before `time`, assuming that every
+ * window has points.
+ */
 function firstWithout(select: SelectStatement, interval: TimeInterval, time: bigint): bigint {
   if (time === TIME_MIN) return time;
   const count = windowsBefore(select);
@@ -172,7 +182,7 @@ function firstWithout(select: SelectStatement, interval: TimeInterval, time: big
   return windowOf(periodOf(interval), first - 1n).end;
 }
 
-/** The time of the oldest point of the sources; now, if there is none. */
+/** Returns the time of the oldest point in the sources, or the current time if there is none. */
 export async function firstTime(
   select: SelectStatement,
   place: StatementPlace,

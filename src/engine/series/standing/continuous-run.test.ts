@@ -1,4 +1,4 @@
-/** Results that depend on other windows, in sparse series. */
+/** Tests results that depend on other windows, with sparse series. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
@@ -47,7 +47,7 @@ test("FILL(linear) fills a gap when it ends, and computes only that host again",
   await db.engine.close();
 });
 
-test("a series that is silent for 1,000 windows ends, and begins anew", async () => {
+test("a series without points for 1,000 windows ends, and later starts afresh", async () => {
   const db = await openSeriesEngine();
   await db.write(...[-2003, -1003, -2].map((hour, at) => `cpu v=${at} ${hour * 3600}`));
   const backfill = (name: string, select: string, fill: string): Promise<string> => {
@@ -77,7 +77,7 @@ test("cumulative_sum() over short windows starts again each hour", async () => {
   await db.engine.close();
 });
 
-test("months of a zone are compared across those without points", async () => {
+test("calendar months in a time zone are compared across empty months", async () => {
   const db = await openSeriesEngine();
   const day = 86_400;
   await db.write(`cpu v=1 ${-300 * day}`, `cpu v=4 ${-100 * day}`);

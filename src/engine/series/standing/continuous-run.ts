@@ -1,11 +1,12 @@
 /**
- * One run of a continuous query: computes a span, and where results depend on other windows
- * (influxql/seams.ts) also the windows around it that its points change.
+ * Performs one run of a continuous query. It computes a time span and, if results depend on
+ * neighbouring windows (influxql/seams.ts), also the affected windows around it, in rings:
  *
  *   … ring 2 │ ring 1 │ span │ ring 1 │ ring 2 …
  *
- * Each ring is longer than the one before, and is computed only for the groups that reach into it:
- * one host that comes back after an hour does not make all others compute that hour again.
+ * Each ring is longer than the previous one, and is computed only for the groups whose changes
+ * reach it. So one host that returns after an hour does not cause that hour to be recomputed for
+ * all hosts.
  */
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
@@ -25,17 +26,23 @@ const RING_GROWTH = 4n;
 const RING_WINDOWS_MAX = 16_384n;
 
 export interface RunRequest {
-  /** Whole windows, whose points are new or have changed. */
+  /** The windows whose points are new or have changed. */
   readonly span: TimeSpan;
-  /** The windows that may be written: they are over, and retention has left them whole. */
+  /**
+   * The windows that may be written, because they have ended and retention has not deleted any of
+   * their points.
+   */
   readonly open: TimeSpan;
-  /** Windows before it may have results. */
+  /** The time before which windows may already have results. */
   readonly known: bigint;
-  /** Points of the sources that were taken back. */
+  /** The source points that other queries have retracted. */
   readonly removals: readonly Removal[];
 }
 
-/** Resolves with what could not be written. */
+/**
+ * Computes and writes the requested windows. Resolves with an error message if the target rejected
+ * points.
+ */
 export async function runGroups(
   select: SelectStatement,
   request: RunRequest,
@@ -57,7 +64,8 @@ export async function runGroups(
     };
     return write(own, { rowsOf, ownersOf: mayLose && own.from < known ? changedIn : undefined });
   }
-  // Later points are in windows that are not computed yet: their runs come back here.
+  // Ignore points in windows that are not computed yet. The runs for those windows will update this
+  // span.
   const statement = withinSpan(select, { to: open.to });
   const gapNs = gapOf(interval);
   let found: Promise<NamedGroup[]> | undefined;
@@ -89,7 +97,7 @@ type Wants = (group: NamedGroup) => boolean;
 
 const all: Wants = () => true;
 
-/** The groups that have points in the span, whatever their values are, or have lost some. */
+/** Returns the groups that have any points in the span, or had points that were retracted. */
 async function changedGroups(
   groups: SelectStatement,
   { span, removals }: Pick<RunRequest, "span" | "removals">,
@@ -108,7 +116,10 @@ interface RingLimits {
   readonly interval: TimeInterval;
 }
 
-/** The open windows outside of the span that some group reaches. */
+/**
+ * Yields spans of growing length on both sides of `span`, until they cover the affected windows
+ * that may be written.
+ */
 function* ringsAround(span: TimeSpan, { reached, open, interval }: RingLimits): Iterable<TimeSpan> {
   let { from: first, to: last } = span;
   for (const { start, end } of reached) [first, last] = [minOf(first, start), maxOf(last, end)];

@@ -1,7 +1,7 @@
 /**
- * No point uncounted: continuous queries against the same SELECT asked by hand, while points are on
- * their way for a while, come late or are corrected, series are sparse, and the process or the
- * machine dies.
+ * Checks that continuous queries count every point, by comparing them with the same SELECT run
+ * directly. Writes are delayed, late or corrected, series are sparse, and the process or the
+ * machine crashes.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,16 +19,16 @@ const HOSTS = 4;
 const STEPS = rounds(20, 60);
 
 interface Query {
-  /** Of the target and of the column in it. */
+  /** The name of the target measurement and of its column. */
   readonly name: string;
   readonly select: string;
-  /** Default: cpu. */
+  /** The source measurement. Default: cpu. */
   readonly from?: string;
   readonly where?: string;
-  /** Default: none. */
+  /** The fill mode. Default: none. */
   readonly fill?: string;
   readonly resample?: string;
-  /** It has no GROUP BY time. */
+  /** Whether the query has no GROUP BY time. */
   readonly copies?: true;
 }
 
@@ -47,13 +47,13 @@ const queries: readonly Query[] = [
   { name: "rises", select: "sum(d)", from: rates },
   { name: "high", select: "count(v)", where: "v > 5" },
   { name: "copied", select: "v", where: "v > 5", copies: true },
-  // Chains.
+  // These queries read the results of other queries.
   { name: "again", select: "sum(high)", from: "high", resample: overlapping },
   { name: "later", select: "difference(sum(copied))", from: "copied" },
   { name: "twice", select: "again", from: "again", copies: true },
 ];
 
-/** Its SELECT, with a target or for some time. */
+/** Returns a query's SELECT, with an INTO clause or a time range. */
 function selectOf(query: Query, { into = "", range = "" }): string {
   const { name, select, from = "cpu", where = "", fill = "none", copies } = query;
   const conditions = [range, where].filter((part) => part !== "").join(" AND ");
@@ -89,7 +89,7 @@ class World {
     return rows;
   }
 
-  /** Some writes are answered while time goes on, some never. */
+  /** Some writes are acknowledged as time advances, and some never are. */
   write(lines: readonly string[]): void {
     const { seriesWrites } = this.engine;
     const written = seriesWrites.write({
@@ -125,7 +125,9 @@ class World {
     this.engine = await this.node.open();
   }
 
-  /** Against one SELECT over all the time; an hour is the period of cumulative_sum(). */
+  /**
+   * Compares the results with one SELECT over the whole time. cumulative_sum() restarts every hour.
+   */
   async check(query: Query, end: number): Promise<void> {
     const { name } = query;
     assert.ok(end <= this.start + HOUR_MS);
@@ -136,7 +138,7 @@ class World {
   }
 }
 
-/** Sums of floats depend a little on where they begin. */
+/** Floating-point sums vary slightly with their starting point. */
 function textsOf(rows: readonly (readonly unknown[])[]): string[] {
   return rows.flatMap(([host, time, value]) => {
     return value === null ? [] : [`${String(host)} ${String(time)} ${Number(value).toFixed(6)}`];
@@ -157,27 +159,27 @@ async function run(seed: number): Promise<void> {
   await world.pass(200);
   for (let step = 0; step < STEPS; step++) {
     const now = node.clock.now();
-    // On their way for up to 200 ms.
+    // Writes stay in flight for up to 200 ms.
     const lines = Array.from({ length: 2 }, () => world.point(now - random.below(200)));
     if (random.below(3) === 0) {
-      // Late, and often at the start of a group.
+      // Write a late point, often exactly at the start of a window.
       const time = world.start + random.below(now - world.start);
       lines.push(world.point(random.below(2) === 0 ? time : time - (time % GROUP_MS)));
     }
     for (let count = random.below(3); count > 0; count--) lines.push(world.correction());
     world.write(lines);
     if (random.below(12) === 0) await world.restart();
-    // Often to just after the end of a group.
+    // Advance the time, often to just after the end of a window.
     const toEnd = GROUP_MS - (node.clock.now() % GROUP_MS);
     await world.pass(random.below(2) === 0 ? toEnd + random.below(3) : random.below(3000));
   }
   const end = Math.floor(node.clock.now() / GROUP_MS + 2) * GROUP_MS;
-  // Each link of a chain takes its time.
+  // Each query in a chain adds its own delay.
   for (let passes = 0; passes < 8; passes++) await world.pass(GROUP_MS);
   for (const query of queries) await world.check(query, end);
   await world.engine.close();
 }
 
-test("every group of a continuous query is what the same SELECT answers", async () => {
+test("every result of a continuous query equals the result of the same SELECT", async () => {
   for (const seed of seeds(1, 200)) await replayable(seed, () => run(seed));
 });

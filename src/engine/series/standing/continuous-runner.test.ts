@@ -1,4 +1,4 @@
-/** Continuous queries on simulated time: each run once, what was missed, what came late. */
+/** Tests scheduled runs, missed runs and late points with a simulated clock. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
@@ -26,14 +26,14 @@ const SOURCE = 1;
 class Fixture {
   readonly parts: TestShard;
   readonly definitions: Definitions<ContinuousContent>;
-  /** Minutes since 12:00 of the spans that were computed. */
+  /** The computed spans, in minutes since 12:00. */
   readonly runs: string[] = [];
   readonly warnings: string[] = [];
-  /** Those that the last run was given. */
+  /** The removals that were passed to the last run. */
   removals: readonly Removal[] = [];
   failure: Error | undefined;
   firstPast: bigint | undefined;
-  /** Runs end when it resolves. */
+  /** Runs do not finish until this promise resolves. */
   slow: Promise<void> | undefined;
   readonly #runner: ContinuousRunner;
   readonly #storage: SeriesStorage;
@@ -78,7 +78,7 @@ class Fixture {
     await this.pass(0);
   }
 
-  /** Writes a point so many minutes after 12:00. */
+  /** Writes a point this many minutes after 12:00. */
   async write(minute: number, measurementId = SOURCE): Promise<void> {
     const time = BigInt(start - 30_000 + minute * minuteMs) * 1_000_000n;
     const batch = seriesBatch([{ seriesId: 1, measurementId, time, fields: { 0: 1 } }]);
@@ -172,7 +172,7 @@ test("ContinuousRunner makes up for runs that failed, and says why they did", as
   assert.deepEqual(each.taken(), ["0-3"]);
 });
 
-test("ContinuousRunner computes again soon after a failure that may pass", async () => {
+test("ContinuousRunner retries soon after a transient failure", async () => {
   const each = await Fixture.open();
   await each.define("q", 60);
   each.failure = new CronosError("DISK_FULL", "no room");
@@ -183,7 +183,7 @@ test("ContinuousRunner computes again soon after a failure that may pass", async
   assert.equal(each.warnings.length, 1);
 });
 
-test("ContinuousRunner computes what is past when a query is made, piece by piece", async () => {
+test("ContinuousRunner backfills a new query in parts", async () => {
   const each = await Fixture.open();
   each.firstPast = BigInt(start - 12_000.5 * minuteMs) * 1_000_000n;
   await each.define("q", 1);
@@ -193,7 +193,7 @@ test("ContinuousRunner computes what is past when a query is made, piece by piec
   assert.deepEqual(each.taken(), ["0-1"]);
 });
 
-test("ContinuousRunner lets late points wait only shortly after a slow run, as lag", async () => {
+test("ContinuousRunner limits the delay of late points after a slow run, and reports it as lag", async () => {
   const each = await Fixture.open();
   await each.define("q", 60);
   await each.pass(60 * minuteMs);
@@ -234,7 +234,7 @@ test("ContinuousRunner logs once that it cannot write its rows", async (t) => {
   assert.deepEqual(each.warnings, ["Continuous queries: no room", behind]);
 });
 
-test("ContinuousRunner is told again after a crash of points that were taken back", async () => {
+test("ContinuousRunner reads retracted points again after a crash", async () => {
   const before = await Fixture.open();
   await before.define("q", 1);
   await before.pass(5 * minuteMs + 29_500);
@@ -242,7 +242,7 @@ test("ContinuousRunner is told again after a crash of points that were taken bac
   const removal = { policyId: 1, measurementId: SOURCE, time, seriesIds: [7] };
   await before.parts.shard.execute((tx) => noteRemoval(tx, removal));
   await before.pass(0);
-  // A run of the schedule writes the row before late points have their turn.
+  // A scheduled run saves the row before the late points are processed.
   await before.pass(500);
   await before.close();
   const after = await Fixture.open(before.parts);

@@ -1,16 +1,20 @@
 /**
- * Runs continuous queries: at the times of their schedule (continuous-schedule.ts), over what was
- * missed while the database was closed, and again over groups that late points touched.
+ * Runs continuous queries: on their schedule (continuous-schedule.ts), over the time that was
+ * missed while the database was closed, and again over windows that received late points.
  *
- *   row of a query: its text; `ran`, when it ran last; `done`, the time up to which it computed;
- *   `seen`, the record up to which late points were looked for; `late`, what they touched
+ * A query's row stores its text and its progress:
  *
- * A run writes its points first and its row after: one that a crash cuts off is run again, and its
- * points overwrite the same.
+ *   ran    the time of the last run
+ *   done   the time up to which windows are computed
+ *   seen   the last log record that was checked for late points
+ *   late   the windows that must be recomputed
  *
- * No point is left out: a run sees what is durable when it begins. From then on, and not only when
- * it has ended, points of the groups that it computes are late. Their groups are noted and computed
- * anew LATE_DELAY_MS later, many late writes at once.
+ * A run writes its results first and its row afterwards. If a crash interrupts it, the run is
+ * repeated and overwrites the same points.
+ *
+ * No point is missed. A run sees everything that is durable when it begins, and from that moment
+ * new points in its windows count as late. Those windows are recomputed LATE_DELAY_MS later, so
+ * that one run covers many late writes.
  */
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import { CronosError, toCronosError } from "../../../base/errors.ts";
@@ -44,21 +48,29 @@ import { LateWatch } from "./late-watch.ts";
 import type { Rejection } from "./rejection.ts";
 import { RejectedGroups } from "./rejected-groups.ts";
 
-/** Late points wait so long for others. */
+/** How long late points are collected before their windows are recomputed. */
 export const LATE_DELAY_MS = 1000;
-/** And so many times as long as it took to compute the last ones: other runs have their turn. */
+/**
+ * The pause after a recomputation, as a multiple of its duration. It leaves time for scheduled
+ * runs.
+ */
 const LATE_REST = 4;
 export const LATE_REST_MS_MAX = 30_000;
-/** After a failure that may pass, such as a full disk. */
+/** The retry delay after a transient failure, such as a full disk. */
 export const RETRY_MS = 10_000;
-/** What the target rejected is tried again so often, and when something was defined or altered. */
+/**
+ * The interval at which rejected results are retried. They are also retried after any definition
+ * changes.
+ */
 export const REJECTED_RETRY_MS = 60_000;
-/** Groups that one run computes at most: those after have to wait for other queries. */
+/**
+ * The maximum number of windows in one run, so that a long backfill does not starve other queries.
+ */
 export const RUN_GROUPS_MAX = 10_000n;
 const KEPT = "groups keep their results when retention has removed some of their points";
 
 export interface ContinuousRunnerOptions extends FeedWorkOptions<ContinuousContent> {
-  /** Throws if the query cannot be run as things are: it is tried again at its next time. */
+  /** Plans a query. If it throws, the query is tried again at its next scheduled time. */
   readonly plan: (databaseId: number, text: string) => ContinuousPlan;
 }
 
@@ -69,23 +81,23 @@ interface Query {
 
 type Row = Defined<ContinuousContent>;
 
-/** What is in memory of a query's runs. */
+/** The in-memory state of one query. */
 interface QueryRuns {
-  /** Of the run that is under way: `ran` and `done` as they will be in the row. */
+  /** The values of `ran` and `done` that the run in progress will save. */
   underWay?: { readonly ran: bigint; readonly done: bigint } | undefined;
-  /** The last run saw all writes up to this record, for groups from this time on. */
+  /** The last run included all writes up to record `index` in the windows starting at `from`. */
   counted?: { readonly index: LogIndex; readonly from: bigint };
-  /** Where a run goes on that has more than RUN_GROUPS_MAX groups. */
+  /** The time at which to continue a run that exceeded `RUN_GROUPS_MAX`. */
   reached?: bigint | undefined;
-  /** Unix ms; after a failure. */
+  /** The Unix ms at which to retry after a failure. */
   retryAt?: number | undefined;
-  /** Unix ms: since when its runs have failed. */
+  /** The Unix ms since which all runs have failed. */
   failingSince?: number | undefined;
-  /** Unix ms: since when there are late points that are not in its results. */
+  /** The Unix ms since which late points have been missing from the results. */
   lateSince?: number | undefined;
-  /** Unix ms: since when there are results that the target rejected. */
+  /** The Unix ms since which the target has been rejecting results. */
   rejectedSince?: number | undefined;
-  /** What was last reported. */
+  /** The problem that was logged last. */
   problem?: string | undefined;
   lag?: LagWarnings;
 }
@@ -100,13 +112,13 @@ export class ContinuousRunner {
   #timer: Timer | undefined;
   #lateTimer: Timer | undefined;
   #rejectedTimer: Timer | undefined;
-  /** Of the monotonic clock: until when late points wait. */
+  /** The monotonic time before which late windows are not recomputed. */
   #restEnd = 0;
-  /** What was last logged of background work, until a row is written again. */
+  /** The background error that was logged last. It is cleared when a row is saved. */
   #problem: string | undefined;
-  /** Asked for with each write. */
+  /** The cached list of queries, which every write needs. */
   #known: { readonly version: number; readonly queries: readonly Row[] } | undefined;
-  /** Runs follow each other. */
+  /** Serializes all runs. */
   readonly #queue = new InOrder();
   #isClosed = false;
 
@@ -114,7 +126,7 @@ export class ContinuousRunner {
     this.#options = options;
     this.#watch = new LateWatch({
       ...options,
-      // One that computed nothing yet has nothing that could be late.
+      // A query that has computed nothing yet cannot have late points.
       kept: () => this.#queries().flatMap(({ content }) => (content.done ? [content.seen] : [])),
       keep: () => this.#keepSeen(),
       note: ({ batches, removals, index }) => {
@@ -127,7 +139,7 @@ export class ContinuousRunner {
     }
   }
 
-  /** A query was made or dropped. */
+  /** Must be called when definitions or permissions have changed. */
   changed(): void {
     if (this.#isClosed) return;
     const queries = this.#queries();
@@ -139,7 +151,7 @@ export class ContinuousRunner {
     if (queries.length > 0) this.#watch.start();
     else this.#watch.stop();
     if (!this.#late.isEmpty) this.#armLate();
-    // What was altered may be the target.
+    // Retry rejected results soon, because the change may have fixed their target.
     this.#rejectedTimer?.cancel();
     this.#rejectedTimer = undefined;
     this.#armRejected(LATE_DELAY_MS);
@@ -147,8 +159,8 @@ export class ContinuousRunner {
   }
 
   /**
-   * Computes now, as RUN CONTINUOUS QUERY requests: the groups that have something of the span, or
-   * what the query's schedule would compute now.
+   * Implements RUN CONTINUOUS QUERY. Computes the windows that overlap `span`, or by default the
+   * windows that a scheduled run would compute now.
    */
   runNow(query: Query, span: TimeSpan | undefined): Promise<void> {
     return this.#enqueue(async () => {
@@ -177,7 +189,7 @@ export class ContinuousRunner {
     return this.#known.queries;
   }
 
-  /** When it ran, how late its next run is, what went wrong. */
+  /** Returns a query's last run time, lag and current error. */
   stateOf(query: Query): StandingState {
     const content = this.#options.definitions.get(query.databaseId, query.name);
     if (content === undefined) return { lagMs: 0 };
@@ -191,7 +203,7 @@ export class ContinuousRunner {
     return { lastRun: Number(BigInt(content.ran) / MS_NS), lagMs, error: problem };
   }
 
-  /** Resolves when nothing runs. */
+  /** Resolves when no run is in progress or queued. */
   async idle(): Promise<void> {
     await this.#queue.idle();
   }
@@ -230,8 +242,8 @@ export class ContinuousRunner {
   }
 
   /**
-   * Unix ms of its next run; undefined: it may not run. A plan that cannot be made is looked at
-   * again in a minute.
+   * Returns the Unix ms of a query's next run, or undefined if its owner lacks permissions. A query
+   * that cannot be planned is checked again in a minute.
    */
   #dueAt(query: Query, content: ContinuousContent): number | undefined {
     if (this.#options.refusal?.(query) !== undefined) return undefined;
@@ -242,7 +254,10 @@ export class ContinuousRunner {
     return this.#scheduledAt(query, content) ?? now + 60_000;
   }
 
-  /** Unix ms of the run that follows the last successful one; undefined: it has no plan. */
+  /**
+   * Returns the Unix ms of the scheduled run after the last successful one, or undefined if the
+   * query cannot be planned.
+   */
   #scheduledAt(query: Query, content: ContinuousContent): number | undefined {
     try {
       const { intervals } = this.#plan(query, content);
@@ -257,7 +272,7 @@ export class ContinuousRunner {
     const now = this.#options.clock.now();
     for (const { databaseId, name } of this.#queries()) {
       const query = { databaseId, name };
-      // It may have changed while others ran.
+      // Read the definition again, because it may have changed while other queries ran.
       const content = this.#options.definitions.get(databaseId, name);
       if (content === undefined || this.#isClosed) continue;
       const due = this.#dueAt(query, content);
@@ -270,11 +285,11 @@ export class ContinuousRunner {
     const now = this.#now();
     const { shown, warn } = this.#options;
     runs.lag?.look(this.stateOf(query).lagMs);
-    // Nobody is told of what was missed before this process began.
+    // The first run skips the lag check, so downtime before this process started causes no warning.
     runs.lag ??= new LagWarnings(`Continuous query ${shown(query)}`, warn);
     let { done, ran } = content;
     runs.retryAt = undefined;
-    // A run that failed leaves `ran` as it was: the next one also computes what this one had to.
+    // A failed run leaves `ran` unchanged, so the next run also computes its windows.
     let retryMs = 60_000;
     const failure = await this.#guarded(query, async () => {
       const plan = this.#plan(query, content);
@@ -295,7 +310,8 @@ export class ContinuousRunner {
       else ran = String(now);
     });
     if (failure === "retry") retryMs = Math.min(retryMs, RETRY_MS);
-    // Until the row says that it ran it is due: not at once again if that cannot be written.
+    // The query stays due until its row is saved. Set the retry time first, so that a failed save
+    // does not cause a busy loop.
     runs.retryAt = Number(now / MS_NS) + retryMs;
     await this.#keep(query, { text: content.text, ran, done });
     if (failure === undefined) runs.retryAt = undefined;
@@ -303,7 +319,9 @@ export class ContinuousRunner {
     if (runs.reached === undefined) runs.underWay = undefined;
   }
 
-  /** What a run at `now` computes; an empty span at the end of what is done: nothing. */
+  /**
+   * Returns the span that a run at `now` must compute. The span is empty if there is nothing to do.
+   */
   async #spanOf(
     plan: ContinuousPlan,
     { ran, done }: ContinuousContent,
@@ -322,13 +340,13 @@ export class ContinuousRunner {
     return { from: minOf(from, span.from), to: span.to };
   }
 
-  /** Writes what changed in a query's row, if it is still there. */
+  /** Saves a query's progress in its row, unless the query was dropped or replaced. */
   async #keep(query: Query, change: Partial<ContinuousContent>): Promise<void> {
     const { shard, definitions } = this.#options;
     await shard.execute((tx) => {
       const content = definitions.get(query.databaseId, query.name);
       if (content === undefined || content.text !== (change.text ?? content.text)) return;
-      // All late points up to `seen` are in `late`, and what the target rejected.
+      // `late` must cover all late points up to `seen`, and all rejected results.
       const key = keyOf(query);
       const late = storedSpans(mergeSpans([...this.#late.of(key), ...this.#rejected.of(key)]));
       const seen = this.#removals.settledUpTo(key, this.#watch.seen);
@@ -345,7 +363,10 @@ export class ContinuousRunner {
     });
   }
 
-  /** `removal`: the points of the batch were not written but taken back. */
+  /**
+   * Marks the computed windows that a batch affects. If `removal` is given, the batch stands for
+   * retracted points.
+   */
   #noteLate(batch: WriteBatch, index: LogIndex, removal?: Removal): void {
     const first = firstSecond(batch);
     for (const query of this.#queries()) {
@@ -357,10 +378,11 @@ export class ContinuousRunner {
       try {
         const plan = this.#plan(query, query.content);
         const at = underWay?.ran ?? (ran === "" ? undefined : BigInt(ran));
-        // While what is past is computed the next run continues after what is done.
+        // During a backfill there is no `ran` yet, and the next run continues after `done`.
         let before = at === undefined ? upTo : lateBefore(plan.intervals, { ran: at, done: upTo });
         if (counted !== undefined && index <= counted.index) before = minOf(before, counted.from);
-        // Runs of the schedule do not find groups that have no point left.
+        // Scheduled runs cannot find groups that have lost all points, so a retraction always
+        // counts as late.
         const spans = lateSpans(batch, plan, removal === undefined ? before : upTo);
         if (spans.length === 0) continue;
         this.#late.add(key, spans);
@@ -370,7 +392,7 @@ export class ContinuousRunner {
         this.#runsOf(query).lateSince ??= this.#options.clock.now();
         this.#armLate();
       } catch {
-        // It cannot be planned now: the error is reported when it runs.
+        // The query cannot be planned now. The error is reported when it runs.
       }
     }
   }
@@ -391,7 +413,7 @@ export class ContinuousRunner {
     for (const { databaseId, name } of this.#queries()) {
       const query = { databaseId, name };
       const content = definitions.get(databaseId, name);
-      // What came late for a query that may not run waits until it may.
+      // The late windows of a stopped query are kept until it may run again.
       if (content === undefined || refusal?.(query) !== undefined) continue;
       const spans = [...this.#late.take(keyOf(query))];
       if (spans.length === 0) continue;
@@ -411,7 +433,7 @@ export class ContinuousRunner {
     if (!this.#late.isEmpty) this.#armLate(hasFailed ? RETRY_MS : LATE_DELAY_MS);
   }
 
-  /** Computes spans again, and takes each from the list when it is written. */
+  /** Recomputes spans, and removes each from `spans` once it is written. */
   async #runSpans(query: Query, content: ContinuousContent, spans: TimeSpan[]): Promise<void> {
     const plan = this.#plan(query, content);
     for (let [span] = spans; span !== undefined && !this.#isClosed; [span] = spans) {
@@ -472,7 +494,7 @@ export class ContinuousRunner {
     return { known: done === "" ? known : maxOf(known, BigInt(done)), removals };
   }
 
-  /** Resolves with whether the target accepted everything. */
+  /** Computes a span, and resolves with whether the target accepted all results. */
   async #compute(
     query: Query,
     plan: ContinuousPlan,
@@ -483,12 +505,12 @@ export class ContinuousRunner {
     this.#noteRejection(query, span, rejection);
     const kept = part?.from === span.from ? undefined : `dropped points: ${KEPT}`;
     if (rejection !== undefined) this.#tell(query, `could not write all: ${rejection.message}`);
-    // Otherwise the reason why earlier groups are missing still stands.
+    // While earlier results are still rejected, keep reporting that error.
     else if (this.#runsOf(query).rejectedSince === undefined) this.#tell(query, kept);
     return rejection === undefined;
   }
 
-  /** Logs a problem, once for as long as it is the same. */
+  /** Records a query's current problem, and logs it if it has changed. */
   #tell(query: Query, problem: string | undefined): void {
     const runs = this.#runsOf(query);
     if (problem !== undefined && problem !== runs.problem) {
@@ -497,7 +519,10 @@ export class ContinuousRunner {
     runs.problem = problem;
   }
 
-  /** Reports why it failed; resolves with the kind of the error. */
+  /**
+   * Calls `run`. If it fails, reports the error as the query's problem and resolves with the
+   * error's kind.
+   */
   async #guarded(query: Query, run: () => Promise<void>): Promise<ErrorKind | undefined> {
     try {
       await run();
@@ -513,7 +538,7 @@ export class ContinuousRunner {
     return this.#queue.run(() => (this.#isClosed ? undefined : run()));
   }
 
-  /** Like #enqueue(), but nobody waits for the error. */
+  /** Like #enqueue(), but logs errors instead of rejecting. */
   async #inBackground(run: () => Promise<void>): Promise<void> {
     try {
       await this.#enqueue(run);
@@ -526,7 +551,7 @@ export class ContinuousRunner {
   }
 }
 
-/** What RUN CONTINUOUS QUERY answers for a query that may not run. */
+/** Returns the error of RUN CONTINUOUS QUERY for a query whose owner lacks permissions. */
 export function stoppedError(refusal: string): CronosError {
   return new CronosError("PERMISSION_DENIED", `continuous query is stopped: ${refusal}`);
 }

@@ -1,4 +1,4 @@
-/** When continuous queries run and what they compute; examples of the documentation of 1.x. */
+/** Tests the schedule with the examples from the InfluxDB 1.x documentation. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ContinuousIntervals } from "./continuous-schedule.ts";
@@ -49,7 +49,7 @@ test("nextRun is after the time, before 1970 too", () => {
   assert.equal(nextRun(intervals(60n), -1n), 0n);
 });
 
-test("groupsTouched gives whole groups, mergeSpans as few spans as there can be", () => {
+test("groupsTouched returns whole groups, and mergeSpans the fewest possible spans", () => {
   const touched = groupsTouched(intervals(60n), { from: at(7n, 59n), to: at(8n, 1n) });
   assert.deepEqual(touched, { from: at(7n, 0n), to: at(9n, 0n) });
   const later = { from: at(9n, 0n), to: at(10n, 0n) };

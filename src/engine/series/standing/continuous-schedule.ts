@@ -1,16 +1,18 @@
 /**
- * When a continuous query runs and which time it computes: the rules of InfluxDB 1.x (its
- * continuous querier), as pure functions of the query's intervals and the clock. All times are ns
- * since 1970.
+ * Computes when a continuous query runs and which time span each run covers, following the rules of
+ * InfluxDB 1.x. All functions are pure, and all times are in Unix nanoseconds.
  *
- * A query with GROUP BY time(interval, offset) runs each `every` (RESAMPLE EVERY; default: the
- * interval), at times that are multiples of it, and computes all groups that end in the last `for`
- * (RESAMPLE FOR; default: the longer of interval and every).
+ * A query with GROUP BY time(interval, offset) runs at each multiple of `every` (RESAMPLE EVERY;
+ * default: the interval). It computes all windows that end within the last `for` (RESAMPLE FOR;
+ * default: the longer of `interval` and `every`).
  */
 import { must } from "../../../base/assert.ts";
 import { floorRemainder, maxOf, minOf } from "../../../base/bigints.ts";
 
-/** The intervals of a continuous query, ns; `every` and `for` 0: not said. */
+/**
+ * The intervals of a continuous query in nanoseconds. `every` and `for` are 0 if the statement
+ * omits them.
+ */
 export interface ContinuousIntervals {
   readonly interval: bigint;
   readonly offset: bigint;
@@ -18,28 +20,28 @@ export interface ContinuousIntervals {
   readonly for: bigint;
 }
 
-/** A span of time; `to` is not in it. */
+/** A span of time that includes `from` and excludes `to`. */
 export interface TimeSpan {
   readonly from: bigint;
   readonly to: bigint;
 }
 
-/** How often it runs. */
+/** Returns the time between two runs. */
 export function runEvery({ every, interval }: ContinuousIntervals): bigint {
   return every === 0n ? interval : every;
 }
 
-/** The first time after `time` at which it runs. */
+/** Returns the first scheduled time after `time`. */
 export function nextRun(intervals: ContinuousIntervals, time: bigint): bigint {
   const every = runEvery(intervals);
   return floorTo(time, every, intervals.offset) + every;
 }
 
-/** What a run at `time` computes; undefined: no group is complete. */
+/** Returns the span that a run at `time` computes, or undefined if no window is complete. */
 export function spanOfRun(intervals: ContinuousIntervals, time: bigint): TimeSpan | undefined {
   const { interval, offset } = intervals;
   const every = runEvery(intervals);
-  // Groups longer than the time between runs are computed again and again until they end.
+  // A window that is longer than the time between runs is recomputed by each run until it ends.
   const ahead = interval < every ? 0n : interval - every;
   const from = floorTo(time + interval - lookBack(intervals) - 1n, interval, offset);
   const to = floorTo(time + ahead, interval, offset);
@@ -47,15 +49,15 @@ export function spanOfRun(intervals: ContinuousIntervals, time: bigint): TimeSpa
 }
 
 /**
- * What a run at `now` computes when the run before was at `ran` and everything before `done` was
- * computed: all that its schedule says since then, also what it missed; undefined: nothing.
+ * Returns the span of all runs that were scheduled between `ran` and `now`, including missed runs.
+ * It starts no later than `done`. Returns undefined if the span is empty.
  */
 export function spanSince(
   intervals: ContinuousIntervals,
   { ran, done }: { readonly ran: bigint; readonly done: bigint },
   now: bigint,
 ): TimeSpan | undefined {
-  // The timer calls a little late: what counts is the time at which it was due.
+  // Use the scheduled time rather than `now`, because timers fire slightly late.
   const due = nextRun(intervals, now) - runEvery(intervals);
   const to = spanOfRun(intervals, due)?.to ?? done;
   const first = spanOfRun(intervals, nextRun(intervals, ran))?.from ?? done;
@@ -64,8 +66,8 @@ export function spanSince(
 }
 
 /**
- * Points before this time change what was computed: no later run of the schedule looks at their
- * groups.
+ * Returns the time before which a new point is late, because no future scheduled run covers its
+ * window.
  */
 export function lateBefore(
   intervals: ContinuousIntervals,
@@ -75,14 +77,14 @@ export function lateBefore(
   return next === undefined || next.from > done ? done : next.from;
 }
 
-/** The groups, whole, that have something of `span`. */
+/** Extends a span to the boundaries of the windows that it overlaps. */
 export function groupsTouched(intervals: ContinuousIntervals, span: TimeSpan): TimeSpan {
   const { interval, offset } = intervals;
   const from = floorTo(span.from, interval, offset);
   return { from, to: floorTo(span.to - 1n, interval, offset) + interval };
 }
 
-/** The spans as few as possible: those that touch or overlap become one. */
+/** Sorts spans, and merges those that touch or overlap. */
 export function mergeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
   const merged: TimeSpan[] = [];
   for (const span of spans.toSorted((a, b) => (a.from < b.from ? -1 : 1))) {
@@ -93,7 +95,7 @@ export function mergeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
   return merged;
 }
 
-/** The shortest span that has all the times; there is at least one. */
+/** Returns the shortest span that contains all the times. `times` must not be empty. */
 export function spanAround(times: Iterable<bigint>): TimeSpan {
   let span: TimeSpan | undefined;
   for (const time of times) {
@@ -108,7 +110,7 @@ function lookBack(intervals: ContinuousIntervals): bigint {
   return intervals.interval < every ? every : intervals.interval;
 }
 
-/** The last multiple of `step` plus `offset` that is not after `time`. */
+/** Rounds `time` down to a multiple of `step`, shifted by `offset`. */
 function floorTo(time: bigint, step: bigint, offset: bigint): bigint {
   return time - floorRemainder(time - offset, step);
 }

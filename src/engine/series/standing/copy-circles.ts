@@ -1,14 +1,14 @@
 /**
- * Detects continuous queries whose results come back to them: copies would go round in a circle,
- * and groups would be computed again and again from their own results. It compares statements, so
- * it also works for measurements that do not exist yet.
+ * Detects cycles among continuous queries, in which points would be copied forever or windows would
+ * be recomputed from their own results. It compares statements, so it also works for measurements
+ * that do not exist yet.
  */
 import type { Measurement, SelectStatement, Target } from "../../../influxql/ast.ts";
 import { regexTester } from "../state/match-series.ts";
 import { measurementsIn } from "../results/statement-places.ts";
 import { fieldsRead, fieldsWritten, mayShareName } from "./statement-fields.ts";
 
-/** Whether what the query writes may come back to it, at once or through the others. */
+/** Returns true if a query may read its own results, directly or through the other queries. */
 export function comesBack(query: SelectStatement, others: readonly SelectStatement[]): boolean {
   const reached = new Set<SelectStatement>();
   const waiting = [query];
@@ -23,7 +23,10 @@ export function comesBack(query: SelectStatement, others: readonly SelectStateme
   return false;
 }
 
-/** Whether one query writes what the other may read; places are written out in both. */
+/**
+ * Returns true if `to` may read the results of `from`. Both statements must name their databases
+ * and policies explicitly.
+ */
 function feeds(from: SelectStatement, to: SelectStatement): boolean {
   const { into, sources } = from;
   if (into === undefined) return false;
@@ -35,7 +38,10 @@ function feeds(from: SelectStatement, to: SelectStatement): boolean {
   return isSameMeasurement && mayShareName(fieldsWritten(from), fieldsRead(to));
 }
 
-/** With a tag in the name it may be anything that begins so. */
+/**
+ * Returns the measurement that a target writes. A name that includes a tag value becomes a prefix
+ * pattern.
+ */
 function writtenName({ name, splitBy }: Target): Named {
   if (splitBy === undefined) return { name };
   const source = `^${name.replaceAll(/[^\w]/g, "\\$&")}(\\.|$)`;
@@ -44,7 +50,10 @@ function writtenName({ name, splitBy }: Target): Named {
 
 type Named = Pick<Measurement, "name"> & Partial<Pick<Measurement, "regex">>;
 
-/** Whether two regular expressions overlap cannot be decided: they may. */
+/**
+ * Returns true if two names or patterns may match the same measurement. Two patterns are assumed to
+ * overlap.
+ */
 function mayBeSame(a: Named, b: Named): boolean {
   if (a.regex !== undefined) return b.regex !== undefined || regexTester(a.regex.source)(b.name);
   return b.regex === undefined ? a.name === b.name : regexTester(b.regex.source)(a.name);

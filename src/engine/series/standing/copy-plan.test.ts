@@ -1,9 +1,9 @@
-/** Chains of continuous queries: what one takes back, the next one does too. */
+/** Tests that retractions propagate through chains of continuous queries. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
 
-test("a copy that is taken back leaves the groups and copies that were made of it", async () => {
+test("a retracted copy is removed from the aggregates and copies derived from it", async () => {
   const db = await openSeriesEngine();
   const selects = {
     high: "v INTO high FROM cpu WHERE v > 5 GROUP BY *",
@@ -20,7 +20,7 @@ test("a copy that is taken back leaves the groups and copies that were made of i
   };
   await db.write("cpu,host=a v=6 1", "cpu,host=a v=7 2", "cpu,host=b v=8 3", "cpu,host=c v=9 4");
   assert.deepEqual(await results(), [["0 30"], ["0 a 13", "0 b 8", "0 c 9"]]);
-  // DELETE takes nothing back, also when its group is computed again.
+  // DELETE retracts no results, even when the window is recomputed.
   await db.ask("DELETE FROM high WHERE host = 'c'");
   await db.write("cpu,host=a v=0 1", "cpu,host=b v=0 3");
   assert.deepEqual(await results(), [["0 16"], ["0 a 7", "0 c 9"]]);
@@ -28,7 +28,7 @@ test("a copy that is taken back leaves the groups and copies that were made of i
   await db.engine.close();
 });
 
-test("a stream sends a window again when one of its points was taken back", async () => {
+test("a stream sends a window again when one of its points is retracted", async () => {
   const db = await openSeriesEngine();
   await db.ask("CREATE CONTINUOUS QUERY q ON db BEGIN SELECT v INTO high FROM cpu WHERE v > 5 END");
   const text = "SELECT sum(v) FROM high GROUP BY time(10s)";

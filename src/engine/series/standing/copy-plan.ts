@@ -1,7 +1,4 @@
-/**
- * The plan of a continuous query without GROUP BY time, from its statement: what it reads and
- * copies.
- */
+/** Plans a continuous query without GROUP BY time, which copies rows to its target. */
 import { must } from "../../../base/assert.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
@@ -21,10 +18,10 @@ import type { FedPoints } from "../results/series-feed.ts";
 import { statementReads } from "../results/statement-places.ts";
 import type { StatementPlace } from "../results/statement-places.ts";
 
-/** What is past is copied in such spans: others have their turn between them. */
+/** The time span that one step of a backfill copies. Other work runs between the steps. */
 const PAST_SPAN_NS = 7n * 86_400_000_000_000n;
 
-/** Reads the statement of a row. Throws if it cannot be run as things are. */
+/** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
 export function copyPlan(text: string, parts: ContinuousParts): CopyPlan {
   const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
@@ -55,7 +52,10 @@ export function copyPlan(text: string, parts: ContinuousParts): CopyPlan {
   };
 }
 
-/** Resolves with what the target rejected. */
+/**
+ * Copies new points and retracts outdated copies. Resolves with an error message if the target
+ * rejected points.
+ */
 async function copyWrites(
   select: SelectStatement,
   { batches, removals }: Pick<FedPoints, "batches" | "removals">,
@@ -82,7 +82,7 @@ async function copyWrites(
   return message ?? settled;
 }
 
-/** From `first` on, to the end of time. */
+/** Yields consecutive spans from `first` to the maximum timestamp. */
 function* spansFrom(first: bigint, now: bigint): Iterable<TimeSpan> {
   let from = first;
   for (; from + PAST_SPAN_NS < now; from += PAST_SPAN_NS) yield { from, to: from + PAST_SPAN_NS };

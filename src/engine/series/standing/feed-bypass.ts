@@ -1,9 +1,10 @@
 /**
- * With several shards: whether points may go to their owners directly, so that the meta shard's log
- * and the feed never have them. That is so while nothing reads the feed for them.
+ * Decides whether points may be written directly to their shards, bypassing the meta shard's log
+ * and therefore the feed. This is allowed while no feed reader needs those points.
  *
- * A stream may come back with an old token, also after a restart, and must be told if it has missed
- * something. So a row says whether points bypass the feed, or up to which record they did.
+ * A stream may resume from an old token, even after a restart, and must then learn whether it
+ * missed points. So a row records whether points are bypassing the feed, or up to which record they
+ * did.
  */
 import { jsonBytes, readJson } from "../../../models/series/catalog/catalog-rows.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -12,7 +13,10 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { bypassKey } from "../../layout/rows.ts";
 import { RESUME_MS } from "./resume-hold.ts";
 
-/** Without `until` they still do. */
+/**
+ * The stored state. `until` is the record at which bypassing ended, and is absent while it
+ * continues.
+ */
 interface BypassRow {
   readonly until?: number;
 }
@@ -27,7 +31,10 @@ export interface BypassParts {
 
 export class FeedBypass {
   readonly #parts: BypassParts;
-  /** Monotonic ms. Streams of the process before this one may come back until then. */
+  /**
+   * The monotonic time before which bypassing is not allowed, because streams of the previous
+   * process may still resume.
+   */
   readonly #notBefore: number;
 
   constructor(parts: BypassParts) {
@@ -36,7 +43,10 @@ export class FeedBypass {
     this.#notBefore = parts.clock.monotonic() + (hadStreams ? RESUME_MS : 0);
   }
 
-  /** If it may be so, but the row does not say it yet, the answer is no for now. */
+  /**
+   * Returns true if points of a policy may bypass the feed. It returns false until the row that
+   * records this is durable.
+   */
   allows(policyId: number): boolean {
     const { shard, clock, isRead } = this.#parts;
     if (isRead(policyId) || clock.monotonic() < this.#notBefore) return false;
@@ -45,7 +55,7 @@ export class FeedBypass {
     return false;
   }
 
-  /** Returns the record after which the feed has all points. */
+  /** Ends bypassing for a new stream. Returns the record after which the feed has all points. */
   streamOpens(): number {
     const { shard, isSpread } = this.#parts;
     const row = rowIn(shard.tip);
@@ -59,7 +69,7 @@ export class FeedBypass {
     try {
       this.#parts.shard.run((tx) => tx.put(bypassKey, jsonBytes(row)));
     } catch {
-      // It stays on the safe side: points take the long way, or streams are told of a gap.
+      // A failed write is safe: either points keep going through the feed, or streams report a gap.
     }
   }
 }

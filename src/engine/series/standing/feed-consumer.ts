@@ -1,7 +1,7 @@
 /**
- * Background work that reads the feed from a saved position: copying queries and subscriptions. The
- * position is saved once a second and the log is held from there on, so every write is handled at
- * least once.
+ * The base class of tasks that read the feed from a saved position: copying queries and
+ * subscriptions. The position is saved once a second and the log is retained from there, so every
+ * write is handled at least once.
  */
 import { logIndex } from "../../../base/ids.ts";
 import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
@@ -14,15 +14,18 @@ import type { Reads } from "../results/statement-places.ts";
 
 const POSITION_MS = 1000;
 
-/** What continuous queries and subscriptions need to run. */
+/** The dependencies that continuous queries and subscriptions share. */
 export interface FeedWorkOptions<Content extends object> {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly feed: SeriesFeed;
   readonly definitions: Definitions<Content>;
-  /** Why the work may not run now; undefined: it may. Call changed() when that changes. */
+  /**
+   * Returns why a task may not run now, or undefined if it may. Call changed() when the result
+   * changes.
+   */
   readonly refusal?: (work: Omit<Defined<Content>, "content">) => string | undefined;
-  /** Its name in messages. */
+  /** Formats a task's name for messages. */
   readonly shown: ShowDefined;
   readonly warn: (message: string) => void;
 }
@@ -30,7 +33,7 @@ export interface FeedWorkOptions<Content extends object> {
 export abstract class FeedConsumer<Content extends object> {
   readonly definition: Defined<Content>;
   protected readonly reader: GatheredFeed;
-  /** The position in the definition's row. */
+  /** The feed position that is saved in the definition's row. */
   protected saved: number;
   protected problem: string | undefined;
   protected isStopped = false;
@@ -83,7 +86,7 @@ export abstract class FeedConsumer<Content extends object> {
     });
   }
 
-  /** Waits until the work is permitted. False: it was stopped. */
+  /** Waits until the task has its permissions. Returns false if it was stopped meanwhile. */
   protected async mayRun(): Promise<boolean> {
     while (!this.isStopped && this.#options.refusal?.(this.definition) !== undefined) {
       await new Promise<void>((resolve) => (this.#wake = resolve));

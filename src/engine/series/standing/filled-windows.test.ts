@@ -1,4 +1,4 @@
-/** Rows of groups without points: for how long, and that they are computed once. */
+/** Tests how long groups without points are filled, and that their rows are computed only once. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SeriesChunk } from "../../../influxql/result.ts";

@@ -1,15 +1,15 @@
 /**
- * fill() in a stream: a window has a row for every group that had points lately, also when nothing
- * was written. So a host that no longer sends anything is seen.
+ * Implements fill() in streams. Every window gets a row for each group that had points recently,
+ * even if nothing was written, so that a host that stops reporting is noticed.
  *
- *   a window ends ──▶ SELECT over it ──▶ rows of groups that have points
- *                 ──▶ groups without ──▶ the row that the same SELECT gives when it begins with the
- *                                        last window that they had points in
+ *   a window ends ──▶ groups with points ────▶ SELECT over the window
+ *                 ──▶ groups without points ─▶ SELECT from the group's last window with points
  *
- * That row is the same for all windows until the group has points again, so it is computed once.
- * With fill(linear) it is empty, and the windows between are given when there are points again.
+ * The fill row is the same for all windows until the group has points again, so it is computed
+ * once. With fill(linear) the row is empty, and the interpolated windows are sent when points
+ * return.
  *
- * HAVING is applied last: a group whose row it leaves out has points all the same.
+ * HAVING is applied last, so a group whose row it removes still counts as having points.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
@@ -19,25 +19,31 @@ import { havingTest } from "../../../influxql/select/run/row-filter.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 
-/** Groups of one stream. */
+/** The maximum number of groups in one stream with fill(). */
 export const GROUPS_MAX = 100_000;
-/** A group is filled for so many hours after its last point, or windows if those are longer. */
+/**
+ * A group is filled for this many hours after its last point, or this many windows if a window is
+ * longer than an hour.
+ */
 const KEPT_UNITS = 24n;
 
 interface KnownGroup {
-  /** Start of the last window, or of an earlier one, from which on it had no points. */
+  /**
+   * The start of the last window in which the group had points. It may be earlier for groups that
+   * begin() found.
+   */
   seen: bigint;
-  /** What it has in windows without points. */
+  /** The row to send for windows in which the group has no points. */
   filler: SeriesChunk | undefined;
 }
 
 export interface FilledOptions {
   readonly isLinear: boolean;
-  /** Runs the statement over a span, with all its rows: see allRowsOf(). */
+  /** Runs the statement over a span without dropping any rows. See allRowsOf(). */
   readonly select: (span: TimeSpan) => AsyncIterable<SeriesChunk>;
-  /** Counts the points of each group, in parts of the span that are so long. */
+  /** Counts the points of each group in intervals of length `partNs`. */
   readonly count: (span: TimeSpan, partNs: bigint) => AsyncIterable<SeriesChunk>;
-  /** Of a statement with HAVING. */
+  /** Returns the statement's plan. It is set only if the statement has HAVING. */
   readonly plan?: () => SelectPlan;
 }
 
@@ -50,7 +56,10 @@ export class FilledWindows {
     this.#options = options;
   }
 
-  /** Finds the groups that had points before a window: the first one, or one after a gap. */
+  /**
+   * Finds the groups that had points before a window. Call it for the stream's first window and
+   * after each gap.
+   */
   async begin({ from, to }: TimeSpan): Promise<void> {
     const length = to - from;
     this.#unitNs = length > HOUR_NS_BIG ? length : HOUR_NS_BIG;
@@ -61,12 +70,17 @@ export class FilledWindows {
     }
   }
 
-  /** Notes the groups of a window that is given again, since points came late. */
+  /**
+   * Records the groups of a window that is sent again because of late points, and passes its rows
+   * on.
+   */
   noted(window: TimeSpan, chunks: AsyncIterable<SeriesChunk>): AsyncIterable<SeriesChunk> {
     return this.#meetingHaving(this.#noted(window, chunks));
   }
 
-  /** The rows of a window; `chunks` are those of groups that have points in it. */
+  /**
+   * Returns all rows of a window: the given `chunks`, and fill rows for the groups without points.
+   */
   rowsOf(window: TimeSpan, chunks: AsyncIterable<SeriesChunk>): AsyncIterable<SeriesChunk> {
     return this.#meetingHaving(this.#rowsOf(window, chunks));
   }
@@ -114,12 +128,13 @@ export class FilledWindows {
     return undefined;
   }
 
-  /** A group had points at a time; later ones may be known. */
+  /** Records that a group had points at `time`, unless a later time is already known. */
   #see(chunk: SeriesChunk, time: bigint): void {
     const group = this.#groupOf(chunk);
     if (time < group.seen) return;
     group.seen = time;
-    // With fill(linear) it is empty whatever the points are, and says that windows are owed.
+    // With fill(linear) the fill row is always empty. It is kept to mark that interpolated windows
+    // are still to be sent.
     if (!this.#options.isLinear) group.filler = undefined;
   }
 
@@ -135,7 +150,10 @@ export class FilledWindows {
     return group;
   }
 
-  /** For groups that have no points for the first time: most of them had some a window ago. */
+  /**
+   * Computes the fill rows of groups that have just become empty. Most had points in the previous
+   * window, so they share one query.
+   */
   async #findFillers(here: ReadonlySet<string>, window: TimeSpan): Promise<void> {
     const starts = new Map<bigint, Set<string>>();
     for (const [key, { filler, seen }] of this.#groups) {
@@ -144,7 +162,7 @@ export class FilledWindows {
       starts.set(seen, keys.add(key));
     }
     for (const [seen, keys] of starts) {
-      // Later windows than the first without points have the same row.
+      // All empty windows have the same row, so the query can stop after the first.
       const most = seen + this.#unitNs + (window.to - window.from);
       const to = most < window.to ? most : window.to;
       for await (const chunk of this.#options.select({ from: seen, to })) {
@@ -153,13 +171,15 @@ export class FilledWindows {
         if (group !== undefined && last !== undefined) group.filler = { ...chunk, rows: [last] };
       }
       for (const key of keys) {
-        // Its points were removed meanwhile.
+        // Forget a group whose points have been deleted meanwhile.
         if (this.#groups.get(key)?.filler === undefined) this.#groups.delete(key);
       }
     }
   }
 
-  /** What lies between the last points of groups and those of this window. */
+  /**
+   * Yields the interpolated rows between each returning group's previous points and this window.
+   */
   async *#between(
     back: ReadonlyMap<string, bigint>,
     window: TimeSpan,
@@ -185,10 +205,10 @@ async function* meetingHaving(
   let plan: SelectPlan | undefined;
   let meets: ReturnType<typeof havingTest>;
   for await (const chunk of chunks) {
-    // Not before there is a row: without data a wildcard has no columns.
+    // Plan only once a row exists, because a wildcard has no columns without data.
     plan ??= makePlan();
     meets ??= havingTest(plan);
-    // The row of a silent group may be from a time when a wildcard had fewer.
+    // Match columns by name, because a fill row may date from when a wildcard had fewer columns.
     const places = plan.columns.map((name) => chunk.columns.indexOf(name));
     const rows = chunk.rows.filter((row) => meets?.(places.map((at) => row[at] ?? null)));
     if (rows.length > 0) yield { ...chunk, rows };
@@ -196,12 +216,15 @@ async function* meetingHaving(
   return undefined;
 }
 
-/** The statement with a row for each group and window, in the order of time. */
+/**
+ * Returns the statement without HAVING, LIMIT and ORDER BY, so that it has a row for every group
+ * and window in time order.
+ */
 export function allRowsOf(statement: SelectStatement): SelectStatement {
   return { ...statement, having: undefined, limit: 0, orderBy: [] };
 }
 
-/** Counts the points of each group of a statement, in parts of the time. */
+/** Returns a statement that counts the points of each group in intervals of length `partNs`. */
 export function countOf(statement: SelectStatement, partNs: bigint): SelectStatement {
   const call = (name: string, arg: Expression): Expression => ({ kind: "call", name, args: [arg] });
   const tags = statement.dimensions.filter(({ kind }) => kind !== "call");

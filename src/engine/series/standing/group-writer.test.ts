@@ -1,4 +1,4 @@
-/** Groups that are written again are compared with the target a few at a time. */
+/** Tests that recomputed windows are compared with the target in batches. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../influxql/parse.ts";
@@ -13,7 +13,7 @@ test("groupWriter() takes more groups at once as long as they have few values", 
   const write = groupWriter(select, {
     place: { database: "db", policy: "" },
     interval: { ns: 10n, months: 0, offsetNs: 0n, zone: undefined },
-    // Without rows and owners nothing is written or read.
+    // Without rows and groups to check, nothing is written or read.
     parts: {} as ContinuousParts,
   });
   const spans: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * Writes groups of continuous queries. Of groups that have results already it also removes what
- * they have no more (stale-results.ts).
+ * Writes the results of a continuous query. In recomputed windows it also deletes the results that
+ * are no longer produced (stale-results.ts).
  */
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import { factsOf } from "../../../influxql/functions/function-facts.ts";
@@ -15,7 +15,7 @@ import type { TimeSpan } from "./continuous-schedule.ts";
 import { columnsWritten } from "./statement-fields.ts";
 import { Results } from "./stale-results.ts";
 
-/** Values that are compared with those in the target at once, about. */
+/** The approximate number of values that are compared with the target in one batch. */
 const VALUES_AT_ONCE = 50_000;
 
 export interface RunParts {
@@ -26,11 +26,14 @@ export interface RunParts {
 
 export interface GroupRows {
   readonly rowsOf: (groups: TimeSpan) => AsyncIterable<SeriesChunk>;
-  /** Whose results go unless they are among the rows; absent: nothing is removed. */
+  /**
+   * Returns the groups whose old results are deleted unless the new rows include them. If omitted,
+   * nothing is deleted.
+   */
   readonly ownersOf?: ((groups: TimeSpan) => Promise<readonly NamedGroup[]>) | undefined;
 }
 
-/** Resolves with what could not be written. */
+/** Writes the results of a span. Resolves with an error message if the target rejected points. */
 export type WriteGroups = (groups: TimeSpan, rows: GroupRows) => Promise<string | undefined>;
 
 export function groupWriter(
@@ -66,7 +69,7 @@ export function groupWriter(
   };
 }
 
-/** Such as top(): its rows have the times of their points. */
+/** Returns true for a function such as top(), whose rows keep the timestamps of their points. */
 function picksPoints(part: Expression): boolean {
   if (part.kind !== "call") return false;
   const { kind, returnsRows } = factsOf(part);

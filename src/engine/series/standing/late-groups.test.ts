@@ -1,4 +1,3 @@
-/** Which groups late points touch, and how they are kept. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
@@ -8,7 +7,7 @@ const second = 1_000_000_000n;
 const intervals = { interval: 10n * second, offset: 0n, every: 0n, for: 0n };
 const span = (from: bigint, to: bigint) => ({ from: from * second, to: to * second });
 
-test("lateSpans() gives groups of points that are read", () => {
+test("lateSpans() returns the windows of the points that a query reads", () => {
   const point = (time: bigint, measurementId = 1) => {
     return { seriesId: 1, measurementId, time: time * second, fields: { 0: 1 } };
   };
@@ -20,7 +19,7 @@ test("lateSpans() gives groups of points that are read", () => {
   assert.deepEqual(lateSpans(batch, reads, 90n * second), [span(10n, 20n), span(30n, 40n)]);
 });
 
-test("LateGroups keeps few spans, and gives them once", () => {
+test("LateGroups merges spans, and take() returns them once", () => {
   const late = new LateGroups();
   late.add("q", [span(0n, 10n), span(40n, 50n)]);
   late.add("q", [span(10n, 20n)]);

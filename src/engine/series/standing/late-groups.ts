@@ -1,6 +1,6 @@
 /**
- * The groups of continuous queries that points touched after they were computed. They are in memory
- * while the database is open, and in the rows of the queries (`late`) for the next time.
+ * Tracks the windows of continuous queries that received points after they were computed. They are
+ * kept in memory, and saved in each query's row (`late`) to survive a restart.
  */
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
@@ -8,18 +8,18 @@ import type { StoredSpan } from "../state/definition-contents.ts";
 import { groupsTouched, mergeSpans } from "./continuous-schedule.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
 
-/** Spans kept apart for a query; more become one. */
+/** The maximum number of separate spans per query. Beyond it, they are merged into one. */
 const SPANS_MAX = 1000;
 
-/** What a query says about the points that it reads. */
+/** The part of a query's plan that is needed to detect late points. */
 export interface LateReads {
   readonly intervals: ContinuousIntervals;
-  /** Whether it reads the point in this row. */
+  /** Returns true if the query reads the point in this row of the batch. */
   readonly readsPoint: (batch: WriteBatch, row: number) => boolean;
 }
 
 export class LateGroups {
-  /** By query; never an empty list. */
+  /** The spans of each query. No list is empty. */
   readonly #spans = new Map<string, readonly TimeSpan[]>();
 
   get isEmpty(): boolean {
@@ -39,14 +39,17 @@ export class LateGroups {
     this.#spans.set(query, isTooMany ? [{ from: first.from, to: last.to }] : all);
   }
 
-  /** Removes and returns what is to be computed now; add() what could not be. */
+  /**
+   * Removes and returns a query's spans. The caller must add() back any spans that it fails to
+   * compute.
+   */
   take(query: string): readonly TimeSpan[] {
     const spans = this.of(query);
     this.#spans.delete(query);
     return spans;
   }
 
-  /** Forgets queries that are gone. */
+  /** Discards the state of all other queries. */
   keepOnly(queries: ReadonlySet<string>): void {
     for (const query of this.#spans.keys()) if (!queries.has(query)) this.#spans.delete(query);
   }
@@ -60,7 +63,10 @@ export function readSpans(stored: readonly StoredSpan[] = []): TimeSpan[] {
   return stored.map(([from, to]) => ({ from: BigInt(from), to: BigInt(to) }));
 }
 
-/** The groups before `before` that have points of the batch. */
+/**
+ * Returns the windows of the batch's points that the query reads and that are earlier than
+ * `before`.
+ */
 export function lateSpans(batch: WriteBatch, reads: LateReads, before: bigint): TimeSpan[] {
   const { intervals } = reads;
   const lastSecond = Number(before / SECOND_NS) + 1;
@@ -77,7 +83,7 @@ export function lateSpans(batch: WriteBatch, reads: LateReads, before: bigint): 
   return mergeSpans(spans);
 }
 
-/** The earliest time of a batch, ns, or a little before it. */
+/** Returns the earliest time in a batch in nanoseconds, rounded down to a whole second. */
 export function firstSecond({ seconds, rows }: WriteBatch): bigint {
   let first = Number.POSITIVE_INFINITY;
   for (let row = 0; row < rows; row++) first = Math.min(first, seconds[row] as number);

@@ -1,12 +1,13 @@
 /**
- * Points that other queries took back, until the continuous queries that read them have computed
- * their groups again. A group that has no point left can be found only from them. They are not in
- * the rows of the queries: instead `seen` stays before them, so a restart reads them from the log.
+ * Holds retracted points until the continuous queries that read them have recomputed their windows.
+ * A group that has lost all its points can be found only through these retractions. They are not
+ * saved in a query's row; instead `seen` does not advance past them, so a restart reads them from
+ * the log again.
  */
 import type { LogIndex } from "../../../base/ids.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 
-/** Points that wait for a query. */
+/** The maximum number of pending retracted points per query. */
 export const REMOVED_POINTS_MAX = 1_000_000;
 
 interface Waiting {
@@ -15,10 +16,10 @@ interface Waiting {
 }
 
 export class LateRemovals {
-  /** By query; oldest first. */
+  /** The pending retractions of each query, oldest first. */
   readonly #waiting = new Map<string, Waiting>();
 
-  /** False: too many wait. */
+  /** Queues a retraction. Returns false if too many are pending. */
   add(query: string, removal: Removal, index: LogIndex): boolean {
     const waiting = this.#waiting.get(query) ?? { notes: [], points: 0 };
     if (waiting.points >= REMOVED_POINTS_MAX) return false;
@@ -32,7 +33,7 @@ export class LateRemovals {
     return this.#waiting.get(query)?.notes.map(({ removal }) => removal) ?? [];
   }
 
-  /** The first so many are in the results. */
+  /** Discards the oldest `count` retractions, which the query's results now reflect. */
   settle(query: string, count: number): void {
     const waiting = this.#waiting.get(query);
     if (waiting === undefined) return;
@@ -41,13 +42,16 @@ export class LateRemovals {
     }
   }
 
-  /** The last record, up to `seen`, that the query need not read again. */
+  /**
+   * Returns the last record, up to `seen`, that the query does not need to read again after a
+   * restart.
+   */
   settledUpTo(query: string, seen: LogIndex): number {
     const first = this.#waiting.get(query)?.notes[0];
     return first === undefined ? seen : Math.min(seen, first.index - 1);
   }
 
-  /** Forgets queries that are gone. */
+  /** Discards the state of all other queries. */
   keepOnly(queries: ReadonlySet<string>): void {
     for (const query of this.#waiting.keys()) if (!queries.has(query)) this.#waiting.delete(query);
   }

@@ -7,7 +7,7 @@ import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 import { LateWatch } from "./late-watch.ts";
 
-test("LateWatch reads on from what the rows have seen, and asks for them to be kept", async () => {
+test("LateWatch resumes from the saved positions, and requests that they be saved", async () => {
   const { shard, clock } = await openTestShard();
   const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
   const write = async (time: bigint): Promise<number> => {

@@ -1,6 +1,6 @@
 /**
- * Reads everything that is written, for the continuous queries to find their late points in it, and
- * holds the log from where their rows say that they have looked.
+ * Follows the feed so that continuous queries can detect late points, and retains the log from the
+ * oldest position that the queries have saved.
  */
 import { toCronosError } from "../../../base/errors.ts";
 import { logIndex } from "../../../base/ids.ts";
@@ -9,16 +9,19 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { FedPoints, FeedReading, SeriesFeed } from "../results/series-feed.ts";
 
-/** How soon rows record how far late points were looked for, after the log was held for them. */
+/**
+ * The delay before the queries' positions are saved, once they are preventing the log from being
+ * trimmed.
+ */
 const SEEN_MS = 1000;
 
 export interface LateWatchOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly feed: SeriesFeed;
-  /** `seen` of the rows of all queries that have computed something. */
+  /** Returns the saved positions (`seen`) of all queries that have computed results. */
   readonly kept: () => readonly number[];
-  /** Writes `seen` to the rows. */
+  /** Saves the current position in the queries' rows. */
   readonly keep: () => void;
   readonly note: (fed: FedPoints) => void;
   readonly warn: (message: string) => void;
@@ -34,7 +37,7 @@ export class LateWatch {
     this.#options = options;
   }
 
-  /** The last record that was looked at. */
+  /** The last record that was checked for late points. */
   get seen(): LogIndex {
     return this.#reader?.position ?? this.#options.shard.durableIndex;
   }
@@ -45,7 +48,7 @@ export class LateWatch {
     this.#reader = feed.read(this.#firstUnseen());
     this.#release = shard.holdLog(() => {
       const first = this.#firstUnseen();
-      // The rows are written before the log calls this again.
+      // Save the positions, so that the next attempt to trim the log gets further.
       if (first <= this.seen) this.#keepSoon();
       return first;
     });
@@ -72,7 +75,7 @@ export class LateWatch {
     }
   }
 
-  /** Where to look for late points after a restart. */
+  /** Returns the first record that a restart would have to check for late points. */
   #firstUnseen(): LogIndex {
     return logIndex(Math.min(this.seen, ...this.#options.kept()) + 1);
   }

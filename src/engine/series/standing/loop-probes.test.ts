@@ -1,4 +1,4 @@
-/** Subscriptions whose points come back, on databases in memory. */
+/** Tests subscription loops on in-memory databases. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
@@ -9,7 +9,7 @@ import type { SendPoints } from "./subscription-sender.ts";
 /** Servers that are reached as http://a:1 and http://b:1. */
 async function openServers() {
   const servers = new Map<string, SeriesEngine>();
-  /** "destination value" of each point that was sent. */
+  /** Each point that was sent, as "destination value". */
   const sent: string[] = [];
   const send: SendPoints = async (destination, { database, policy, lines }) => {
     const name = new URL(destination).hostname;
@@ -35,7 +35,7 @@ async function subscribe(db: SeriesEngine, to: string): Promise<void> {
 
 const errorOf = (db: SeriesEngine) => db.engine.seriesWork.reports()[0]?.error;
 
-test("a subscription to its own server stops and says so; other destinations go on", async () => {
+test("a subscription to its own server stops with an error, and other destinations continue", async () => {
   const { a, sent, pass, close } = await openServers();
   await subscribe(a, "ALL 'http://a:1', 'http://b:1'");
   await a.write("m v=1 1");
@@ -49,7 +49,7 @@ test("a subscription to its own server stops and says so; other destinations go 
   await close();
 });
 
-test("a ring of two servers stops, and what waited is sent when it is opened", async () => {
+test("a loop of two servers stops, and the backlog is sent when the loop is broken", async () => {
   const { a, b, sent, pass, close } = await openServers();
   await subscribe(a, "ALL 'http://b:1'");
   await subscribe(b, "ALL 'http://a:1'");
@@ -66,7 +66,7 @@ test("a ring of two servers stops, and what waited is sent when it is opened", a
   await close();
 });
 
-test("repeated writes are no loop, even where servers send each other some points", async () => {
+test("repeated writes are not a loop, even if servers send each other some points", async () => {
   const { a, b, sent, pass, close } = await openServers();
   await subscribe(a, "ALL 'http://b:1' WHERE host = 'a'");
   await subscribe(b, "ALL 'http://a:1' WHERE host = 'b'");

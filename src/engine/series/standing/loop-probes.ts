@@ -1,12 +1,12 @@
 /**
- * Finds subscriptions whose points come back to them, and would go round for ever.
+ * Detects subscriptions whose points return to their source and would circulate forever.
  *
- *   a line that was sent is written here again ──▶ probe to the destination
- *   the probe is written here ──▶ it is a loop: nothing is sent while probes keep coming back
+ *   a sent line is written here again ──▶ a probe is sent to the destination
+ *   the probe is written here ──▶ loop detected: no points are sent while probes keep returning
  *
- * A line that is written twice proves nothing: clients repeat writes. A probe is a comment of line
- * protocol with a random name, which other receivers ignore. A CronosDB passes the probes of others
- * on through its subscriptions without a condition, so rings of several servers are found too.
+ * A repeated line alone proves nothing, because clients retry writes. A probe is a line protocol
+ * comment with a random id, which other receivers ignore. CronosDB forwards foreign probes through
+ * its unconditional subscriptions, so loops across several servers are also detected.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
@@ -14,13 +14,19 @@ import type { Random } from "../../../ports/random.ts";
 const MARK = "# cronosdb loop probe ";
 const NAME_BYTES = 16;
 const probeForm = /^# cronosdb loop probe [\da-f]{32}\n$/;
-/** Probes that are known by name: ours, and those that were passed on. */
+/** The maximum number of remembered probes, both local and forwarded. */
 const KNOWN_MAX = 1000;
-/** Probes that are taken from one write. */
+/** The maximum number of probes that are read from one write. */
 const PER_WRITE_MAX = 16;
-/** Between two probes of a destination; also the least time for which a line is watched. */
+/**
+ * The interval between probes of a destination. It is also the minimum time for which a sent line
+ * is watched.
+ */
 export const PROBE_MS = 10_000;
-/** A loop is over when no probe has come back for so long: more than two of the slowest retries. */
+/**
+ * A loop has ended when no probe has returned for this long, which is more than twice the longest
+ * retry delay.
+ */
 export const LOOP_OVER_MS = 75_000;
 
 export interface ProbePlace {
@@ -29,22 +35,25 @@ export interface ProbePlace {
 }
 
 interface KnownProbe {
-  /** Where it has been. */
+  /** The retention policies that the probe was written to. */
   readonly places: Set<string>;
-  /** Of ours: where it began, and who waits for it. */
+  /** The origin and the callback of a probe that this server created. */
   readonly home?: { readonly place: string; readonly onBack: () => void };
 }
 
 export class LoopProbes {
   readonly #random: Random;
-  /** Oldest first. */
+  /** The remembered probes, oldest first. */
   readonly #known = new Map<string, KnownProbe>();
 
   constructor(random: Random) {
     this.#random = random;
   }
 
-  /** A line to send; `onBack` is called when it is written to the same place. */
+  /**
+   * Creates a probe line. `onBack` is called when the line is written to the policy that it came
+   * from.
+   */
   make(from: ProbePlace, onBack: () => void): string {
     const probe = `${MARK}${Buffer.from(this.#random.bytes(NAME_BYTES)).toString("hex")}\n`;
     const place = keyOf(from);
@@ -52,7 +61,7 @@ export class LoopProbes {
     return probe;
   }
 
-  /** Looks for probes in a write; returns those that are here for the first time. */
+  /** Finds the probes in a write, and returns those that reach this policy for the first time. */
   arrived(lines: Uint8Array, at: ProbePlace): string[] {
     const bytes = Buffer.from(lines.buffer, lines.byteOffset, lines.length);
     const fresh: string[] = [];
@@ -82,26 +91,29 @@ export class LoopProbes {
   }
 }
 
-/** Watches one line of those that a sender has sent. */
+/** Samples one line that a subscription has sent, and detects when that line is written again. */
 export class EchoWatch {
   readonly #clock: Clock;
   #line: string | undefined;
-  /** Of the monotonic clock. */
+  /** The monotonic time at which the line was sampled. */
   #since = 0;
-  /** Its echo, if there is one, is in a record up to this one. */
+  /** The last record that could contain the line's echo. A new line is sampled after it. */
   #dueBy: number | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Whether lines that are to be sent, of records up to `index`, have the one that is watched. */
+  /**
+   * Returns true if the outgoing lines, which come from records up to `index`, contain the sampled
+   * line.
+   */
   hasEcho(lines: string, { index, newest }: { index: number; newest: number }): boolean {
     const isEcho = this.#line !== undefined && lines.includes(this.#line);
     const now = this.#clock.monotonic();
     if (now - this.#since >= PROBE_MS) this.#dueBy ??= newest;
     if (this.#line === undefined || (this.#dueBy !== undefined && index >= this.#dueBy)) {
-      // A copy: a slice would keep all the lines in memory.
+      // Copy the line, because a string slice would keep all the lines in memory.
       this.#line = Buffer.from(lines.slice(0, lines.indexOf("\n") + 1)).toString();
       this.#since = now;
       this.#dueBy = undefined;

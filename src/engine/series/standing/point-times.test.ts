@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PointTimes } from "./point-times.ts";
 
-test("PointTimes gives every event of a series a time of its own, in its millisecond", () => {
+test("PointTimes gives each event of a series a distinct time within its millisecond", () => {
   const times = new PointTimes(1000);
   const timeOf = (at: number, offset: number, series = "m", partition = 0): bigint => {
     return times.timeOf({ at, partition, offset }, series, 2);
@@ -17,7 +17,7 @@ test("PointTimes gives every event of a series a time of its own, in its millise
   }
   assert.equal(before.size, 2000);
   for (const time of before) assert.ok(time >= 1_500_000n && time < 2_000_000n);
-  // So many that the first ones are forgotten.
+  // Add enough entries to evict the first ones.
   for (let at = 2000; at < 13_000; at++) timeOf(at, at);
   assert.ok(timeOf(1001, 5) >= 1_001_500_000n);
 });

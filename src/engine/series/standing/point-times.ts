@@ -1,33 +1,38 @@
 /**
- * Times of the points that a binding makes. Points of one series with equal times replace each
- * other, but events are due in whole milliseconds, and any number of them may be due in the same
- * one. So the first point has the due time, and those after it are some nanoseconds later:
+ * Assigns timestamps to the points that a binding writes. Points of a series with equal times
+ * overwrite each other, but many events can be due in the same millisecond. So each point gets its
+ * event's due time plus an offset in nanoseconds:
  *
- *   0 …        counted: the points of this series and millisecond so far
- *   500,000 …  from the event's place in its topic, where it is not known what was there before:
- *              events that were due before this object was made, or were forgotten
+ *   0 …        the number of earlier points of this series in this millisecond
+ *   500,000 …  derived from the event's position in its topic, if that number is unknown because
+ *              the event was due before this object was created, or the counter was evicted
  */
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 
-/** Series and milliseconds that are remembered. */
+/** The maximum number of counters, one for each pair of series and millisecond. */
 const COUNTS_MAX = 10_000;
 const HALF_MS = 500_000;
 
 export type EventPlace = Pick<DecodedEvent, "at" | "partition" | "offset">;
 
 export class PointTimes {
-  /** By time and series; oldest first. */
+  /** The counters by due time and series, oldest first. */
   readonly #counts = new Map<string, { readonly at: number; count: number }>();
-  /** Of events that are due up to here not all are known. */
+  /** The latest due time for which counters may be missing. */
   #unknown: number;
 
-  /** `now`: Unix ms; no event is delivered before it is due. */
+  /**
+   * `now` is in Unix ms. Events that are due later cannot have been delivered yet, so their
+   * counters are complete.
+   */
   constructor(now: number) {
     this.#unknown = now;
   }
 
-  /** ns since 1970. `partitions`: how many the topic has. */
+  /**
+   * Returns an event's timestamp in Unix nanoseconds. `partitions` is the topic's partition count.
+   */
   timeOf({ at, partition, offset }: EventPlace, series: string, partitions: number): bigint {
     const start = BigInt(at) * MS_NS;
     const key = `${at} ${series}`;

@@ -1,4 +1,7 @@
-/** Queries that stay: rows as they are written, windows as they close, and again when late. */
+/**
+ * Tests that streams send rows as they are written, and windows when they close or receive late
+ * points.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
@@ -23,7 +26,7 @@ class Fixture {
   readonly #storage: SeriesStorage;
   readonly #taken: string[] = [];
   stream: AsyncIterableIterator<StreamItem> | undefined;
-  /** Minutes of which retention removed points. */
+  /** The number of minutes whose points retention has deleted. */
   removed = 0;
   lastToken = "";
 
@@ -38,7 +41,10 @@ class Fixture {
     return new Fixture(await openTestShard({}, { clock: new SimulatedClock(start) }));
   }
 
-  /** Follows a query; "rows 3" is a write of three points, "window 2" the third minute. */
+  /**
+   * Follows a stream. "rows 3" stands for a write of three points, and "window 2" for the third
+   * minute.
+   */
   follow(withWindows: boolean, token?: number): void {
     const source: StreamSource = {
       reads: (_, measurementId) => measurementId === MEASUREMENT,
@@ -99,7 +105,7 @@ test("streamQuery gives the rows of each write of its measurement", async () => 
   assert.deepEqual(each.taken(), ["rows 3", "rows 1"]);
 });
 
-test("streamQuery goes on from a token", async () => {
+test("streamQuery resumes from a token", async () => {
   const each = await Fixture.open();
   for (const rows of [[0], [0, 1], [0, 1, 2]]) await each.write(rows);
   each.follow(false, 1);
@@ -109,7 +115,7 @@ test("streamQuery goes on from a token", async () => {
   assert.equal(each.lastToken, "3");
 });
 
-test("streamQuery gives a window when it is over, and once", async () => {
+test("streamQuery sends a window once, when it closes", async () => {
   const each = await Fixture.open();
   each.follow(true);
   await each.write([0.1]);
@@ -124,7 +130,7 @@ test("streamQuery gives a window when it is over, and once", async () => {
   assert.deepEqual(each.taken(), []);
 });
 
-test("streamQuery gives a window again that late points touched, together", async () => {
+test("streamQuery resends a window once for several late points", async () => {
   const each = await Fixture.open();
   each.follow(true);
   await each.pass(300_000);
@@ -134,7 +140,7 @@ test("streamQuery gives a window again that late points touched, together", asyn
   assert.deepEqual(each.taken(), ["window 1", "window 2"]);
 });
 
-test("a token goes back to the first write of windows that are open", async () => {
+test("a token points before the first write of any open window", async () => {
   const each = await Fixture.open();
   each.follow(true);
   await each.write([5.5]);
@@ -144,7 +150,7 @@ test("a token goes back to the first write of windows that are open", async () =
   assert.equal(each.lastToken, "0");
 });
 
-test("streamQuery ends when it is left, and when the shard closes", async () => {
+test("streamQuery ends when its loop exits, and when the shard closes", async () => {
   const each = await Fixture.open();
   each.follow(true);
   await each.write([0.5]);
@@ -157,7 +163,7 @@ test("streamQuery ends when it is left, and when the shard closes", async () => 
   assert.deepEqual(each.taken(), ["end"]);
 });
 
-test("a window that retention removed before it was given is a gap", async () => {
+test("a window that expires before it is sent becomes a gap", async () => {
   const each = await Fixture.open();
   each.follow(true);
   await each.write([0.5, 1.5]);

@@ -1,15 +1,15 @@
 /**
- * A streaming query: it returns every new row as it is written, or, with GROUP BY time, every
- * window as it closes. Windows that late points touch after that are given again.
+ * A streaming query returns every new row as it is written or, with GROUP BY time, every window as
+ * it closes. A window is sent again if it receives late points.
  *
- *   without windows   each write ──▶ SELECT over its points alone ──▶ rows
- *   with windows      each write ──▶ notes the windows it touches; one that is over, or was before,
- *                     ──▶ SELECT over everything in it ──▶ rows of the window
- *   with fill()       each window when it is over, whether anything was written or not
+ *   without windows   each write ──▶ SELECT over only its points ──▶ rows
+ *   with windows      each write marks its windows; when a marked window has ended
+ *                     ──▶ SELECT over all its stored points ──▶ rows of the window
+ *   with fill()       every window is sent when it ends, even if nothing was written
  *
- * Every item has a token: a client that starts again from it misses nothing, and may get windows
- * twice. The stream is pulled: while its consumer requests nothing, nothing is computed, and writes
- * wait in the log.
+ * Every item has a token. A client that resumes from it misses nothing, but may get a window twice.
+ * The stream is pull-based: while the consumer does not read, nothing is computed and writes wait
+ * in the log.
  */
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
@@ -21,44 +21,63 @@ import type { TimeSpan } from "./continuous-schedule.ts";
 import type { FilledWindows } from "./filled-windows.ts";
 import type { Fed, FedPoints, SeriesFeed } from "../results/series-feed.ts";
 
-/** Late points wait so long for others of their window. */
+/** How long late points are collected before their window is sent again. */
 export const LATE_WAIT_MS = 50;
-/** Windows that are open at once; when there are more the oldest are given as they are. */
+/**
+ * The maximum number of open windows. Further windows are sent early, without waiting for their
+ * end.
+ */
 const OPEN_WINDOWS_MAX = 10_000;
-/** With fill() windows wait so long for points on their way: without them a group seems silent. */
+/**
+ * How long a window with fill() waits for points in flight, whose groups would otherwise appear
+ * empty.
+ */
 export const FILL_WAIT_MS = 1000;
-/** Windows that a stream with fill() has missed; more are a gap. */
+/**
+ * The maximum number of missed windows that a stream with fill() catches up on. Older windows
+ * become a gap.
+ */
 const MISSED_WINDOWS_MAX = 10_000n;
 
 export interface StreamWindow {
   readonly start: bigint;
-  /** Not included. */
+  /** The exclusive end of the window. */
   readonly end: bigint;
 }
 
 export type StreamItem =
   | { readonly kind: "rows"; readonly chunk: SeriesChunk; readonly token: string }
   /**
-   * Something was lost for this stream: writes that left the log before it read them, or points of
-   * a window that retention removed before it was given.
+   * The stream has missed data: the log was trimmed before the stream read it, or retention deleted
+   * points of an unsent window.
    */
   | { readonly kind: "gap"; readonly token: string };
 
-/** What a stream needs of the query; called anew each time, since measurements come and go. */
+/**
+ * A stream's interface to its query. The stream does not cache the results, because the schema can
+ * change.
+ */
 export interface StreamSource {
-  /** Whether a write has points that the query reads. */
+  /** Returns true if the query reads this measurement in this retention policy. */
   readonly reads: (policyId: number, measurementId: number) => boolean;
-  /** For a query without windows: false if it certainly has no rows of a write; never throws. */
+  /**
+   * Returns false if a query without windows certainly has no rows for a write. It never throws.
+   */
   readonly mayHave?: (batches: readonly WriteBatch[]) => boolean;
-  /** The window of GROUP BY time that an instant is in; undefined: the query has none. */
+  /**
+   * Returns the GROUP BY time window that contains a time. It is undefined if the query has no
+   * windows.
+   */
   readonly windowOf: ((time: bigint) => StreamWindow) | undefined;
-  /** Runs it over the points of these batches only. */
+  /** Runs the query over only the points of these batches. */
   readonly selectFrom: (batches: readonly WriteBatch[]) => AsyncIterable<SeriesChunk>;
-  /** Runs it over all that is stored in a window. */
+  /** Runs the query over all stored points of a window. */
   readonly selectWindow: (window: StreamWindow) => AsyncIterable<SeriesChunk>;
-  /** With fill(): for each stream, what adds rows of groups without points. */
+  /** Creates a stream's `FilledWindows`. It is set only if the query has fill(). */
   readonly fill?: () => FilledWindows;
-  /** Retention may have removed points of windows that begin earlier; absent: of none. */
+  /**
+   * Returns the time before which retention may have deleted points. If omitted, no points expire.
+   */
   readonly keptFrom?: () => bigint;
 }
 
@@ -66,21 +85,21 @@ export interface QueryStreamOptions {
   readonly feed: SeriesFeed;
   readonly clock: Clock;
   readonly source: StreamSource;
-  /** The token to continue from; from now on if not given. */
+  /** The token to resume from. By default the stream starts now. */
   readonly token?: StreamToken;
-  /** Writes up to this record may not be in the feed. */
+  /** The record after which the feed is complete. Earlier writes may have bypassed it. */
   readonly completeAfter?: number | undefined;
 }
 
-/** Text "index", or with fill() "index-time". */
+/** A parsed resume token. Its text form is "index", or "index-time" with fill(). */
 export interface StreamToken {
-  /** The last record whose rows were given. */
+  /** The last record whose rows were sent. */
   readonly index: LogIndex;
-  /** With fill(): where the next window begins, ns. */
+  /** The start of the next window of a stream with fill(), in Unix nanoseconds. */
   readonly time?: bigint;
 }
 
-/** Leave the loop to end it. */
+/** Starts a stream. Breaking out of the loop closes it. */
 export function streamQuery(options: QueryStreamOptions): AsyncIterableIterator<StreamItem> {
   const { feed, token, completeAfter = 0 } = options;
   const { reads, mayHave } = options.source;
@@ -94,7 +113,8 @@ export function streamQuery(options: QueryStreamOptions): AsyncIterableIterator<
   const iterator: AsyncIterableIterator<StreamItem> = {
     next: () => items.next(),
     return: async () => {
-      // A waiting generator would handle return() only after the next write.
+      // Close the reader first, because a waiting generator would handle return() only after the
+      // next write.
       await reader.return?.();
       return items.return(undefined);
     },
@@ -111,7 +131,8 @@ async function* rowItems(
     const token = String(fed.index);
     if (fed.kind === "gap") yield { kind: "gap", token };
     else {
-      // Only the last chunk of a write has its token: the write is complete then.
+      // Only the last chunk of a write carries the write's token, because the write is not complete
+      // before then.
       let held: SeriesChunk | undefined;
       for await (const chunk of source.selectFrom(fed.batches)) {
         if (held !== undefined) yield { kind: "rows", chunk: held, token: String(fed.index - 1) };
@@ -124,9 +145,9 @@ async function* rowItems(
 }
 
 interface OpenWindow extends StreamWindow {
-  /** The first record that touched it since it was given last. */
+  /** The first record that changed the window since it was last sent. */
   readonly since: number;
-  /** Unix ms at which it is given. */
+  /** The Unix ms at which the window is due to be sent. */
   readonly at: number;
 }
 
@@ -135,10 +156,12 @@ class WindowStream {
   readonly #clock: Clock;
   readonly #source: StreamSource;
   readonly #windowOf: (time: bigint) => StreamWindow;
-  /** By start. */
+  /** The windows that have unsent changes, by start time. */
   readonly #open = new Map<bigint, OpenWindow>();
   readonly #filled: FilledWindows | undefined;
-  /** With fill(): the window that is given next. Only earlier ones are noted as open. */
+  /**
+   * The next window that a stream with fill() sends. Only earlier windows are tracked in `#open`.
+   */
   #next: StreamWindow | undefined;
   #last = 0;
 
@@ -171,7 +194,7 @@ class WindowStream {
     }
   }
 
-  /** What comes next: a write, or the time of a window. */
+  /** Waits for the next write, or resolves with "due" if a window becomes due first. */
   #nextOrDue(next: Promise<IteratorResult<Fed>>): Promise<IteratorResult<Fed> | "due"> {
     const ats = Array.from(this.#open.values(), ({ at }) => at);
     if (this.#next !== undefined) ats.push(filledAt(this.#next));
@@ -184,7 +207,7 @@ class WindowStream {
     return Promise.race([next, due]).finally(() => timer?.cancel());
   }
 
-  /** With fill(): the windows that are over. */
+  /** Sends the windows of a stream with fill() that have ended. */
   async *#giveFilled(now: number): AsyncGenerator<StreamItem, undefined> {
     let next = this.#next;
     const filled = this.#filled;
@@ -258,7 +281,7 @@ class WindowStream {
     this.#open.set(window.start, { ...window, at, since: this.#last });
   }
 
-  /** Nothing before the windows that are open has to be read again. */
+  /** Returns a token that resumes before the first write to any open window. */
   #token(): string {
     const since = Math.min(...Array.from(this.#open.values(), (window) => window.since - 1));
     const index = String(Math.min(this.#last, since));
@@ -270,7 +293,10 @@ function spanOf({ start, end }: StreamWindow): TimeSpan {
   return { from: start, to: end };
 }
 
-/** Unix ms at which a window is given with fill(): most points on their way are there then. */
+/**
+ * Returns the Unix ms at which a stream with fill() sends a window, by when most points in flight
+ * have arrived.
+ */
 function filledAt({ end }: StreamWindow): number {
   return Number(end / MS_NS) + FILL_WAIT_MS;
 }

@@ -1,9 +1,9 @@
-/** Rejected groups: tried again one by one, none in the way of others. */
+/** Tests that rejected windows are retried without blocking each other. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RejectedGroups } from "./rejected-groups.ts";
 
-test("RejectedGroups tries more at once while they are accepted", async () => {
+test("RejectedGroups retries larger batches while they are accepted", async () => {
   const rejected = new RejectedGroups();
   rejected.add("q", { from: 0n, to: 100n });
   rejected.remove("q", { from: 90n, to: 200n });

@@ -1,13 +1,16 @@
 /**
- * The groups of continuous queries whose results the target rejected, such as floats for a field of
- * integers. They are tried again one by one, and more and more at once when that succeeds.
+ * Tracks the windows of continuous queries whose results the target rejected, such as floats for an
+ * integer field. Retries begin with one window, and double in size while they succeed.
  */
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { LateGroups } from "./late-groups.ts";
 
 export class RejectedGroups {
   readonly #groups = new LateGroups();
-  /** By query: where the next attempt begins. A group that is rejected forever delays no other. */
+  /**
+   * The time at which each query's next retry begins, so that a permanently rejected window does
+   * not block the others.
+   */
   readonly #next = new Map<string, bigint>();
 
   get isEmpty(): boolean {
@@ -22,7 +25,7 @@ export class RejectedGroups {
     this.#groups.add(query, [span]);
   }
 
-  /** Forgets what is written now. */
+  /** Removes a span that no longer needs a retry. */
   remove(query: string, { from, to }: TimeSpan): void {
     const rest = this.#groups.take(query).flatMap((span) => [
       { from: span.from, to: span.to < from ? span.to : from },
@@ -34,13 +37,16 @@ export class RejectedGroups {
     );
   }
 
-  /** Forgets queries that are gone. */
+  /** Discards the state of all other queries. */
   keepOnly(queries: ReadonlySet<string>): void {
     this.#groups.keepOnly(queries);
     for (const query of this.#next.keys()) if (!queries.has(query)) this.#next.delete(query);
   }
 
-  /** Writes groups until one is rejected again: `write` resolves with whether all was accepted. */
+  /**
+   * Retries windows until one is rejected again. `write` must resolve with whether all results were
+   * accepted.
+   */
   async retry(
     query: string,
     { interval, groupsMax }: { readonly interval: bigint; readonly groupsMax: bigint },

@@ -1,4 +1,4 @@
-/** What a target rejected of the results of a continuous query, and what helps. */
+/** Describes why a target rejected the results of a continuous query, and suggests a fix. */
 import type { Target } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import { fieldTypeNames } from "../../../models/series/columns/field-type.ts";
@@ -9,13 +9,15 @@ export interface Rejection {
   readonly canPass: boolean;
 }
 
-/** Reads what a write answered. */
+/** Classifies the error message of a write, and appends a hint if there is one. */
 export function rejectionOf(message: string, target: Target | undefined): Rejection {
   const canPass = !message.startsWith("partial write: points beyond retention policy");
   return { message: message + helpFor(message, target), canPass };
 }
 
-/** Of a field with another type: the statement that changes it. */
+/**
+ * Returns a hint with the statement that resolves a field type conflict, or "" for other errors.
+ */
 function helpFor(message: string, target: Target | undefined): string {
   const conflict = /field type conflict: input field "(.*)" on measurement "(.*)" is type (\w+),/s;
   const [, field, name, named] = conflict.exec(message) ?? [];

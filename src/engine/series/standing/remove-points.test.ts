@@ -1,4 +1,3 @@
-/** Single points of a target are found and removed, and the log tells of it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
@@ -6,7 +5,7 @@ import { SeriesFeed } from "../results/series-feed.ts";
 import type { Fed } from "../results/series-feed.ts";
 import { findPoints, removePoints } from "./remove-points.ts";
 
-test("removePoints() removes the given times only, and the feed tells which", async () => {
+test("removePoints() removes only the given times, and the feed reports them", async () => {
   const db = await openQueryFixture();
   await db.write("m,host=a v=1 1\nm,host=a v=1 2\nm,host=a v=1 3\nm,host=b v=1 2\n");
   const points = (...times: bigint[]) => ({

@@ -1,4 +1,4 @@
-/** Finds and removes single points of a target, such as results that are no longer right. */
+/** Finds and deletes individual points in a continuous query's target, such as outdated results. */
 import { paceOn } from "../../../influxql/select/plan/pacer.ts";
 import { binaryOf } from "../../../models/series/index/series-tags.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -14,7 +14,7 @@ interface PointParts {
   readonly models: SeriesModels;
 }
 
-/** Those of the points that are stored. */
+/** Returns the given points that exist. */
 export async function findPoints(points: TargetPoints, parts: PointParts): Promise<SeriesTimes[]> {
   const { series, ...asked } = idsOf(points, parts);
   if (series.size === 0) return [];
@@ -26,8 +26,8 @@ export async function findPoints(points: TargetPoints, parts: PointParts): Promi
 }
 
 /**
- * Durable when it resolves; points that are written after the call stay. The log tells which were
- * removed, for the queries that have read them.
+ * Deletes points, and resolves when that is durable. Points written after the call are not
+ * affected. The log records the deleted points for downstream queries.
  */
 export async function removePoints(points: TargetPoints, parts: PointParts): Promise<void> {
   const { series, ...asked } = idsOf(points, parts);
@@ -35,7 +35,7 @@ export async function removePoints(points: TargetPoints, parts: PointParts): Pro
 }
 
 interface StoredSeries extends SinglePoints {
-  /** By id: those that exist. */
+  /** The requested series that exist, by id. */
   readonly series: ReadonlyMap<number, SeriesTimes>;
 }
 

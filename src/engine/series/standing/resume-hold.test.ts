@@ -5,7 +5,7 @@ import type { LogIndex } from "../../../base/ids.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { RESUME_MS, ResumeHold } from "./resume-hold.ts";
 
-test("ResumeHold keeps the log of the last minutes for streams, also when they left", async () => {
+test("ResumeHold retains the recent log for streams, also after they disconnect", async () => {
   const clock = new SimulatedClock();
   let first = (): LogIndex => logIndex(1);
   const shard = {

@@ -1,30 +1,30 @@
 /**
- * Holds the log of the last RESUME_MS while there are streams, and for the same time after the last
- * one ended: a stream whose connection broke continues from its token without a gap.
+ * Retains the last RESUME_MS of the log while streams are open, and for that long after the last
+ * stream ends. A stream that loses its connection can then resume without a gap.
  *
  *   marks:   12:00 → record 40    12:03 → record 90    12:06 → record 130
  *   at 12:08 the log is held from record 90 on: the newest mark that is RESUME_MS old
  *
- * The log calls this before it is trimmed, and each call leaves a mark. No timers are needed.
+ * A mark is added each time the log is about to be trimmed, so no timers are needed.
  */
 import type { LogIndex } from "../../../base/ids.ts";
 import { logIndex } from "../../../base/ids.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 
-/** How long a stream may be away. */
+/** How long a disconnected stream can resume without a gap. */
 export const RESUME_MS = 5 * 60_000;
 
 interface Mark {
   readonly at: number;
-  /** The newest record then. */
+  /** The newest durable record at that time. */
   readonly index: LogIndex;
 }
 
 export class ResumeHold {
   readonly #shard: Pick<Shard, "durableIndex">;
   readonly #clock: Clock;
-  /** Oldest first; empty: no stream needs the log. */
+  /** The marks, oldest first. The list is empty if no stream needs the log. */
   #marks: Mark[] = [];
   #streams = 0;
   #lastEnd = 0;
@@ -39,7 +39,7 @@ export class ResumeHold {
     return this.#streams > 0 || this.#lastEnd > this.#clock.now() - RESUME_MS;
   }
 
-  /** A stream is opened. */
+  /** Must be called when a stream is opened. */
   begin(): void {
     if (this.#marks.length === 0) this.#mark();
     this.#streams++;

@@ -1,4 +1,3 @@
-/** SELECT over what is stored, and over some written points alone. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
@@ -17,7 +16,7 @@ async function rowsOf(chunks: AsyncIterable<SeriesChunk>): Promise<string[]> {
   return rows;
 }
 
-test("SelectRunner reads everything in a span, or a write alone", async () => {
+test("SelectRunner reads all points in a span, or only the points of a write", async () => {
   const { shard, models, a, b, write } = await openSeriesFixture();
   for (const time of [1n, 5n, 9n]) await write(a, time);
   await write(b, 5n);

@@ -1,6 +1,6 @@
 /**
- * Runs SELECT for background work: continuous queries, streams, subscriptions. It reads everything
- * that is stored, or only some written batches.
+ * Runs SELECT statements for continuous queries, streams and subscriptions, over either all stored
+ * points or only the points of given writes.
  */
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { getOrCreate } from "../../../base/maps.ts";
@@ -53,14 +53,14 @@ export interface SelectRunnerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly models: SeriesModels;
-  /** Shared with all queries. */
+  /** The memory budget that all queries share. */
   readonly queryMemory: HeldMemory;
 }
 
 export class SelectRunner {
   readonly #options: SelectRunnerOptions;
   readonly #tags: TagCache;
-  /** Queries over the same write share what they find out about it. */
+  /** Caches of derived data, shared by all queries that process the same write. */
   readonly #batches = new WeakMap<readonly WriteBatch[], BatchSelectData>();
   readonly #spans = new WeakMap<readonly WriteBatch[], readonly TypeSpan[]>();
   readonly #measurements = new WeakMap<readonly WriteBatch[], readonly MeasurementInfo[]>();
@@ -70,7 +70,9 @@ export class SelectRunner {
     this.#tags = new TagCache(options.models.index);
   }
 
-  /** Over everything, as it is when the first chunk is requested. */
+  /**
+   * Runs a SELECT over the stored points, in a snapshot taken when the first chunk is requested.
+   */
   async *stored(
     statement: SelectStatement,
     place: StatementPlace,
@@ -86,7 +88,10 @@ export class SelectRunner {
     return undefined;
   }
 
-  /** The windows whose results depend on the points that the groups have, or had, in the span. */
+  /**
+   * Returns the windows whose results depend on the points that the groups have, or had, in the
+   * span.
+   */
   async reach(
     statement: SelectStatement,
     place: StatementPlace,
@@ -102,7 +107,7 @@ export class SelectRunner {
     }
   }
 
-  /** The groups that removed points were in. */
+  /** Returns the groups that the retracted points belonged to. */
   groupsOf(
     statement: SelectStatement,
     place: StatementPlace,
@@ -112,12 +117,12 @@ export class SelectRunner {
     return listGroups(statement, this.#context(data, place));
   }
 
-  /** Warnings about a statement that is run later. */
+  /** Returns warnings about likely mistakes in a statement, without running it. */
   mistakes(statement: SelectStatement, place: StatementPlace): readonly string[] {
     return this.#withContext(place, (context) => warnOfMistakes(statement, context));
   }
 
-  /** Its plan over everything, as it is now. */
+  /** Plans a statement against the current schema. */
   plan(statement: SelectStatement, place: StatementPlace): SelectPlan {
     return this.#withContext(place, (context) => planAlone(statement, context));
   }
@@ -134,11 +139,11 @@ export class SelectRunner {
   #open(signal?: CancelSignal): OpenToSelect | Promise<OpenToSelect> {
     const { models, clock } = this.#options;
     const open = () => openToSelect({ ...this.#options, tags: this.#tags }, paceOn(clock, signal));
-    // Writes that began before the query was defined do not come through the feed.
+    // Wait for direct writes that began before the query was defined, because they bypass the feed.
     return models.spread.directWritesDone()?.then(open) ?? open();
   }
 
-  /** Over the points of these batches, which are durable; without functions. */
+  /** Runs a SELECT without functions over only the points of these durable batches. */
   async *batches(
     statement: SelectStatement,
     place: StatementPlace,
@@ -151,8 +156,8 @@ export class SelectRunner {
   }
 
   /**
-   * Whether a query with this condition (without its bounds of time) can find anything in the
-   * batches: quick for conditions on tags, and true whenever those are not enough to know.
+   * Returns false if the tags of the batches rule out any match for the condition, which must have
+   * no time bounds. This check is fast, and returns true when in doubt.
    */
   mayFind(
     condition: Expression | undefined,
@@ -191,7 +196,10 @@ export class SelectRunner {
     return found;
   }
 
-  /** Names and tags are read from the tip: what a durable write has never changes there. */
+  /**
+   * Names and tags are read from the tip (the newest state) without a snapshot, because they do not
+   * change for a durable write.
+   */
   #batchData(batches: readonly WriteBatch[]): BatchSelectData {
     const { shard, models } = this.#options;
     const { tip } = shard;

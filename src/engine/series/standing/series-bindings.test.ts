@@ -1,4 +1,6 @@
-/** Bindings: each event one point, in the operation that consumes it. */
+/**
+ * Tests that a binding writes one point per event, in the operation that acknowledges the event.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
@@ -6,7 +8,7 @@ import { definitionKind, Definitions } from "../../../models/series/catalog/defi
 import { SeriesBindings } from "./series-bindings.ts";
 import type { BindingContent } from "../state/definition-contents.ts";
 
-test("SeriesBindings writes each due event once, no other", async () => {
+test("SeriesBindings writes only due events, each once", async () => {
   const events = await EventsShard.open({ partitions: 1, maxAttempts: 2 });
   const { shard, clock, model } = events;
   const kind = definitionKind.binding;

@@ -1,4 +1,6 @@
-/** Bindings of topics to time series: each event writes a point. See events/binding-runner.ts. */
+/**
+ * Runs the bindings that write one point for each event of a topic. See events/binding-runner.ts.
+ */
 import { toCronosError } from "../../../base/errors.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Delivery } from "../../../models/events/groups/group.ts";
@@ -15,14 +17,17 @@ import { PointTimes } from "./point-times.ts";
 import type { EventPlace } from "./point-times.ts";
 import type { BindingContent } from "../state/definition-contents.ts";
 
-/** Events that are delivered and not written yet. */
+/** The maximum number of events that are delivered but not written yet. */
 const CREDITS = 5000;
-/** How often a binding checks whether its database has room again. */
+/** The interval at which a binding checks whether its database is below its quota again. */
 const FULL_RETRY_MS = 10_000;
-/** For the events that it already has; it leaves its group sooner. */
+/**
+ * The delay for events that were already delivered when the quota was reached. The binding leaves
+ * its group before they are due again.
+ */
 const POSTPONE_MS = 1_000;
 
-/** A binding as its statement says. */
+/** The parsed definition of a binding. */
 export interface BindingPlan extends BindingSpec {
   readonly topic: string;
 }
@@ -32,11 +37,11 @@ export interface SeriesBindingsOptions extends Omit<
   "shard" | "feed"
 > {
   readonly model: EventsModel;
-  /** Reads a binding's statement. */
+  /** Parses a binding's statement. */
   readonly plan: (binding: Defined<BindingContent>) => BindingPlan;
   /** Writes lines with times in ns into the binding's target. Must not throw. */
   readonly write: (tx: Transaction, binding: Defined<BindingContent>, lines: string) => void;
-  /** Why lines could not be written now; undefined: they can. */
+  /** Returns why the binding's target cannot be written now, or undefined if it can. */
   readonly check: (binding: Defined<BindingContent>) => string | undefined;
   /** Throws LIMIT_EXCEEDED if the target has used up its quota. The events then wait. */
   readonly checkRoom: (binding: Defined<BindingContent>) => void;
@@ -67,7 +72,7 @@ export class SeriesBindings {
 
   /** Restarts the bindings that ended with their topic, if it exists again. */
   readonly #resumeEnded = (): void => {
-    // Not within the operation that creates the topic.
+    // Defer the restart, so that it does not run within the operation that creates the topic.
     void Promise.resolve().then(() => {
       const { running } = this.#runner;
       const ended = [...running].filter(([, bound]) => bound.canResume);
@@ -76,7 +81,7 @@ export class SeriesBindings {
     });
   };
 
-  /** Why the binding waits, or why the last event became no point. */
+  /** Returns why a binding is waiting, or why its last event could not be written. */
   problemOf({ databaseId, name }: Omit<Defined<unknown>, "content">): string | undefined {
     for (const bound of this.#runner.running.values()) {
       const { binding } = bound;
@@ -92,7 +97,7 @@ export class SeriesBindings {
   }
 }
 
-/** One binding, a member of its group. */
+/** Runs one binding as a member of its consumer group. */
 class BoundTopic {
   readonly #options: SeriesBindingsOptions;
   readonly binding: Defined<BindingContent>;
@@ -118,7 +123,7 @@ class BoundTopic {
     const { topic } = this.#plan;
     const group = bindingGroup(this.binding.databaseId, this.binding.name);
     const warn = (message: string): void => this.#warn(message);
-    // Every event is answered at once.
+    // Every event is settled immediately, so all delivered events can be handled concurrently.
     const flow = { credits: CREDITS, handlers: CREDITS };
     return new BoundMember({ model, topic, group, warn, ...flow }, this);
   }
@@ -127,7 +132,7 @@ class BoundTopic {
     this.#options.warn(`Binding ${this.#options.shown(this.binding)}: ${message}`);
   }
 
-  /** If there is no room, waits and then joins the group again. */
+  /** Checks the quota. If it is exceeded, polls until there is space and then rejoins the group. */
   #hasRoom(): boolean {
     const { checkRoom, clock } = this.#options;
     try {
@@ -160,7 +165,7 @@ class BoundTopic {
     const { model, check, write } = this.#options;
     if (this.#roomTimer === undefined && !this.#hasRoom()) void this.#member.leave();
     if (this.#roomTimer !== undefined) {
-      // Postponing uses up no attempt.
+      // A postponed delivery does not count as an attempt.
       const error = this.problem ?? "";
       this.#member.settle(delivery, { ok: false, error, delayMs: POSTPONE_MS, isPostponed: true });
       return true;

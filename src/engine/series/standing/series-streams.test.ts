@@ -1,4 +1,4 @@
-/** Streams of queries on a database in memory: rows, windows, tokens, and what they share. */
+/** Tests the rows, windows, tokens and shared results of streams on an in-memory database. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesEngine } from "../../../../test/support/series-engine.ts";
@@ -135,7 +135,7 @@ test("fill() in a stream gives windows of hosts that have stopped", async () => 
   await db.engine.close();
 });
 
-test("fill() in a stream gives windows of hosts that were only heard of late", async () => {
+test("fill() in a stream covers hosts that are known only from late points", async () => {
   const db = await openSeriesEngine();
   const text = "SELECT count(v) FROM m GROUP BY time(5s), host FILL(0)";
   const stream = db.engine.seriesWork.streams.open({ text, database: "db" });
@@ -160,7 +160,7 @@ test("fill() in a stream gives windows of hosts that were only heard of late", a
   await db.engine.close();
 });
 
-test("fill() in a stream tells of silent hosts, whatever else the statement says", async () => {
+test("fill() in a stream reports silent hosts, whatever other clauses the statement has", async () => {
   const db = await openSeriesEngine();
   const by = "FROM m GROUP BY time(10s), host";
   const all = ["0 a 1", "0 b 7", "10 a 2", "10 b 0", "20 a 9", "20 b 0"];
@@ -194,7 +194,7 @@ test("fill() in a stream tells of silent hosts, whatever else the statement says
   await db.engine.close();
 });
 
-test("the log tells of a stream whose client does not read", async () => {
+test("a warning is logged for a stream whose client does not read", async () => {
   const db = await openSeriesEngine();
   const stream = db.engine.seriesWork.streams.open({ text: "SELECT v FROM m", database: "db" });
   await db.write("m v=1 1");

@@ -1,11 +1,11 @@
 /**
- * Streaming queries: opens streams (query-stream.ts) over the feed of writes. A thousand streams
- * must not make a write late, so what they have in common is done once:
+ * Opens and tracks streaming queries (query-stream.ts). A thousand streams must not slow down
+ * writes, so their common work is done only once:
  *
- *   write ──▶ its measurements, once ──▶ streams that read one of them
- *         ──▶ its rows, once for each different statement among those
+ *   write ──▶ its measurements, once ──▶ the streams that read any of them
+ *         ──▶ its rows, once for each distinct statement of those streams
  *
- * The same holds for windows that close in many streams at once.
+ * Streams with the same statement also share the results of a closing window.
  */
 import { logIndex } from "../../../base/ids.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -32,13 +32,13 @@ import type { StatementPlace } from "../results/statement-places.ts";
 import { streamStatement } from "./stream-statement.ts";
 import type { StreamStatement } from "./stream-statement.ts";
 
-/** Streams that are open at once. */
+/** The maximum number of open streams. */
 export const STREAMS_MAX = 10_000;
-/** Results of windows, cached for streams with the same statement. */
+/** The maximum number of window results that are cached for one statement. */
 const SHARED_WINDOWS_MAX = 64;
-/** Results with more rows are not kept. */
+/** The maximum number of rows in a cached window result. */
 const SHARED_ROWS_MAX = 1000;
-/** How often the lags of open streams are looked at. */
+/** The interval at which the lag of open streams is checked. */
 const LAG_CHECK_MS = 15_000;
 
 export interface StreamRequest {
@@ -46,7 +46,7 @@ export interface StreamRequest {
   readonly parameters?: QueryParameters;
   readonly database: string;
   readonly policy?: string;
-  /** Of the last item that was taken: what came after it is given first. */
+  /** The token of the last item that the client received. The stream resumes after that item. */
   readonly token?: string;
 }
 
@@ -61,19 +61,19 @@ export interface SeriesStreamsOptions {
   readonly warn: (message: string) => void;
 }
 
-/** What streams of one statement share. */
+/** The state that all streams with the same statement share. */
 interface SharedStatement {
   readonly source: StreamSource;
-  /** Throws when a database or policy that it reads is gone. */
+  /** Throws if a database or policy that the statement reads has been dropped. */
   readonly check: () => void;
   readonly warnings: OpenedStream["warnings"];
   streams: number;
 }
 
 export interface OpenedStream extends AsyncIterableIterator<StreamItem> {
-  /** What is probably a mistake in a new stream, such as names that there are not. */
+  /** Returns warnings about likely mistakes in a new stream, such as unknown names. */
   readonly warnings: () => readonly string[];
-  /** Continues the stream for a client that has received no item yet. */
+  /** The token from which a client can resume if it has not received any item yet. */
   readonly startToken: string;
 }
 
@@ -84,7 +84,7 @@ export class SeriesStreams {
   readonly #statements = new Map<string, SharedStatement>();
   readonly #open = new Map<AsyncIterableIterator<StreamItem>, OpenStream>();
   readonly #resume: ResumeHold;
-  /** By the title of a report. */
+  /** The lag warning state of each statement, by its title in messages. */
   #lags = new Map<string, LagWarnings>();
   #lagTimer: Timer | undefined;
   #isClosed = false;
@@ -94,19 +94,20 @@ export class SeriesStreams {
     this.#resume = new ResumeHold(options.shard, options.clock);
   }
 
-  /** Streams that are open. */
+  /** The number of open streams. */
   get count(): number {
     return this.#open.size;
   }
 
-  /** Whether one is open, or may still be continued. */
+  /** Whether any stream is open or may still resume. */
   get needFeed(): boolean {
     return this.#resume.isNeeded;
   }
 
   /**
-   * Opens a stream; leave the loop to end it. It ends automatically when the database closes.
-   * Throws INVALID_ARGUMENT, NOT_FOUND, and OVERLOADED when there are too many.
+   * Opens a stream, which ends when the caller breaks out of its loop or the database closes.
+   * Throws INVALID_ARGUMENT or NOT_FOUND for a bad request, and OVERLOADED if too many streams are
+   * open.
    */
   open(request: StreamRequest): OpenedStream {
     const { feed, clock } = this.#options;
@@ -139,7 +140,7 @@ export class SeriesStreams {
       this.#resume.end();
       if (--shared.streams === 0) this.#statements.delete(key);
     });
-    // Who continues a stream was told when it was new.
+    // A client that resumes a stream has already received the warnings.
     const warnings = token === undefined ? shared.warnings : () => [];
     const startIndex = Math.max(this.#options.shard.durableIndex, completeAfter);
     const startToken = request.token ?? `${startIndex}-${BigInt(clock.now()) * 1_000_000n}`;
@@ -167,7 +168,7 @@ export class SeriesStreams {
     });
   }
 
-  /** One for each statement, with the lag of its slowest client. */
+  /** One report for each statement, with the lag of its slowest client. */
   get reports(): readonly StandingReport[] {
     const reports = new Map<string, StandingReport>();
     const now = this.#options.clock.now();
@@ -181,7 +182,9 @@ export class SeriesStreams {
     return [...reports.values()];
   }
 
-  /** Something was defined or dropped: ends streams of what is gone, with the reason. */
+  /**
+   * Fails the streams whose database or policy was dropped. Must be called when definitions change.
+   */
   defined(): void {
     for (const [stream, open] of this.#open) {
       try {
@@ -232,7 +235,7 @@ export class SeriesStreams {
     const policies = policyIdsOf(query.statement, place, catalog);
     const check = (): void => {
       const found = policyIdsOf(query.statement, place, catalog);
-      // One of the same name was made in the meantime.
+      // A different id means that the policy was dropped and recreated under the same name.
       if (found.some((id, at) => id !== policies[at])) throw databaseNotFound(database);
     };
     const source: StreamSource = {
@@ -245,7 +248,7 @@ export class SeriesStreams {
         try {
           return early === undefined || runner.mayFind(early.condition, reads, batches);
         } catch {
-          // The query itself reports what is wrong.
+          // Running the query will report the error.
           return true;
         }
       },
@@ -275,7 +278,7 @@ export class SeriesStreams {
     const { shard } = this.#options;
     const kept = new Map<string, readonly SeriesChunk[]>();
     return async function* selectWindow(window): AsyncGenerator<SeriesChunk, undefined> {
-      // As long as nothing was written the result is the same.
+      // The cached result is valid until the next durable write.
       const key = `${window.start} ${shard.durableIndex}`;
       const known = kept.get(key);
       if (known !== undefined) {
@@ -311,13 +314,16 @@ interface OpenStream {
   readonly request: StreamRequest;
   readonly check: () => void;
   readonly now: () => number;
-  /** Unix ms: since when the client has been busy with an item. */
+  /** The Unix ms since which the client has been processing its current item. */
   busySince: number | undefined;
-  /** Why it is ended. */
+  /** The error with which the stream is being ended, if any. */
   failure: unknown;
 }
 
-/** Calls `end` once when the iterator ends, in whatever way; then it throws the failure, if any. */
+/**
+ * Wraps an iterator so that `end` is called exactly once, however it ends. The wrapper then throws
+ * `open.failure`, if set.
+ */
 function onEnd<T>(
   inner: AsyncIterableIterator<T>,
   open: OpenStream,

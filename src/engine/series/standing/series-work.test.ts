@@ -41,7 +41,7 @@ test("a binding makes a point of each of the events that are due at one time", a
   const publish = (at: number, id: string): Promise<unknown> => {
     return db.engine.events.publish({ topic: "readings", id, at, payload: Buffer.from("1") });
   };
-  // Due later, and due long before they are published.
+  // Some events are due later, and some were due long before they are published.
   for (const at of [now + 1000, 1]) {
     await Promise.all(Array.from({ length: 100 }, (_, n) => publish(at, `${at} ${n}`)));
   }
@@ -50,7 +50,7 @@ test("a binding makes a point of each of the events that are due at one time", a
   await db.engine.close();
 });
 
-test("SHOW STANDING QUERIES tells what runs, its lag and what went wrong", async () => {
+test("SHOW STANDING QUERIES lists the tasks with their lag and errors", async () => {
   const db = await openSeriesEngine(async () => {
     throw new Error("refused");
   });

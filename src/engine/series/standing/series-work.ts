@@ -1,6 +1,6 @@
 /**
- * The background work of time series: continuous queries, streams, subscriptions and bindings. All
- * but streams are started and stopped when their definitions change.
+ * Owns the background tasks of time series: continuous queries, streams, subscriptions and
+ * bindings. All except streams are started and stopped when their definitions change.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { SelectStatement, StatementOf } from "../../../influxql/ast.ts";
@@ -45,7 +45,10 @@ export interface SeriesWorkOptions extends SelectRunnerOptions {
   /** Throws LIMIT_EXCEEDED if the database has used up its storage quota. */
   readonly checkRoom: (database: string) => void;
   readonly events: EventsModel;
-  /** Sends points of subscriptions; without it they wait until the database is opened with it. */
+  /**
+   * Sends the points of subscriptions. If it is undefined, subscriptions wait until the database is
+   * opened with a sender.
+   */
   readonly sendPoints: SendPoints | undefined;
   readonly rights: WorkPermissions;
   readonly warn: (message: string) => void;
@@ -62,9 +65,9 @@ export class SeriesWork {
   readonly #copier: ContinuousCopier;
   readonly #subscriptions: SubscriptionSender | undefined;
   readonly #bindings: SeriesBindings;
-  /** Of continuous queries, by database and text. */
+  /** The cached plans of continuous queries, by database and statement text. */
   readonly #plans = new Map<string, ContinuousPlan>();
-  /** Of all continuous queries. */
+  /** The cached SELECT statements of all continuous queries. */
   #selects: readonly SelectStatement[] | undefined;
   #forgetRights: (() => void) | undefined;
 
@@ -94,13 +97,13 @@ export class SeriesWork {
     this.#bindings = this.#openBindings();
   }
 
-  /** Starts what is defined. */
+  /** Starts all defined tasks. */
   start(): void {
     this.defined();
     this.#forgetRights = this.#options.rights.onChange(() => this.#look());
   }
 
-  /** Continuous queries, subscriptions or bindings were made or dropped. */
+  /** Must be called when definitions have changed. */
   defined(): void {
     this.#plans.clear();
     this.#selects = undefined;
@@ -108,7 +111,7 @@ export class SeriesWork {
     this.#look();
   }
 
-  /** Makes all background work check its definitions and rights. */
+  /** Makes all tasks recheck their definitions and permissions. */
   #look(): void {
     this.users.look();
     this.#continuous.changed();
@@ -117,7 +120,7 @@ export class SeriesWork {
     this.#bindings.changed();
   }
 
-  /** What SHOW STANDING QUERIES and the metrics tell. */
+  /** Returns the status of all tasks, for SHOW STANDING QUERIES and the metrics. */
   reports(): readonly StandingReport[] {
     const { continuousQueries, subscriptions, bindings } = this.#options.models;
     const report = (
@@ -145,7 +148,7 @@ export class SeriesWork {
     ];
   }
 
-  /** The same as figures. */
+  /** Summarizes the task reports as metrics. */
   figures(): Pick<
     EngineStats,
     "seriesStreams" | "standingQueryLagMsMax" | "standingQueriesFailing"
@@ -158,7 +161,7 @@ export class SeriesWork {
     };
   }
 
-  /** RUN CONTINUOUS QUERY; durable when it resolves. */
+  /** Executes RUN CONTINUOUS QUERY, and resolves when its results are durable. */
   async runContinuous(statement: StatementOf<"run continuous query">): Promise<void> {
     const { catalog, continuousQueries } = this.#options.models;
     const { name, condition } = statement;
@@ -184,7 +187,7 @@ export class SeriesWork {
     await this.#copier.runNow({ databaseId, name }, span);
   }
 
-  /** Ends everything; before the shard is closed. */
+  /** Stops all tasks. Must be called before the shard is closed. */
   async close(): Promise<void> {
     this.#forgetRights?.();
     this.streams.close();
@@ -195,7 +198,7 @@ export class SeriesWork {
     this.#feed.close();
   }
 
-  /** Whether anything reads the feed for a database with this policy. */
+  /** Returns true if any task reads the feed for the database that this policy belongs to. */
   #isRead(policyId: number): boolean {
     if (this.streams.needFeed) return true;
     const { catalog, continuousQueries, subscriptions } = this.#options.models;
@@ -304,7 +307,7 @@ export class SeriesWork {
 
   #shown({ databaseId, name }: Parameters<ShowDefined>[0]): string {
     const { databases } = this.#options.models.catalog;
-    // It may be dropped while something of it still ends.
+    // The database may already be dropped while one of its tasks is still stopping.
     const database = databases.find(({ id }) => id === databaseId)?.name;
     return database === undefined ? `"${name}"` : `"${name}" on ${database}`;
   }

@@ -1,4 +1,3 @@
-/** Copies of corrected points, on a database in memory. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
@@ -17,7 +16,7 @@ async function write(db: SeriesEngine, ...points: readonly string[]): Promise<vo
   for (let turns = 0; turns < 3; turns++) await db.pass(0);
 }
 
-test("a copy goes when its point no longer meets the condition; other columns stay", async () => {
+test("a copy is deleted when its point no longer matches, and other columns stay", async () => {
   const db = await copying("SELECT * INTO copies FROM cpu WHERE v > 5 GROUP BY *");
   await write(db, "cpu,host=a v=7 1", "cpu,host=a v=8 2", "cpu,host=a v=9 3", "cpu,host=b v=7 1");
   await write(db, "copies,host=a note=1 3");
@@ -37,7 +36,7 @@ test("a copy stays when a write has only other fields of its point", async () =>
   await db.engine.close();
 });
 
-test("what other series or other queries copy to the same point stays", async () => {
+test("values that other series or queries copy to the same point are kept", async () => {
   const db = await copying(
     "SELECT v INTO alarms FROM cpu WHERE v > 100",
     "SELECT v INTO alarms FROM cpu WHERE v < 0",

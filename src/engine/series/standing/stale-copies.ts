@@ -1,13 +1,14 @@
 /**
- * Takes back copies of points that no longer meet the condition, or that another query took back.
+ * Retracts the copies of points that no longer match a query's condition, or that another query has
+ * retracted.
  *
- *   written points without a row ─┐
- *   removed points ───────────────┴─▶ is there a copy? ─▶ the SELECT over what is stored
- *                                     ─▶ its rows are written, other values removed
+ *   written points that yield no row ─┐
+ *   retracted points ─────────────────┴─▶ does a copy exist? ─▶ SELECT over the stored points
+ *                                         ─▶ its rows are written, other values are deleted
  *
- * Most written points are new, and have no copy: for them only the first step is made. What is
- * stored decides, since a write may have only some fields of a point, and several series or
- * queries may write to one point of the target.
+ * Most written points are new and have no copy, so they need only the first step. The stored points
+ * decide, because a write may contain only some fields of a point, and several series or queries
+ * may write to the same target point.
  */
 import type { SelectStatement, Target } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
@@ -27,17 +28,17 @@ interface DoubtedSeries extends NamedGroup {
   readonly times: Set<bigint>;
 }
 
-/** Points of the target that may have to go. */
+/** Collects the target points that may have to be deleted. */
 export class DoubtedCopies {
   readonly #target: Target;
-  /** By seriesKey(); names are those of the target. */
+  /** The candidates by seriesKey(), under the target's measurement names. */
   readonly #series = new Map<string, DoubtedSeries>();
 
   constructor(target: Target) {
     this.#target = target;
   }
 
-  /** Adds the copies that points of a source would have. */
+  /** Adds the target points that correspond to these source points. */
   add(source: NamedGroup, times: Iterable<bigint>): void {
     const name = nameOf(source, this.#target);
     const key = seriesKey(name, source.tags);
@@ -46,7 +47,7 @@ export class DoubtedCopies {
     this.#series.set(key, series);
   }
 
-  /** Passes on rows that are copied now: there is no doubt about them. */
+  /** Passes on the rows that are being copied, and removes them from the candidates. */
   async *without(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
     for await (const chunk of chunks) {
       const times = this.#timesOf(chunk, this.#target);
@@ -55,7 +56,10 @@ export class DoubtedCopies {
     }
   }
 
-  /** Makes them what the SELECT says now; resolves with what the target rejected. */
+  /**
+   * Updates or deletes the candidates to match the SELECT's current result. Resolves with an error
+   * message if the target rejected points.
+   */
   async settle(
     select: SelectStatement,
     { place, parts }: { readonly place: StatementPlace; readonly parts: ContinuousParts },
@@ -90,7 +94,7 @@ export class DoubtedCopies {
     }
   }
 
-  /** The rows of a query that are for these points. */
+  /** Yields the rows of a query that would be written to the candidate points. */
   async *#rowsOf(
     select: SelectStatement,
     span: TimeSpan,
@@ -110,7 +114,7 @@ export class DoubtedCopies {
   }
 }
 
-/** Whether it is another query, which may write the same values. */
+/** Returns true if `other` is a different query that may write the same fields as `select`. */
 function sharesColumns(other: SelectStatement, select: SelectStatement): boolean {
   const a = other.into;
   const b = select.into;

@@ -1,4 +1,3 @@
-/** What is removed from a target, and what stays there. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SeriesChunk } from "../../../influxql/result.ts";
@@ -13,7 +12,7 @@ async function* each(...chunks: SeriesChunk[]): AsyncGenerator<SeriesChunk> {
   yield* chunks;
 }
 
-test("Results.removeOthers() removes what was not written again, not other columns", async () => {
+test("Results.removeOthers() deletes results that were not rewritten, but not other columns", async () => {
   const target = { database: "db", policy: "rp", name: "t", isSameName: false };
   const results = new Results(target, new Set());
   for await (const _ of results.noted(

@@ -1,14 +1,12 @@
 /**
- * Removes results that a group has no more: a corrected point no longer meets the WHERE, and the
- * group computed again has fewer values than before; or a late point takes the place of another
- * one in top().
+ * Deletes results that a recomputed window no longer produces. This happens when a corrected point
+ * no longer matches the WHERE clause, or when a late point displaces another point in top().
  *
- *   rows ──▶ written, and noted here
- *   target ──▶ points of the same groups that were not written now ──▶ removed
+ *   rows ──▶ written, and recorded here
+ *   target ──▶ points of the same groups that were not rewritten ──▶ deleted
  *
- * Only points that this query can have written are looked at: at times that it writes, in its
- * columns, of groups that have points in the sources or have just lost some. Other columns of a
- * point stay.
+ * Only values that this query can have written are considered: at its timestamps, in its columns,
+ * and in groups that have source points or have just lost some. Other columns of a point are kept.
  */
 import type { Target } from "../../../influxql/ast.ts";
 import { binColumn } from "../../../influxql/functions/histogram.ts";
@@ -24,13 +22,13 @@ const noTags: ReadonlySet<string> = new Set();
 
 /** A series of the target that may have results. */
 export interface Owner extends NamedGroup {
-  /** Absent: at any time. */
+  /** The timestamps to check. If omitted, all are checked. */
   readonly times?: ReadonlySet<bigint>;
 }
 
 interface Removing {
   readonly place: StatementPlace;
-  /** Whether the query writes at a time. */
+  /** Returns true if the query can write a point with this timestamp. */
   readonly isOwnTime: (time: bigint) => boolean;
   readonly parts: Pick<ContinuousParts, "write" | "remove"> & {
     readonly runner: Pick<ContinuousParts["runner"], "stored">;
@@ -39,12 +37,15 @@ interface Removing {
 
 export class Results {
   readonly #target: Target;
-  /** "series time column" of every value that was written. */
+  /** Every value that was written, as "series time column". */
   readonly #values = new Set<string>();
   readonly #columns: Set<string>;
   readonly #tagColumns: ReadonlySet<string>;
 
-  /** `columns` are those that the query is known to write; what is found is added. */
+  /**
+   * `columns` are the columns that the query is known to write. Columns found in its rows are added
+   * to the set.
+   */
   constructor(target: Target, columns: Set<string>, tagColumns = noTags) {
     this.#target = target;
     this.#columns = columns;
@@ -63,7 +64,7 @@ export class Results {
     }
   }
 
-  /** The values that these rows give to a target stay. */
+  /** Protects the values that these rows write to the target from deletion. */
   keep(chunk: SeriesChunk, target = this.#target): void {
     const name = nameOf(chunk, target);
     const tagColumns = this.#tagColumns;
@@ -113,7 +114,8 @@ export class Results {
       }
       if (stale.size === 0) continue;
       const removed = parts.remove({ target, name, series: [...stale.values()] });
-      // After the call, so that these stay; before its work, so that a crash loses nothing.
+      // Rewrite the other columns after calling remove(), so that they survive it, but without
+      // awaiting it, so that a crash cannot lose them.
       const lines = Buffer.from(kept.join("\n"));
       await Promise.all([removed, kept.length > 0 && parts.write({ database, policy, lines })]);
     }
