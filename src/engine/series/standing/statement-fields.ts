@@ -1,4 +1,4 @@
-/** Names of the fields that a SELECT reads and writes. */
+/** Determines the names of the fields that a SELECT reads and writes. */
 import type { Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { anyExpression, partsOf } from "../../../influxql/walk.ts";
@@ -11,22 +11,27 @@ interface Stored {
   readonly parts: Pick<ContinuousParts, "catalog" | "runner">;
 }
 
-/** undefined: it may be any name. */
+/** A set of field names, or undefined if any name is possible. */
 export type FieldNames = ReadonlySet<string> | undefined;
 
-/** Tags among them do no harm: no field has the name of a tag that is read. */
+/**
+ * Returns the names that a SELECT reads. They may include tags, which is harmless because no field
+ * shares the name of a tag that is read.
+ */
 export function fieldsRead(select: SelectStatement): FieldNames {
   const names = new Set<string>();
   return addFieldsRead(select, names) ? names : undefined;
 }
 
-/** The columns that INTO writes. */
+/**
+ * Returns the columns that INTO writes, or undefined if the statement has a wildcard or a pattern.
+ */
 export function fieldsWritten({ fields }: SelectStatement): FieldNames {
   if (fields.some(({ expression }) => anyExpression(expression, isPattern))) return undefined;
   return new Set(columnNames(fields));
 }
 
-/** The same, with what patterns stand for as the data is now. */
+/** Like fieldsWritten(), but expands wildcards and patterns against the current schema. */
 export function columnsWritten(
   select: SelectStatement,
   { place, parts }: Stored,
@@ -34,7 +39,7 @@ export function columnsWritten(
   return fieldsWritten(select) ?? parts.runner.plan(select, place).columns.slice(1);
 }
 
-/** Tells whether a source has a field of a name. */
+/** Returns a function that checks whether any source has a field with a given name. */
 export function fieldTester(
   { sources }: SelectStatement,
   { place, parts: { catalog } }: Stored,
@@ -55,7 +60,10 @@ export function mayShareName(a: FieldNames, b: FieldNames): boolean {
   return false;
 }
 
-/** False if it reads fields by a pattern, or by names that a join makes. */
+/**
+ * Adds the names that a SELECT reads. Returns false if they are unknown because of a pattern or a
+ * join.
+ */
 function addFieldsRead(select: SelectStatement, names: Set<string>): boolean {
   const { fields, condition, sources } = select;
   for (const { expression } of fields) {

@@ -1,8 +1,8 @@
-/** A SELECT over a span of time: what continuous queries and streams with windows run. */
+/** Restricts a SELECT to a time span, for continuous queries and streams with windows. */
 import type { BinaryOperator, Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 
-/** The statement with `time >= from AND time < to` beside the conditions it has. */
+/** Returns the statement with `time >= from AND time < to` added to its condition. */
 export function withinSpan(
   statement: SelectStatement,
   { from, to }: Partial<TimeSpan> & Pick<TimeSpan, "to">,

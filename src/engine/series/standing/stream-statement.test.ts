@@ -1,4 +1,3 @@
-/** What a stream can do, and in which words it rejects the rest. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { streamStatement } from "./stream-statement.ts";
@@ -22,7 +21,7 @@ test("streamStatement refuses what a stream cannot do", () => {
   }
 });
 
-test("streamStatement tells the window of an instant", () => {
+test("streamStatement returns the window of a timestamp", () => {
   assert.equal(streamStatement("SELECT abs(v) FROM m WHERE v > 1", 0n).windowOf, undefined);
   const { windowOf } = streamStatement("SELECT count(distinct(v)) FROM m GROUP BY time(10ns)", 0n);
   assert.deepEqual(windowOf?.(25n), { start: 20n, end: 30n });

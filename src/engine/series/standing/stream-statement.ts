@@ -13,15 +13,23 @@ import type { StreamWindow } from "./query-stream.ts";
 
 export interface StreamStatement {
   readonly statement: SelectStatement;
-  /** The window of GROUP BY time that an instant is in; undefined: rows are given one by one. */
+  /**
+   * Returns the GROUP BY time window that contains a time. It is undefined if the query has no
+   * windows.
+   */
   readonly windowOf: ((time: bigint) => StreamWindow) | undefined;
-  /** It says fill(): windows have rows for groups without points, too. */
+  /** Whether fill() adds rows for groups without points. */
   readonly isFilled: boolean;
-  /** To skip writes without rows: its condition, if its sources are measurements. */
+  /**
+   * The condition for skipping writes that cannot match. It is set only for a query without windows
+   * whose sources are plain measurements.
+   */
   readonly early: { readonly condition: Expression | undefined } | undefined;
 }
 
-/** Throws INVALID_ARGUMENT. `now`: ns since 1970. */
+/**
+ * Parses and validates a stream's query, or throws INVALID_ARGUMENT. `now` is in Unix nanoseconds.
+ */
 export function streamStatement(
   text: string,
   now: bigint,
@@ -44,7 +52,7 @@ export function streamStatement(
     return { statement, windowOf: undefined, isFilled: false, early };
   }
   for (const { expression } of compiled.fields) checkWindows(expression);
-  // Without a word about it only groups with points have rows.
+  // Without an explicit fill(), only groups with points get rows.
   const saysFill = statement.fill !== undefined && statement.fill.mode !== "none";
   const isFilled = saysFill && !compiled.fields.some(({ expression }) => hasRows(expression));
   const ofTime = (time: bigint): StreamWindow => windowOf(interval, time);
@@ -52,8 +60,8 @@ export function streamStatement(
 }
 
 /**
- * Without windows each written point makes its own row: what in the statement needs more than that,
- * as "… needs" or "… need"; undefined: nothing.
+ * Checks whether a statement can be evaluated point by point. Returns undefined if it can, and
+ * otherwise the start of an error message, such as "JOIN needs".
  */
 export function whatNeedsWindows(compiled: CompiledSelect): string | undefined {
   const { sources, limit, offset, slimit, soffset, orderBy } = compiled.statement;
@@ -67,7 +75,9 @@ function isRawThroughout({ isRaw, subqueries }: CompiledSelect): boolean {
   return isRaw && [...subqueries.values()].every(isRawThroughout);
 }
 
-/** Each window is computed alone: functions over several have nothing to compute. */
+/**
+ * Rejects functions that span several windows, because a stream computes each window separately.
+ */
 function checkWindows(expression: Expression): void {
   anyExpression(expression, (part) => {
     if (part.kind !== "call" || isMathFunction(part.name)) return false;
@@ -78,7 +88,10 @@ function checkWindows(expression: Expression): void {
   });
 }
 
-/** Such as top(): as in a SELECT, its windows are not filled. */
+/**
+ * Returns true for a function that returns several rows, such as top(). As in a SELECT, its windows
+ * are not filled.
+ */
 function hasRows(part: Expression): boolean {
   if (part.kind !== "call" || isMathFunction(part.name)) return partsOf(part).some(hasRows);
   return factsOf(part).returnsRows === true;

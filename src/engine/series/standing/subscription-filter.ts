@@ -1,4 +1,7 @@
-/** Which points of a write a subscription sends: those of its policy that pass its condition. */
+/**
+ * Selects the points that a subscription sends: the points in its retention policy that match its
+ * condition.
+ */
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
 import { measurementNamed, selectAll } from "../../../influxql/select-all.ts";
@@ -16,7 +19,7 @@ export interface FilterParts {
   readonly runner: Pick<SelectRunner, "batches">;
 }
 
-/** Throws NOT_FOUND if the policy is gone. */
+/** Throws NOT_FOUND if the subscription's policy was dropped. */
 export function subscriptionFilter(
   { content }: Defined<SubscriptionContent>,
   { catalog, database, runner }: FilterParts,
@@ -30,7 +33,8 @@ export function subscriptionFilter(
     for (const id of measurementsOf(batches)) {
       const name = catalog.measurementById(id)?.name;
       if (name === undefined) continue;
-      // One measurement at a time: fields of one name may have different types in others.
+      // Query each measurement separately, because a field name may have different types in
+      // different measurements.
       yield* runner.batches({ ...selectAll([measurementNamed(name)]), condition }, place, batches);
     }
     return undefined;

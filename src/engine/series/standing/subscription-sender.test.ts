@@ -1,4 +1,4 @@
-/** Subscriptions: everything is sent at least once, across failures and restarts. */
+/** Tests that subscriptions send every point at least once, across failures and restarts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
@@ -15,7 +15,7 @@ class Fixture {
   readonly parts: TestShard;
   readonly sent: string[] = [];
   readonly warnings: string[] = [];
-  /** Destinations that refuse. */
+  /** The destinations that currently reject points. */
   readonly down = new Set<string>();
   readonly sender: SubscriptionSender;
   readonly #definitions: Definitions<SubscriptionContent>;
@@ -106,7 +106,7 @@ test("a subscription with ANY goes to the next destination when one fails", asyn
   assert.deepEqual(each.taken(), ["a m v=1 1", "b m v=1 2", "b m v=1 3"]);
 });
 
-test("a subscription goes on after a restart where it was", async () => {
+test("a subscription resumes from its position after a restart", async () => {
   const before = new Fixture(await openTestShard());
   await before.define("ALL", ["a"]);
   await before.write(1n);
@@ -121,7 +121,7 @@ test("a subscription goes on after a restart where it was", async () => {
   assert.deepEqual(after.taken(), ["a m v=1 2", "a m v=1 3"]);
 });
 
-test("a subscription gets what was written while it was away, also after flushes", async () => {
+test("a subscription sends the writes that it missed, also after flushes", async () => {
   const before = new Fixture(await openTestShard());
   before.down.add("a");
   await before.define("ALL", ["a"]);
@@ -140,7 +140,7 @@ test("a subscription gets what was written while it was away, also after flushes
   assert.deepEqual(after.warnings, []);
 });
 
-test("a subscription that cannot send tells where to, without the password", async () => {
+test("a send error names the destination, without its password", async () => {
   const each = new Fixture(await openTestShard());
   const destinations = ["http://ann:secret@one:1", "http://ann:secret@two:2"];
   for (const destination of destinations) each.down.add(destination);

@@ -1,14 +1,14 @@
 /**
- * Sends what is written to subscribers, as line protocol: CREATE SUBSCRIPTION. One sender for each
- * destination (ALL), or one for all of them, which goes to the next when one fails (ANY).
+ * Sends written points to the destinations of CREATE SUBSCRIPTION, as line protocol. With ALL, each
+ * destination has its own sender. With ANY, one sender fails over from one destination to the next.
  *
- *   feed ──▶ filter, lines ──▶ destination: again and again until it takes them ──▶ position
+ *   feed ──▶ filter, lines ──▶ destination, retried until it accepts ──▶ position
  *
- * The position, the last record that was sent, is saved in the row of the subscription once a
- * second: after a restart it continues from there. The log is held from the saved position on, so
- * each point is sent at least once, unless the destination was unreachable for more than
- * LOG_HELD_BYTES_MAX of log: then a warning is logged. A destination from which the points come
- * back (loop-probes.ts) counts as unreachable.
+ * The position, the last record that was sent, is saved in the subscription's row once a second,
+ * and sending resumes there after a restart. The log is retained from the saved position, so each
+ * point is sent at least once. If a destination stays unreachable for more than LOG_HELD_BYTES_MAX
+ * of log, points are missed and a warning is logged. A destination that loops points back
+ * (loop-probes.ts) counts as unreachable.
  */
 import { toCronosError } from "../../../base/errors.ts";
 import { maskedUrl } from "../../../base/masked-url.ts";
@@ -27,14 +27,17 @@ import { EchoWatch, LOOP_OVER_MS, LoopProbes, PROBE_MS } from "./loop-probes.ts"
 import type { ProbePlace } from "./loop-probes.ts";
 
 const BACKOFF = { firstMs: 100, maxMs: 30_000 };
-/** Probes of others that a sender passes on at the same time. */
+/** The maximum number of foreign loop probes that a sender forwards concurrently. */
 const PASSED_ON_MAX = 16;
 const LOOP = "stopped, because the points loop back to this server";
 
-/** What a subscription's filter makes of a write. */
+/** Returns the rows of a write that a subscription sends. */
 export type SubscriptionFilter = (batches: readonly WriteBatch[]) => AsyncIterable<SeriesChunk>;
 
-/** Sends points to a destination, "udp://…" or "http://…"; rejects if it did not take them. */
+/**
+ * Sends points to a "udp://…" or "http://…" destination. Rejects if the destination does not accept
+ * them.
+ */
 export type SendPoints = (
   destination: string,
   points: { readonly database: string; readonly policy: string; readonly lines: string },
@@ -42,9 +45,9 @@ export type SendPoints = (
 
 export interface SubscriptionOptions extends FeedWorkOptions<SubscriptionContent> {
   readonly random: Random;
-  /** Points of the subscription's policy that pass its condition, grouped by all tags. */
+  /** Creates the filter that selects a subscription's points and groups them by all tags. */
   readonly filter: (subscription: Defined<SubscriptionContent>) => SubscriptionFilter;
-  /** Sends lines of a subscription; rejects if the destination did not take them. */
+  /** Sends lines of a subscription. Rejects if the destination does not accept them. */
   readonly send: (
     destination: string,
     lines: string,
@@ -63,7 +66,9 @@ export class SubscriptionSender {
     this.#probes = new LoopProbes(options.random);
   }
 
-  /** Is shown every write of line protocol, for the probes in it. */
+  /**
+   * Checks a line protocol body for loop probes and forwards them. Must be called for every write.
+   */
   written(lines: Uint8Array, at: ProbePlace): void {
     if (this.#senders.running.size === 0) return;
     for (const probe of this.#probes.arrived(lines, at)) {
@@ -71,7 +76,7 @@ export class SubscriptionSender {
     }
   }
 
-  /** Starts what is defined and does not run, stops what is no longer defined. */
+  /** Starts newly defined subscriptions and stops dropped ones. */
   changed(): void {
     if (this.#isClosed) return;
     const options = { ...this.#options, probes: this.#probes };
@@ -88,7 +93,7 @@ export class SubscriptionSender {
     for (const sender of this.#senders.running.values()) sender.wake();
   }
 
-  /** Of the destination that is furthest behind. */
+  /** Returns the largest lag and the first error among a subscription's destinations. */
   stateOf({ databaseId, name }: Pick<Defined<unknown>, "databaseId" | "name">): StandingState {
     const states = [...this.#senders.running.values()]
       .filter(({ definition }) => definition.databaseId === databaseId && definition.name === name)
@@ -107,7 +112,9 @@ interface SenderOptions extends SubscriptionOptions {
   readonly probes: LoopProbes;
 }
 
-/** Of the monotonic clock: when a probe was last sent to a destination, and when one came back. */
+/**
+ * The monotonic times at which a probe was last sent to a destination, and last returned from it.
+ */
 interface ProbeTimes {
   sent: number;
   back: number;
@@ -116,9 +123,9 @@ interface ProbeTimes {
 class DestinationSender extends FeedConsumer<SubscriptionContent> {
   readonly #options: SenderOptions;
   readonly #destinations: readonly string[];
-  /** Which destination is tried next. */
+  /** A counter that selects the next destination to try. */
   #next = 0;
-  /** By destination. */
+  /** The probe times of each destination. */
   readonly #probed = new Map<string, ProbeTimes>();
   #passingOn = 0;
 
@@ -135,7 +142,10 @@ class DestinationSender extends FeedConsumer<SubscriptionContent> {
     void this.#run();
   }
 
-  /** Sends a probe on if all points of the place take this way. */
+  /**
+   * Forwards a probe if this subscription sends all points of the policy that the probe was written
+   * to.
+   */
   passOn(probe: string, { databaseId, policy }: ProbePlace): void {
     const { content } = this.definition;
     if (databaseId !== this.definition.databaseId || policy !== content.policy) return;
@@ -148,7 +158,7 @@ class DestinationSender extends FeedConsumer<SubscriptionContent> {
     return this.#destinations[this.#next % this.#destinations.length] ?? "";
   }
 
-  /** As messages name it. */
+  /** The destinations for use in messages, with passwords masked. */
   get #shown(): string {
     return this.#destinations.map(maskedUrl).join(" ");
   }
@@ -226,7 +236,8 @@ class DestinationSender extends FeedConsumer<SubscriptionContent> {
         await send(destination, probe, this.definition);
       }
     } catch {
-      // Some receivers refuse a write without points. Other failures show when points are sent.
+      // Some receivers reject a write without points. Other failures are reported when points are
+      // sent.
     }
   }
 

@@ -1,6 +1,6 @@
 /**
- * A SELECT without its conditions on values: its groups are all that have points, so also those
- * that it had a result for when their values were others.
+ * Derives a SELECT without conditions on field values. It returns every group that has points,
+ * including groups that matched the original query only before their values were corrected.
  */
 import type { BinaryOperator, Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { factsOf } from "../../../influxql/functions/function-facts.ts";
@@ -13,11 +13,14 @@ import { tagColumnsOf } from "../results/into.ts";
 type IsField = (name: string) => boolean;
 
 export interface Widened {
-  /** A row for each group that has points. */
+  /** A statement that returns one row for each group that has points. */
   readonly groups: SelectStatement;
-  /** A row for each point. */
+  /** A statement that returns one row for each point. */
   readonly points: SelectStatement;
-  /** False: late and corrected points change its results but remove none. */
+  /**
+   * Whether late or corrected points can remove results of the original query, rather than only
+   * change them.
+   */
   readonly canLose: boolean;
 }
 
@@ -45,7 +48,10 @@ function pointsOf(select: SelectStatement): SelectStatement {
   };
 }
 
-/** Such as non_negative_difference() and top(): which rows it has depends on the values. */
+/**
+ * Returns true for a function whose set of rows depends on the values, such as
+ * non_negative_difference() or top().
+ */
 function dropsValues(part: Expression): boolean {
   if (part.kind !== "call" || part.name === "distinct") return false;
   return part.name.startsWith("non_negative_") || factsOf(part).returnsRows === true;
@@ -69,14 +75,18 @@ function without(select: SelectStatement, isField: IsField): Without {
     if (source.kind !== "subquery") return source;
     const part = without(source.statement, isField);
     isSame &&= part.isSame;
-    // Within a span difference() and its kin may have no row though there are points.
+    // Functions such as difference() may return no row for a span that has points, so select the
+    // points instead.
     const hasSeams = seamsOf(source.statement) !== undefined;
     return { ...source, statement: hasSeams ? pointsOf(part.statement) : part.statement };
   });
   return { statement: { ...select, sources, condition: rest, having: undefined }, isSame };
 }
 
-/** The part of a condition that does not depend on values; undefined: nothing is left of it. */
+/**
+ * Returns the part of a condition that does not depend on field values, or undefined if there is
+ * none.
+ */
 function onTags(condition: Expression, isValue: IsField): Expression | undefined {
   const names = anyExpression(condition, (part) => part.kind === "reference" && isValue(part.name));
   if (!names) return condition;
@@ -93,6 +103,6 @@ function joined(
   right: Expression | undefined,
 ): Expression | undefined {
   if (left !== undefined && right !== undefined) return { kind: "binary", operator, left, right };
-  // What is gone was true: so is an OR with it.
+  // A removed operand counts as true, which makes a whole OR true.
   return operator === "AND" ? (left ?? right) : undefined;
 }

@@ -1,10 +1,13 @@
-/** How far functions that compare windows look back: difference(mean(v)) needs the one before. */
+/**
+ * Determines how many earlier windows a statement needs. For example, difference(mean(v)) needs the
+ * previous window.
+ */
 import type { Call, Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { factsOf } from "../../../influxql/functions/function-facts.ts";
 import { isMathFunction } from "../../../influxql/functions/math.ts";
 import { partsOf } from "../../../influxql/walk.ts";
 
-/** How many windows before its own the result of a window is computed from. */
+/** Returns the number of preceding windows that a window's result depends on. */
 export function windowsBefore({ fields, sources }: SelectStatement): bigint {
   const ofFields = fields.map(({ expression }) => before(expression));
   return most([...ofFields, ...sources.map(beforeInSource)]);
@@ -15,7 +18,8 @@ function beforeInSource(source: Source): bigint {
     case "measurement":
       return 0n;
     case "subquery":
-      // Its windows are not longer than those around it.
+      // The subquery's count is sufficient, because its windows are no longer than the outer
+      // query's.
       return windowsBefore(source.statement);
     default:
       return most(source.sources.map(beforeInSource));

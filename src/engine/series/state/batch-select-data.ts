@@ -1,7 +1,7 @@
 /**
- * What a query reads when it runs over some written points alone: streams and subscriptions. Names
- * are those of everything stored; series and tags those of the points, so that a query costs what
- * the write has and not what is stored.
+ * A query data source that contains only the points of given writes, for streams and subscriptions.
+ * The schema comes from the stored data, but series and tags come from the writes, so a query's
+ * cost depends only on the size of the writes.
  */
 import { getOrCreate, pushTo } from "../../../base/maps.ts";
 import type {
@@ -22,15 +22,15 @@ import type {
 } from "../../../models/series/columns/series-scan.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 
-/** By tag key, by value: series, ascending. */
+/** Maps a tag key and value to the sorted ids of the series that have them. */
 type TagIndex = ReadonlyMap<string, ReadonlyMap<string, Uint32Array>>;
 
 export class BatchSelectData implements SelectData {
   readonly #stored: SelectData;
   readonly #batches: readonly WriteBatch[];
-  /** Made when the first point is read: many queries need only the tags. */
+  /** The points, indexed on the first scan because many queries need only the tags. */
   #points: SeriesView | undefined;
-  /** Series with points, ascending, by measurement. */
+  /** The sorted ids of the written series, by measurement id. */
   readonly #series: ReadonlyMap<number, Uint32Array>;
   readonly #tags = new Map<number, TagIndex>();
   readonly #span: { readonly from: bigint; readonly to: bigint };
@@ -53,7 +53,10 @@ export class BatchSelectData implements SelectData {
     }
   }
 
-  /** Fields have the types of the time that the points are in. */
+  /**
+   * Limits the range to the written points, so that fields have the types that apply at their
+   * timestamps.
+   */
   measurement(policyId: number, name: string, range: TypeRange = {}): MeasurementInfo | undefined {
     const { from, to } = this.#span;
     return this.#stored.measurement(policyId, name, {
@@ -70,7 +73,7 @@ export class BatchSelectData implements SelectData {
     return this.#tagsIn(measurement).get(key)?.get(value) ?? noSeries;
   }
 
-  /** Those that the points have. */
+  /** Returns only the tag values of the written points. */
   tagValues(measurement: MeasurementInfo, key: string): Iterable<TagValue> {
     const values = this.#tagsIn(measurement).get(key) ?? [];
     return Array.from(values, ([value, ids]) => ({ value, series: () => ids }));
@@ -116,7 +119,7 @@ function seriesIn(batches: readonly WriteBatch[]): Map<number, Uint32Array> {
   return new Map(Array.from(sets, ([id, ids]) => [id, Uint32Array.from(ids).toSorted()]));
 }
 
-/** From the second of the first point to that of the last. */
+/** Returns the times of the earliest and the latest point, rounded down to whole seconds. */
 function spanOf(batches: readonly WriteBatch[]): { readonly from: bigint; readonly to: bigint } {
   let from = Infinity;
   let to = -Infinity;

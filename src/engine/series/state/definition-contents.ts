@@ -1,21 +1,26 @@
-/** What is stored of the things that are defined in a database by a statement. */
+/** The stored forms of continuous queries, subscriptions, bindings and API keys. */
 
-/** Start and end of a span, ns since 1970, decimal; the end is not in it. */
+/** The start and exclusive end of a span, as decimal strings of Unix nanoseconds. */
 export type StoredSpan = readonly [from: string, to: string];
 
-/** What the row of a continuous query has. */
+/** The stored row of a continuous query. continuous-runner.ts describes its progress fields. */
 export interface ContinuousContent {
-  /** The whole statement CREATE CONTINUOUS QUERY. */
+  /** The complete CREATE CONTINUOUS QUERY statement. */
   readonly text: string;
-  /** ns since 1970, decimal; "" before the first run. */
+  /**
+   * The time of the last run as a decimal string of Unix nanoseconds, or "" before the first run.
+   */
   readonly ran: string;
   readonly done: string;
   readonly seen: number;
-  /** What late points touched and was not computed again yet; absent: nothing. */
+  /** The spans that received late points and have not been recomputed yet. */
   readonly late?: readonly StoredSpan[] | undefined;
-  /** It has no GROUP BY time: continuous-copier.ts runs it, from the record after `seen` on. */
+  /**
+   * Whether the query has no GROUP BY time. continuous-copier.ts then runs it, starting after
+   * record `seen`.
+   */
   readonly copies?: boolean;
-  /** The user in whose name it runs, binary; absent: it runs as the server. */
+  /** The owner's name as a binary string. Without an owner, the query runs as the server. */
   readonly user?: string | undefined;
 }
 
@@ -23,28 +28,31 @@ export interface SubscriptionContent {
   readonly policy: string;
   readonly mode: "ALL" | "ANY";
   readonly destinations: readonly string[];
-  /** Which points are sent, as an InfluxQL condition; absent: all. */
+  /** An InfluxQL condition that selects the points to send. If omitted, all points are sent. */
   readonly condition?: string;
-  /** By destination: the last record that it took. */
+  /** The last log record that each destination has accepted. */
   readonly positions?: Readonly<Record<string, number>>;
-  /** The user in whose name it runs, binary; absent: it runs as the server. */
+  /** The owner's name as a binary string. Without an owner, the subscription runs as the server. */
   readonly user?: string | undefined;
 }
 
-/** A binding of a topic: its CREATE statement as canonical text. */
+/** The stored row of a binding. `text` is its CREATE statement in canonical form. */
 export interface BindingContent {
   readonly text: string;
-  /** The user in whose name it runs, binary; absent: it runs as the server. */
+  /** The owner's name as a binary string. Without an owner, the binding runs as the server. */
   readonly user?: string | undefined;
 }
 
-/** An API key, without the key. */
+/** The stored row of an API key, which does not contain the secret. */
 export interface ApiKeyContent {
   readonly access: "READ" | "WRITE";
-  /** Source of the regular expression of the measurements it is good for; absent: all. */
+  /**
+   * A regular expression for the measurements that the key may access. If omitted, it may access
+   * all.
+   */
   readonly pattern?: string;
   /** SHA-256 of the key, in hexadecimal. */
   readonly hash: string;
-  /** When it was made, ms since 1970. */
+  /** The creation time in Unix ms. */
   readonly created: number;
 }

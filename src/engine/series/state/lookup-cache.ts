@@ -25,7 +25,7 @@ export class LookupCache {
   readonly #index: SeriesIndex;
   #cached: CachedIndex;
   #version = -1;
-  /** Snapshots contain that version of the index once this record is durable. */
+  /** The record that must be durable before snapshots contain `#version` of the index. */
   #validFrom = 0;
   #groups = new GroupCache();
   #groupsRecord = -1;
@@ -36,7 +36,7 @@ export class LookupCache {
     this.#cached = new CachedIndex(index);
   }
 
-  /** For a snapshot that is taken now. */
+  /** Returns the lookups that are valid for a snapshot taken now. */
   current(): Lookups {
     const { durableIndex, lastIndex } = this.#shard;
     if (this.#version !== this.#index.version) {
@@ -53,7 +53,10 @@ export class LookupCache {
   }
 }
 
-/** For views that have the same series. Results are shared, and must not be modified. */
+/**
+ * Caches index lookups for views that contain the same series. Results are shared, and must not be
+ * modified.
+ */
 class CachedIndex {
   readonly #index: SeriesIndex;
   readonly #tagKeys = new Map<number, string[]>();
@@ -82,7 +85,10 @@ class CachedIndex {
     return ids;
   }
 
-  /** Empties the cache if it is full. False: the entry is too large to be cached. */
+  /**
+   * Accounts for a new entry, and clears the cache if it is full. Returns false if the entry is too
+   * large to cache.
+   */
   #reserve(bytes: number): boolean {
     const size = bytes + ENTRY_BYTES;
     if (size > LOOKUP_BYTES_MAX) return false;

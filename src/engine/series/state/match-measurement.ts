@@ -1,7 +1,7 @@
 /**
- * Which measurements match the condition of SHOW MEASUREMENTS. As in 1.x, each comparison is about
- * all series of a measurement at once: one of them has such a value of the tag, or none of those
- * that have the tag.
+ * Evaluates the condition of SHOW MEASUREMENTS. As in InfluxDB 1.x, each comparison applies to the
+ * measurement as a whole: = and =~ hold if any series has a matching tag value, and != and !~ hold
+ * if the tag exists and no value matches.
  */
 import type { Binary, Expression } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";

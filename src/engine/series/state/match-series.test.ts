@@ -1,4 +1,3 @@
-/** Conditions on tags, as sets of series. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";

@@ -1,7 +1,7 @@
 /**
- * Which series of a measurement a condition on tags holds for, as SHOW and DROP SERIES understand
- * it: exactly, from the index of tags alone. `_name` is the name of the measurement; a tag that a
- * series does not have is "". Fields and everything else are rejected as in 1.x.
+ * Evaluates a tag condition of SHOW or DROP SERIES to an exact set of series, using only the tag
+ * index. `_name` is the measurement's name, and a missing tag equals "". Conditions on anything
+ * else are rejected, as in InfluxDB 1.x.
  */
 import type { Expression } from "../../../influxql/ast.ts";
 import { compilePattern } from "../../../influxql/select/plan/evaluate.ts";
@@ -24,11 +24,13 @@ export interface SeriesPlaceToMatch {
   readonly index: SeriesIndex;
   readonly view: ReadView;
   readonly measurement: Measurement;
-  /** A series without the tag satisfies nothing that is said of it, not even that it differs. */
+  /** If true, a series that lacks a tag fails every comparison of that tag, even !=. */
   readonly needsTag?: boolean;
 }
 
-/** Ids, ascending. Throws "invalid tag comparison operator" for what is no condition on tags. */
+/**
+ * Returns the sorted ids of the matching series. Throws if the condition is not a tag condition.
+ */
 export function matchSeries(
   condition: Expression | undefined,
   place: SeriesPlaceToMatch,
@@ -36,7 +38,7 @@ export function matchSeries(
   return finish(matchInSteps(condition, place));
 }
 
-/** As matchSeries(), in steps. */
+/** Like matchSeries(), but can pause. */
 export function* matchInSteps(
   condition: Expression | undefined,
   place: SeriesPlaceToMatch,
@@ -99,13 +101,13 @@ function* matchBinary(
   }
 }
 
-/** Series of which it can be said that a tag differs. */
+/** Returns the series that can satisfy a negated comparison of this tag. */
 function* candidates(key: string, place: SeriesPlaceToMatch): Steps<SeriesIds> {
   const { needsTag = false } = place;
   return !needsTag || key === "_name" ? all(place) : yield* withKey(key, place);
 }
 
-/** Series that have the tag. */
+/** Returns the series that have the tag. */
 function* withKey(key: string, { index, view, measurement }: SeriesPlaceToMatch): Steps<SeriesIds> {
   const sets: SeriesIds[] = [];
   for (const set of index.setsWithKey(view, measurement.id, key)) {
@@ -114,7 +116,7 @@ function* withKey(key: string, { index, view, measurement }: SeriesPlaceToMatch)
   return uniteIds(sets);
 }
 
-/** What a value of a tag must be. `exact`: only this one will do. */
+/** A test for tag values. `exact` is set if only that one value matches. */
 interface Tester {
   readonly exact: string | undefined;
   readonly matches: (value: string) => boolean;
@@ -130,7 +132,7 @@ export function testerOf(operand: Expression): Tester {
   throw invalidComparison();
 }
 
-/** Returns whether a text has a match of the expression. */
+/** Returns a function that tests whether a text contains a match of the regular expression. */
 export function regexTester(source: string): (text: string) => boolean {
   const pattern = compilePattern(source);
   return (text) => pattern.matcher(text).find();
@@ -164,7 +166,7 @@ function invalidComparison(): Error {
   return seriesError("INVALID_ARGUMENT", "invalid tag comparison operator");
 }
 
-/** Whether a condition says anything about time. */
+/** Returns true if a condition refers to time. */
 export function mentionsTime(condition: Expression | undefined): boolean {
   return (
     condition !== undefined &&
@@ -174,7 +176,10 @@ export function mentionsTime(condition: Expression | undefined): boolean {
   );
 }
 
-/** A condition without what it says of values of fields: 1.x passes over that for tags. */
+/**
+ * Removes equality comparisons with numbers and booleans, which InfluxDB 1.x ignores when it lists
+ * series and tags.
+ */
 export function aboutTags(condition: Expression | undefined): Expression | undefined {
   if (condition?.kind === "parens") return aboutTags(condition.inner);
   if (condition?.kind !== "binary") return condition;
@@ -196,7 +201,7 @@ const valueKinds: ReadonlySet<Expression["kind"]> = new Set([
   "boolean",
 ]);
 
-/** A condition in which nothing holds that is said of values of fields: so 1.x counts series. */
+/** Replaces comparisons of field values with false, as InfluxDB 1.x does when it counts series. */
 export function onlyOfTags(condition: Expression): Expression {
   if (condition.kind === "parens") return { ...condition, inner: onlyOfTags(condition.inner) };
   if (condition.kind !== "binary" || mentionsTime(condition)) return condition;

@@ -1,6 +1,7 @@
 /**
- * The fields of a measurement in a span of time: as in 1.x, those of the shard groups there. Of
- * several types that a field has in them, the strongest counts.
+ * Determines the fields of a measurement in a time span. As in InfluxDB 1.x, they are the fields of
+ * the span's shard groups. If a field has several types in those groups, the type with the highest
+ * precedence is used.
  */
 import type { FieldInfo, TypeRange } from "../../../influxql/select-data.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
@@ -27,7 +28,7 @@ export function groupSpan(
   });
 }
 
-/** Each field that points of the span have, with its type there. */
+/** Returns the fields that have points in the span, with their types in that span. */
 export function fieldsOf(measurement: Measurement, span: GroupSpan): readonly FieldInfo[] {
   const there = span.fieldsOf(measurement);
   const { newestFields } = measurement;
@@ -42,7 +43,10 @@ export function fieldsOf(measurement: Measurement, span: GroupSpan): readonly Fi
   });
 }
 
-/** The forms of fields that there are for users; the only one of a field even without points. */
+/**
+ * Returns one entry for each type that a field has in the span. A field with only one type is
+ * included even if it has no points.
+ */
 export function formsOf(measurement: Measurement, span: GroupSpan): readonly Field[] {
   const { newestFields } = measurement;
   const isPlain = ({ name, isSet }: Field): boolean => {

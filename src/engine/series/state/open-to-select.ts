@@ -1,4 +1,4 @@
-/** Opens what a SELECT reads: one state of the index, and one of the points of each shard. */
+/** Opens the snapshots that a SELECT reads: one of the index, and one of each shard's points. */
 import type { PointShards } from "../../../influxql/point-shards.ts";
 import type { Pace } from "../../../influxql/select/plan/pacer.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -15,12 +15,15 @@ interface StoredParts {
 
 export interface OpenToSelect {
   readonly data: StoredSelectData;
-  /** Undefined: `data` has all points. */
+  /** Access to the points on all shards, or undefined if `data` has all points. */
   readonly shards: PointShards | undefined;
   readonly release: () => void;
 }
 
-/** With the points of this shard alone: enough to plan. To be released. */
+/**
+ * Opens a snapshot with only this shard's points, which is enough for planning. The caller must
+ * release it.
+ */
 export function storedData({ shard, models, tags }: StoredParts): StoredSelectData {
   const snapshot = shard.snapshot();
   const points = models.storage.view();
@@ -28,7 +31,7 @@ export function storedData({ shard, models, tags }: StoredParts): StoredSelectDa
   return new StoredSelectData({ models, tags, snapshot, points, lookups });
 }
 
-/** With one shard at once. */
+/** Opens snapshots of all shards. With a single shard, the result is returned synchronously. */
 export function openToSelect(parts: StoredParts, pace: Pace): OpenToSelect | Promise<OpenToSelect> {
   const { points } = parts.models;
   const data = storedData(parts);

@@ -1,6 +1,6 @@
 /**
- * Series that SHOW statements speak of: those for which the condition on tags holds and which,
- * if the condition bounds time, have a point within the bounds.
+ * Finds the series that a SHOW statement covers. They match its tag condition and, if the condition
+ * has a time range, have a point in that range.
  */
 import type { Expression } from "../../../influxql/ast.ts";
 import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
@@ -12,7 +12,7 @@ import { askOwners } from "../points/point-views.ts";
 import type { ShowState } from "./series-state.ts";
 import type { Steps } from "./steps.ts";
 
-/** Ids, ascending, in steps. */
+/** Returns the ids of the matching series in ascending order. */
 export function* seriesInRange(
   measurement: Measurement,
   condition: Expression | undefined,

@@ -1,6 +1,6 @@
 /**
- * The models of time series of one shard, which the services for writing, querying and streaming
- * share. Each follows automatically when the tip rolls back.
+ * Opens a shard's time-series models, which the write, query and stream services share. Each model
+ * rebuilds its memory when the shard rolls back uncommitted writes.
  */
 import { LookupCache } from "./lookup-cache.ts";
 import { Catalog } from "../../../models/series/catalog/catalog.ts";
@@ -23,9 +23,9 @@ export interface SeriesModels {
   readonly catalog: Catalog;
   readonly index: SeriesIndex;
   readonly lookups: LookupCache;
-  /** Of this shard. What is meant for all points goes through `points`. */
+  /** This shard's storage. Operations on the points of all shards must use `points` instead. */
   readonly storage: SeriesStorage;
-  /** `own` or `spread`, whichever has them now. */
+  /** The store that currently holds the points: `own` or `spread`. */
   readonly points: PointStore;
   readonly own: OwnPoints;
   readonly spread: SpreadPoints;
@@ -35,10 +35,10 @@ export interface SeriesModels {
   readonly apiKeys: Definitions<ApiKeyContent>;
 }
 
-/** What background work of the models goes by. */
+/** The options for the models' background work. */
 export type SeriesBackground = Omit<SeriesStorageOptions, "shard">;
 
-/** Reads what the models keep in memory from the rows of the shard. */
+/** Loads the models' in-memory state from the shard's rows. */
 export function openSeriesModels(shard: Shard, background: SeriesBackground): SeriesModels {
   const { tip } = shard;
   const catalog = new Catalog(tip);
@@ -49,7 +49,7 @@ export function openSeriesModels(shard: Shard, background: SeriesBackground): Se
   const apiKeys = new Definitions<ApiKeyContent>(definitionKind.apiKey, tip);
   const definitions = { continuousQueries, subscriptions, bindings, apiKeys };
   for (const each of [catalog, index, ...Object.values(definitions)]) shard.attach(each);
-  // Attaches itself.
+  // The storage attaches itself to the shard.
   const storage = new SeriesStorage({ shard, ...background });
   index.resumeWork(tip);
   const own = new OwnPoints(shard, storage, background.clock);

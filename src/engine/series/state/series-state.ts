@@ -1,5 +1,5 @@
 /**
- * The catalog and one consistent state of the rows, for statements about measurements and series.
+ * The context of statements about measurements and series, and helpers that resolve their names.
  */
 import type { Measurement as MeasurementSource, ShowParts } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
@@ -17,18 +17,18 @@ export interface SeriesState {
   readonly view: ReadView;
   /** The database of the request; "" if none was given. */
   readonly database: string;
-  /** ns since 1970. */
+  /** The current time in Unix nanoseconds. */
   readonly now: bigint;
 }
 
 export interface ShowState extends SeriesState {
-  /** Opened on demand. */
+  /** Returns snapshots of the points, which are opened by the first call. */
   readonly views: () => Promise<PointViews>;
-  /** Pauses the statement until there is an answer. */
+  /** Pauses the statement until the promise resolves. */
   readonly wait: <T>(answer: Promise<T>) => Steps<T>;
 }
 
-/** The database of ON or of the request. */
+/** Returns the database of the ON clause, or else of the request. Throws if it does not exist. */
 export function databaseOf(state: SeriesState, on: string): SeriesDatabase {
   const name = on === "" ? state.database : on;
   if (name === "") throw seriesError("INVALID_ARGUMENT", "database name required");
@@ -37,7 +37,10 @@ export function databaseOf(state: SeriesState, on: string): SeriesDatabase {
   return database;
 }
 
-/** Measurements that the sources name, in the order of their names; no sources: all. */
+/**
+ * Returns the measurements that match the sources, sorted by name. An empty list of sources matches
+ * all.
+ */
 export function measurementsOf(
   state: SeriesState,
   database: SeriesDatabase,
@@ -64,15 +67,15 @@ function sortedByName(measurements: Iterable<Measurement>): Measurement[] {
   return [...measurements].toSorted((a, b) => compareNames(a.name, b.name));
 }
 
-/** Orders names by the bytes of their UTF-8. */
+/** Compares names by their UTF-8 bytes. */
 export function compareNames(a: string, b: string): number {
   if (a === b) return 0;
-  // UTF-16 orders as UTF-8 does but for characters beyond 65,535.
+  // UTF-16 and UTF-8 sort in the same order unless a string has surrogate pairs.
   if (!/[\uD800-\uDFFF]/.test(a + b)) return a < b ? -1 : 1;
   return binaryOf(a) < binaryOf(b) ? -1 : 1;
 }
 
-/** The rows that LIMIT and OFFSET leave. */
+/** Applies LIMIT and OFFSET. */
 export function limited<T>(rows: readonly T[], { limit, offset }: ShowParts): readonly T[] {
   if (limit === 0 && offset === 0) return rows;
   return rows.slice(offset, limit === 0 ? undefined : offset + limit);

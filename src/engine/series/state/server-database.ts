@@ -1,5 +1,5 @@
 /**
- * The database in which a server records its own figures. Lists of databases leave it out: programs
- * that go through them, to copy or drop all, did not make it.
+ * The database in which a server records its own statistics. Database listings omit it, because
+ * programs that copy or drop all listed databases did not create it.
  */
 export const serverDatabase = "_server";

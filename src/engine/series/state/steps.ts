@@ -1,16 +1,15 @@
 /**
- * Long work in steps: a generator that yields undefined wherever it may pause, at least every
- * millisecond or so. A query pauses there for other work; code that needs the result at once runs
- * it to the end.
+ * Pausable work, written as a generator that yields at least about once per millisecond. A query
+ * uses these points to yield to the event loop, and synchronous code runs the generator to its end.
  */
 import { compareKeys } from "../../../base/key.ts";
 
 export type Steps<T> = Generator<undefined, T, undefined>;
 
-/** The number of small pieces of work between two steps. */
+/** The number of small items to process between two yields. */
 export const STEP_ITEMS = 256;
 
-/** Runs the steps through; returns what they give. */
+/** Runs steps to completion without pausing, and returns their result. */
 export function finish<T>(steps: Steps<T>): T {
   for (;;) {
     const { done, value } = steps.next();
@@ -18,7 +17,9 @@ export function finish<T>(steps: Steps<T>): T {
   }
 }
 
-/** Sorts strings by their UTF-16 units, in place as far as it goes; returns them sorted. */
+/**
+ * Returns the strings in UTF-16 order, using a pausable merge sort. The input array is overwritten.
+ */
 export function* sortInSteps(texts: string[]): Steps<string[]> {
   let from = texts;
   for (let start = 0; start < from.length; start += STEP_ITEMS) {
@@ -36,7 +37,7 @@ export function* sortInSteps(texts: string[]): Steps<string[]> {
   return from;
 }
 
-/** Merges the run of `length` strings at `start` and the next one. */
+/** Merges the sorted run of `length` strings at `start` with the following run. */
 function* mergeRuns(
   from: readonly string[],
   to: string[],
@@ -54,7 +55,9 @@ function* mergeRuns(
   }
 }
 
-/** Lets steps wait for a promise. Whoever runs them awaits `pending` between two. */
+/**
+ * Lets steps wait for a promise. The code that runs the steps must await `pending` after each step.
+ */
 export class StepWaits {
   pending: Promise<void> | undefined;
 

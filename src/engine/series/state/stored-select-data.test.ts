@@ -1,4 +1,3 @@
-/** What queries read: the names of now, the series and points of one state. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pointsOf } from "../../../../test/support/series-batch.ts";

@@ -1,6 +1,7 @@
 /**
- * What a query reads, from the models of time series: one state of points and index, as it was when
- * the query began. Names and fields are those of now: what is newer has no points here.
+ * The data source of a query over stored points: a snapshot of the points and the index from when
+ * the query began. Names and fields come from the current catalog; any that are newer than the
+ * snapshot simply have no points.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type {
@@ -27,17 +28,20 @@ import type { Lookups } from "./lookup-cache.ts";
 import { fieldsOf, groupSpan } from "./measurement-fields.ts";
 import type { SeriesModels } from "./series-models.ts";
 
-/** Series whose tags are kept in memory between queries. */
+/** The maximum number of series whose tags are cached between queries. */
 export const CACHED_TAGS_MAX = 200_000;
-/** Series of a walk over more than fit that are not kept: it will hardly come to them again. */
+/**
+ * The number of misses that may bypass a full cache before it is cleared. A scan over more series
+ * than fit is unlikely to revisit them.
+ */
 const PASSED_MAX = 1_000_000;
 
-/** Tags of series that were read lately, for all queries. */
+/** Caches the tags of recently read series, for all queries. */
 export class TagCache {
   readonly #index: SeriesIndex;
   readonly #tags = new Map<number, Tags>();
   #generation: number;
-  /** Since the cache was empty: tags found in it, and those that were not kept. */
+  /** The numbers of hits, and of misses that bypassed the cache, since it was last cleared. */
   #found = 0;
   #passed = 0;
 
@@ -59,7 +63,8 @@ export class TagCache {
     const tags = this.#index.tagsOf(view, measurementId, seriesId) ?? [];
     if (this.#tags.size >= CACHED_TAGS_MAX) {
       if (this.#found < CACHED_TAGS_MAX && this.#passed++ < PASSED_MAX) return tags;
-      // All at once: removed one by one, each would be gone before it is used again.
+      // Clear everything. Evicting the oldest entries would remove each one just before a repeated
+      // scan needs it.
       this.#clear();
     }
     this.#tags.set(seriesId, tags);
@@ -76,7 +81,7 @@ export class TagCache {
 export interface StoredState {
   readonly models: Pick<SeriesModels, "catalog" | "index">;
   readonly tags: TagCache;
-  /** Of the index's rows and of the points; of one moment. */
+  /** The snapshot of the index, taken at the same moment as `points`. */
   readonly snapshot: Snapshot;
   readonly points: SeriesView;
   /** Cached lookups that are valid for the snapshot. */
@@ -145,7 +150,7 @@ export class StoredSelectData implements SelectData {
     return this.#state.points.scan(place, fieldIds, range);
   }
 
-  /** The query is over. */
+  /** Releases the snapshots when the query has ended. */
   release(): void {
     this.#state.points.release();
     this.#state.snapshot.release();
@@ -170,7 +175,7 @@ interface MeasurementPlace {
   readonly span: GroupSpan;
 }
 
-/** Fields and tags are read on demand: many measurements are only asked for their names. */
+/** Loads its fields and tags lazily, because often only a measurement's name is needed. */
 class StoredMeasurement implements MeasurementInfo {
   readonly policyId: number;
   readonly measurementId: number;

@@ -1,6 +1,6 @@
 /**
- * Cuts the time of written points where types change, for who reads them all: a SELECT gives a
- * field one type, and leaves out the values of another that do not fit.
+ * Splits the time range of a write where field types change. A SELECT gives each field one type and
+ * omits incompatible values, so a reader that needs all values must query each span separately.
  */
 import type { SelectData, TypeRange } from "../../../influxql/select-data.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
@@ -10,19 +10,19 @@ import { fieldsIn, groupsBetween } from "../../../models/series/catalog/shard-gr
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
-/** Nanoseconds, both included. */
+/** An inclusive time range in nanoseconds. */
 export interface TypeSpan {
   readonly from: bigint;
   readonly to: bigint;
 }
 
-/** Seconds, both included. */
+/** An inclusive time range in seconds. */
 interface Seconds {
   from: number;
   to: number;
 }
 
-/** In the order of time; one where no type changes. */
+/** Returns the spans in time order. There is a single span if no type changes. */
 export function typeSpansOf(
   batches: readonly WriteBatch[],
   { view, catalog }: { readonly view: ReadView; readonly catalog: Catalog },
@@ -48,7 +48,7 @@ export function typeSpansOf(
   });
 }
 
-/** The same data as if there were only points of the span. */
+/** Restricts a data source to the points in the span. */
 export function within(data: SelectData, span: TypeSpan): SelectData {
   const clip = ({ from = span.from, to = span.to }: TypeRange): TypeSpan => ({
     from: from > span.from ? from : span.from,
@@ -80,7 +80,7 @@ function secondsOf({ rows, measurementIds, seconds }: WriteBatch): ReadonlyMap<n
   return spans;
 }
 
-/** Seconds from which on fields have other types than before. */
+/** Yields the times, in seconds, at which the type of some field changes. */
 function* changesIn(
   view: ReadView,
   measurement: Measurement,

@@ -1,4 +1,4 @@
-/** CREATE CONTINUOUS QUERY: its checks, and its row. */
+/** Validates CREATE CONTINUOUS QUERY and stores its definition. */
 import type { CreateContinuousQuery, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
@@ -18,9 +18,9 @@ import { whatNeedsWindows } from "../standing/stream-statement.ts";
 
 export interface ContinuousMaker {
   readonly models: SeriesModels;
-  /** The record of the log that the operation will be in. */
+  /** The index of the log record that will contain this operation. */
   readonly record: number;
-  /** In whose name it runs; absent: as the server. */
+  /** The owner of the new definition. If omitted, it runs as the server. */
   readonly user?: string | undefined;
 }
 
@@ -38,7 +38,8 @@ export function createContinuousQuery(
   const text = printStatement({ ...statement, select });
   const known = models.continuousQueries.get(database.id, name);
   if (known?.text === text) {
-    // A user who creates it again could have dropped it before: so it now belongs to that user.
+    // Repeating the statement transfers ownership, since the user could also have dropped and
+    // recreated the query.
     if (known.user === user) return;
     const content = { ...known, user };
     models.continuousQueries.put(tx, { databaseId: database.id, name, content });
@@ -48,13 +49,17 @@ export function createContinuousQuery(
     throw seriesError("ALREADY_EXISTS", "continuous query already exists");
   }
   if (copies) checkCopy(select, models);
-  // What is written from now on is copied; late points are looked for only once a run was made.
+  // A copying query starts at this record. Other queries check for late points only after their
+  // first run.
   const begin = copies ? { seen: record - 1, copies } : { seen: 0 };
   const content = { text, ran: "", done: "", ...begin, user };
   models.continuousQueries.put(tx, { databaseId: database.id, name, content });
 }
 
-/** Rows are copied as they are written: each by itself, and not to where they are copied from. */
+/**
+ * Checks that a query without GROUP BY time can be evaluated point by point, and does not read its
+ * own results.
+ */
 function checkCopy(select: SelectStatement, { continuousQueries }: SeriesModels): void {
   const needs = whatNeedsWindows(compileSelect(select, 0n));
   if (needs !== undefined) {
@@ -79,7 +84,7 @@ function checkTarget({ into }: SelectStatement, { catalog }: SeriesModels): void
   }
 }
 
-/** The statement with database and policy at every source and target that leaves them out. */
+/** Fills in the default database and policy in every source and target of a statement. */
 function qualifiedSelect(select: SelectStatement, database: SeriesDatabase): SelectStatement {
   const full = <T extends { readonly database: string; readonly policy: string }>(path: T): T => ({
     ...path,

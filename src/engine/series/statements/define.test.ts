@@ -1,4 +1,3 @@
-/** CREATE, ALTER and DROP of what a database has. */
 import { testAnswers } from "../../../../test/support/query-fixture.ts";
 
 const select = "SELECT max(v) INTO t FROM m GROUP BY time(1h)";

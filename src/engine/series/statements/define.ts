@@ -1,4 +1,7 @@
-/** CREATE, ALTER and DROP of databases, policies, continuous queries, subscriptions, bindings. */
+/**
+ * Executes the CREATE, ALTER and DROP statements for databases, policies, continuous queries,
+ * subscriptions and bindings, and ALTER MEASUREMENT.
+ */
 import { maskedUrl } from "../../../base/masked-url.ts";
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { printExpression } from "../../../influxql/print-expression.ts";
@@ -35,7 +38,7 @@ const kinds = [
   "alter measurement",
 ] as const satisfies readonly Statement["kind"][];
 
-/** Statements of this file. */
+/** The kinds of statements that this file executes. */
 export type DefiningKind = (typeof kinds)[number];
 export type Defining = StatementOf<DefiningKind>;
 
@@ -46,13 +49,13 @@ export function isDefining(statement: Statement): statement is Defining {
 }
 
 export interface DefiningPlace extends ContinuousMaker {
-  /** Of the request. */
+  /** The default database of the request. */
   readonly database: string;
-  /** ns since 1970. */
+  /** The current time in Unix nanoseconds. */
   readonly now: bigint;
 }
 
-/** Runs a statement in an operation. */
+/** Executes a statement within a shard operation. */
 export function define(tx: Transaction, statement: Defining, place: DefiningPlace): void {
   const { models, database } = place;
   const { catalog } = models;
@@ -120,7 +123,7 @@ function createDatabase(
   { name, policy }: StatementOf<"create database">,
   { catalog }: SeriesModels,
 ): void {
-  // 1.x has the same words here for an empty name as for a bad one.
+  // InfluxDB 1.x uses the same message for an empty name as for an invalid one.
   if (name === "") throw seriesError("INVALID_ARGUMENT", "invalid name");
   if (policy === undefined) catalog.createDatabase(tx, name);
   else {
@@ -192,7 +195,7 @@ function createBinding(
   if (known !== undefined && known.text !== content.text) {
     throw seriesError("ALREADY_EXISTS", "binding already exists");
   }
-  // As with continuous queries, it belongs to the user who created it last.
+  // Like a continuous query, a binding belongs to the user who created it last.
   if (known !== undefined && known.user === user) return;
   bindings.put(tx, { databaseId: database.id, name: statement.name, content });
 }
@@ -236,7 +239,10 @@ function alterMeasurement(
   }
 }
 
-/** Whether it is an ALTER MEASUREMENT that cannot begin while a change of all points is pending. */
+/**
+ * Returns true for an ALTER MEASUREMENT that must wait until a pending rewrite of the measurement
+ * has finished.
+ */
 export function waitsForChanges(statement: Defining): boolean {
   if (statement.kind !== "alter measurement") return false;
   return ["drop field", "rename value", "rename tag"].includes(statement.change.kind);
@@ -270,7 +276,7 @@ interface Change {
   readonly description: string | undefined;
 }
 
-/** What is not said stays, "" takes away. */
+/** Applies a change of the unit and description. An omitted value is kept, and "" removes it. */
 function describedAs(before: Description, change: Change): Description {
   const unit = change.unit ?? before.unit ?? "";
   const description = change.description ?? before.description ?? "";

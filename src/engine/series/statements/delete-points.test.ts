@@ -1,4 +1,3 @@
-/** Deletes of some points of a series. */
 import { testAnswers } from "../../../../test/support/query-fixture.ts";
 
 const lines = [

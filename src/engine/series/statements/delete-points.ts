@@ -1,6 +1,6 @@
 /**
- * DELETE with a range of time or a condition on fields: points of series that stay. Series that
- * have no points left after it are dropped from the index.
+ * Executes a DELETE with a time range or a field condition, which may delete only some points of a
+ * series. Series that become empty are removed from the index.
  */
 import type { Expression, StatementOf } from "../../../influxql/ast.ts";
 import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
@@ -16,7 +16,7 @@ import { measurementsOf } from "../state/series-state.ts";
 import type { SeriesState } from "../state/series-state.ts";
 import { removeEmptySeries } from "./empty-series.ts";
 
-/** Whether a DELETE leaves some points of its series. */
+/** Returns true if a DELETE selects individual points rather than whole series. */
 export function deletesPoints(
   { condition, sources }: StatementOf<"delete">,
   state: SeriesState,
@@ -34,7 +34,7 @@ export function namesField(condition: Expression, measurement: Measurement): boo
   });
 }
 
-/** Deletes the points; durable when it resolves. */
+/** Deletes the points, and resolves when that is durable. */
 export async function deletePoints(
   { sources, condition }: StatementOf<"delete">,
   state: SeriesState,
@@ -53,21 +53,22 @@ export async function deletePoints(
   }
 }
 
-/** Series that may have points to delete. */
+/** Returns the series that may have points to delete. */
 function seriesToLookAt(
   measurement: Measurement,
   condition: Expression | undefined,
   { models, view }: SeriesState,
 ): SeriesIds {
   const place = { index: models.index, view, measurement };
-  // Written as one expression, the minifier terser makes a syntax error of it.
+  // Keep these as two calls: the minifier terser turns the single-expression form into a syntax
+  // error.
   if (condition !== undefined && namesField(condition, measurement)) {
     return matchSeries(undefined, place);
   }
   return matchSeries(condition, place);
 }
 
-/** The condition on fields; undefined: it has none. */
+/** Returns the condition to evaluate on each point, or undefined if it refers to no field. */
 function whereOf(
   measurement: Measurement,
   condition: Expression,

@@ -1,11 +1,11 @@
 /**
- * Drops a window of a policy with all its points: because it is too old, or for DROP SHARD.
+ * Drops a storage window with all its points, when it expires or for DROP SHARD.
  *
- *   its series that have points nowhere else leave the index, some at a time
- *   ─▶ a measurement without series is removed
- *   ─▶ the window is dropped: its files go
+ *   series with no points in other windows are removed from the index, in batches
+ *   ─▶ measurements without series are removed
+ *   ─▶ the window's files are deleted
  *
- * The window is dropped last: after a crash, running the same steps again does the rest.
+ * The window itself is dropped last, so repeating the steps after a crash completes the work.
  */
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
@@ -24,11 +24,11 @@ export interface DropParts {
 export interface DoomedWindow {
   readonly at: WindowPlace;
   readonly database: SeriesDatabase;
-  /** Whether it is still to be dropped, with its policy as it is now. */
+  /** Returns true if the window must still be dropped under the current policy. */
   readonly isDoomed: (policy: RetentionPolicy) => boolean;
 }
 
-/** Its points must be in blocks. Durable when it resolves. */
+/** Drops a window whose points are all sealed into blocks. Resolves when that is durable. */
 export async function dropWindow(window: DoomedWindow, parts: DropParts): Promise<void> {
   const { shard, models } = parts;
   const { at } = window;
@@ -49,20 +49,20 @@ export async function dropWindow(window: DoomedWindow, parts: DropParts): Promis
       const left = windows.filter(({ startHour }) => startHour !== at.startHour);
       models.catalog.removeEmptyGroups(tx, policy, { gone: at, left });
     }
-    // The window was changed meanwhile: only points of series that are no longer in the index are
-    // dropped.
+    // The window is to be kept after all, so drop only the points of series that were already
+    // removed from the index.
     else models.points.drop(tx, { policyIds, seriesIds: ascendingIds(gone.flat()) });
   });
 }
 
-/** DROP SHARD: the window that SHOW SHARDS has under this number. */
+/** Executes DROP SHARD, which drops the window that SHOW SHARDS lists under this id. */
 export async function dropShard(id: bigint, parts: DropParts): Promise<void> {
   const { models } = parts;
   const shards = shardsOf(models, await models.points.windows());
   const found = shards.find((each) => BigInt(each.id) === id);
   if (found === undefined) return;
   const database = models.catalog.needDatabase(found.database);
-  // Only blocks are searched for series.
+  // Seal first, because dropWindow() finds series only in blocks.
   await models.points.seal();
   const { policyId, startHour } = found;
   await dropWindow({ at: { policyId, startHour }, database, isDoomed: () => true }, parts);
@@ -73,7 +73,7 @@ function isStillDoomed(window: DoomedWindow, parts: DropParts): boolean {
   return policy !== undefined && window.isDoomed(policy);
 }
 
-/** The window's policy as it is now, if it was not dropped. */
+/** Returns the window's current policy, or undefined if the policy was dropped. */
 export function policyNow(
   { at, database }: DoomedWindow,
   parts: DropParts,

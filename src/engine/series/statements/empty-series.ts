@@ -1,19 +1,22 @@
-/** Takes series without points out of the index, and removes a measurement that has none left. */
+/**
+ * Removes series without points from the index, and removes a measurement when its last series is
+ * removed.
+ */
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
-/** Series that one operation looks at. */
+/** The number of series that one operation checks. */
 const SERIES_PER_OPERATION = 256;
 
 export interface DoubtedSeries {
   readonly measurement: Measurement;
   readonly seriesIds: Uint32Array;
-  /** Points in this window do not count, for as long as it is still to be dropped. */
+  /** A window that is being dropped. Its points are ignored as long as isStill() returns true. */
   readonly doomed?: { readonly at: WindowPlace; isStill(): boolean };
 }
 
-/** Resolves with those that it has removed, when that is durable. */
+/** Removes the given series that are empty. Resolves with their ids when that is durable. */
 export async function removeEmptySeries(
   { measurement, seriesIds, doomed }: DoubtedSeries,
   models: SeriesModels,
@@ -32,7 +35,8 @@ export async function removeEmptySeries(
     const part = seriesIds.subarray(at, at + SERIES_PER_OPERATION);
     const asked = { seriesIds: part, policyIds, but: doomed?.at };
     const gone = await points.withEmpty(asked, (tx, empty) => {
-      // The answer may be about other places than those that have the points by now.
+      // Check again if the point store or the policies have changed, because the result may have
+      // missed points.
       if (models.points !== points || String(policiesNow()) !== String(policyIds)) return undefined;
       if (empty.length === 0 || !isWanted()) return [];
       tx.useReserve();

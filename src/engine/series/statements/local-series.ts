@@ -1,4 +1,4 @@
-/** The SeriesSource of db.series() in the process of the database. */
+/** Implements `SeriesSource` for db.series() in an embedded database. */
 import { parseQuery } from "../../../influxql/parse.ts";
 import { interrupted } from "../results/query-registry.ts";
 import type { QueryEvent } from "../results/query-result.ts";
@@ -7,7 +7,7 @@ import type { SeriesSource, SourceQuery } from "./series-api.ts";
 import type { SeriesStreams } from "../standing/series-streams.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 
-/** Rows of a piece. */
+/** The number of rows in one chunk of a result. */
 export const PIECE_ROWS = 1000;
 
 export interface SeriesServices {

@@ -30,7 +30,7 @@ testAnswers("RENAME TAG … VALUE", lines, [
   ["ALTER MEASUREMENT m RENAME TAG h VALUE 'a' TO 'b'", '"error":"tag value not found: h=a"'],
 ]);
 
-test("a change that has only begun is continued from its rows, with the writes since", async () => {
+test("an interrupted change resumes from its stored state, and includes later writes", async () => {
   const many = Array.from({ length: 24_000 }, (_, i) => `m,h=a,k=${i % 2} v=1,w=1 ${i}`);
   const fixture = await openQueryFixture(many.join("\n"));
   const { shard, models, ask, write } = fixture;

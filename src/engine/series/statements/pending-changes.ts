@@ -1,7 +1,7 @@
 /**
- * DROP FIELD and RENAME TAG … VALUE change all points of a measurement. The statement's operation
- * notes the change in the catalog; the work follows in bounded steps, which may be repeated,
- * and is continued after a restart (retention-keeper.ts).
+ * DROP FIELD and RENAME TAG … VALUE rewrite the points of a measurement. The statement records the
+ * change in the catalog. The work follows in bounded, idempotent steps, and resumes after a restart
+ * (retention-keeper.ts).
  *
  *   drop field     hidden at once ─▶ blocks are rewritten ─▶ empty series are removed
  *   rename value   writes go to the new series ─▶ points are copied ─▶ old series are dropped
@@ -23,7 +23,7 @@ import type { SeriesModels } from "../state/series-models.ts";
 import { removeEmptySeries } from "./empty-series.ts";
 import { splitBatch } from "../../../models/series/lines/split-batch.ts";
 
-/** Series that are copied and then dropped together. */
+/** The number of series that are copied and then dropped together. */
 const SERIES_PER_ROUND = 1024;
 
 export interface ChangeParts {
@@ -34,7 +34,10 @@ export interface ChangeParts {
 
 type LongChange = Extract<MeasurementChange, { kind: "drop field" | "rename value" }>;
 
-/** In the statement's operation; no other change may be pending. */
+/**
+ * Records a change as pending, within the statement's operation. No other change of the measurement
+ * may be pending.
+ */
 export function beginChange(
   tx: Transaction,
   { measurement, change }: { readonly measurement: Measurement; readonly change: LongChange },
@@ -61,7 +64,10 @@ export function unfinishedMeasurements({ catalog }: SeriesModels): Measurement[]
 
 const running = new WeakMap<Measurement, Promise<void>>();
 
-/** Does the work of the pending change, or joins it. Durable when it resolves. */
+/**
+ * Performs the pending change, or waits for it if it is already running. Resolves when it is
+ * durable.
+ */
 export function finishChange(measurement: Measurement, parts: ChangeParts): Promise<void> {
   return getOrCreate(running, measurement, () => {
     return new ChangeWork(measurement, parts).run().finally(() => running.delete(measurement));
@@ -82,7 +88,7 @@ class ChangeWork {
     const measurement = this.#measurement;
     const { pending } = measurement;
     if (pending === undefined) return;
-    // Writes that began before the change have not seen it.
+    // Wait for writes that began before the change, because they do not take it into account.
     await Promise.all([shard.tipDurable(), models.spread.directWritesDone()]);
     if (pending.kind === "drop field") await this.#dropValues(pending.fieldIds);
     else await this.#renameValue(pending);
@@ -92,7 +98,10 @@ class ChangeWork {
     });
   }
 
-  /** False: it has been dropped. Throws after a rollback, which may have undone any step. */
+  /**
+   * Returns false if the measurement was dropped. Throws after a rollback, which may have undone
+   * any step.
+   */
   #isThere(): boolean {
     const now = this.#parts.models.catalog.measurementById(this.#id);
     if (now === undefined || now === this.#measurement) return now !== undefined;
@@ -143,7 +152,8 @@ class ChangeWork {
     let left = seriesIds;
     let from = TIME_MIN;
     while (left.length > 0 && isKept()) {
-      // A view for each piece: one that stays open keeps disk space, and slots may move.
+      // Open new snapshots for each piece, because a long-lived snapshot retains disk space and
+      // slots may move.
       const views = await models.points.views(paceOn(clock));
       const owner = views.shardOf(left[0] as number);
       const own = left.filter((id) => views.shardOf(id) === owner);
@@ -154,7 +164,7 @@ class ChangeWork {
       await this.#execute((tx) => {
         if (isKept()) this.#store(tx, piece.batch, names);
       });
-      // The series that the piece ended in stays the first: `from` is about it.
+      // The partly copied series must stay first, because `from` is a position within that series.
       const done = new Set(own.subarray(0, piece.done));
       const next = own[piece.done];
       const others = left.filter((id) => !done.has(id) && id !== next);
@@ -170,7 +180,7 @@ class ChangeWork {
     const targets = new Map<number, number>();
     for (const id of new Set(batch.seriesIds.subarray(0, batch.rows))) {
       const tags = index.binaryTagsOf(tx, this.#id, id);
-      // It has been dropped since it was read.
+      // Skip a series that was dropped after its points were read.
       if (tags === undefined) continue;
       const found = index.look(tx, this.#id, withRenamedValue(tags, names));
       targets.set(id, typeof found === "number" ? found : index.create(tx, found));

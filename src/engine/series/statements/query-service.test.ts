@@ -1,4 +1,3 @@
-/** Statements in order: errors, INTO, kills, warnings. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
@@ -9,7 +8,7 @@ import { UNREAD_MS } from "../results/query-registry.ts";
 import type { QueryEvent } from "../results/query-result.ts";
 import type { QueryService } from "./query-service.ts";
 
-test("run() executes nothing behind a statement that failed", async () => {
+test("run() executes nothing after a failed statement", async () => {
   const { ask } = await openQueryFixture("m v=1 1");
   const answer = await ask("SELECT v FROM m; SHOW TAG KEYS ON x; DROP MEASUREMENT m");
   const errors = [...answer.matchAll(/"error":"([^"]+)"/g)].map(([, error]) => error);
@@ -77,12 +76,12 @@ test("run() shows only visible databases", async () => {
   assert.equal(await ask("SHOW DATABASES", { asker: { ...localAsker, sees: () => false } }), none);
 });
 
-test("EXPLAIN ANALYZE runs the statement and tells what came of it", async () => {
+test("EXPLAIN ANALYZE runs the statement and reports its statistics", async () => {
   const { ask } = await openQueryFixture("m v=1 1");
   assert.match(await ask("EXPLAIN ANALYZE SELECT v FROM m"), /rows: 1/);
 });
 
-/** Takes the first event of a query and no other. */
+/** Reads only the first event of a query. */
 async function leaveUnread(
   queries: QueryService,
   text: string,
@@ -93,7 +92,7 @@ async function leaveUnread(
   return events;
 }
 
-test("a query that nobody reads gives place and memory to others, and tells it", async () => {
+test("an idle query loses its slot and memory to other queries, and reports why", async () => {
   const lines = Array.from({ length: 50 }, (_, i) => `m,host=${i} v=${i} 1`).join("\n");
   const limits = { concurrentMax: 1, memoryBytes: 800_000 };
   const { ask, queries, clock } = await openQueryFixture(lines, undefined, limits);

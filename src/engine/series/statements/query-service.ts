@@ -1,9 +1,9 @@
 /**
- * Runs statements of InfluxQL, one at a time, and returns their results piece by piece.
+ * Runs the InfluxQL statements of a request in order, and streams their results in chunks.
  *
- *   text ─parse─▶ statements ─▶ SELECT: executor over one state of the data ─▶ chunks
+ *   text ─parse─▶ statements ─▶ SELECT: executor over a snapshot of the data ─▶ chunks
  *                           ─▶ SHOW: catalog and index ─▶ tables
- *                           ─▶ the rest: one operation each, durable when it is answered
+ *                           ─▶ others: shard operations, durable before the statement ends
  *
  * A statement that fails returns its error, and the statements after it are not executed.
  */
@@ -57,11 +57,10 @@ import type { StoredSelectData } from "../state/stored-select-data.ts";
 import { finishChange } from "./pending-changes.ts";
 import { unlessAborted } from "../points/shard-views.ts";
 
-/** What a query may take; 0: no limit. The settings say it. */
-/** About what a value of a gathered answer takes, as a row and as text. */
+/** The estimated memory of one value in a buffered response, both in its row and as text. */
 const GATHERED_CELL_BYTES = 64;
 
-/** How long a SHOW works before others have their turn. */
+/** How long a SHOW or DROP statement runs before it yields to the event loop. */
 const TURN_MS = 5;
 
 export type SelectExecutor = (
@@ -78,16 +77,16 @@ export interface QueryServiceOptions {
   readonly write: WriteLines;
   readonly access: ManagedAccess;
   readonly limits: QueryLimits;
-  /** Shared with all other queries. */
+  /** The memory budget that all queries share. */
   readonly memory: QueryMemory;
-  /** What SHOW STATS and SHOW DIAGNOSTICS report. */
+  /** These two functions supply the results of SHOW STATS and SHOW DIAGNOSTICS. */
   readonly stats: () => readonly StatsModule[];
   readonly diagnostics: () => readonly StatsModule[];
-  /** RUN CONTINUOUS QUERY. */
+  /** Executes RUN CONTINUOUS QUERY. */
   readonly runContinuous?: (statement: StatementOf<"run continuous query">) => Promise<void>;
-  /** In whose name background work runs; absent: as the server. */
+  /** Supplies the owners and the status of background tasks for SHOW statements. */
   readonly work?: StandingWork;
-  /** Called after a statement made, changed or dropped something of this kind. */
+  /** Called with the statement's kind after a definition was created, changed or dropped. */
   readonly onDefined?: (kind: DefiningKind) => void;
 }
 
@@ -95,19 +94,21 @@ export interface QueryRequest {
   readonly statements: readonly Statement[];
   /** The text as it was sent, for SHOW QUERIES. */
   readonly text: string;
-  /** "": none was given. */
+  /** The default database, or "" if none was given. */
   readonly database: string;
-  /** Policy of sources that name none; "": the default one. */
+  /** The retention policy of sources that name none, or "" for the default policy. */
   readonly policy: string;
-  /** Sent with GET: statements that change something add a warning. */
+  /** Whether the request was sent with GET. Statements that change data then add a warning. */
   readonly isReadOnly: boolean;
-  /** Rows of a piece. */
+  /** The number of rows in one chunk of the result. */
   readonly chunkRows: number;
-  /** Whether the answer is gathered before it is sent: then its rows count as held. */
+  /**
+   * Whether the whole response is buffered before it is sent. Its rows then count as query memory.
+   */
   readonly isGathered?: boolean;
-  /** Aborted when the client has gone. */
+  /** A signal that is aborted when the client disconnects. */
   readonly signal?: CancelSignal;
-  /** Absent: this process. */
+  /** The caller. It defaults to this process, which has all permissions. */
   readonly asker?: QueryAsker;
 }
 
@@ -127,13 +128,16 @@ export class QueryService {
     options.memory.onFull(() => this.registry.endUnread());
   }
 
-  /** For the statements that begin from now on. */
+  /** Changes the limits for statements that start later. */
   changeLimits(limits: QueryLimits): void {
     this.#limits = limits;
     this.registry.limits = limits;
   }
 
-  /** Runs the statements. Throws if too many queries run; everything else is in the events. */
+  /**
+   * Runs the statements. Throws only if too many queries are running; all other errors are reported
+   * as events.
+   */
   async *run(request: QueryRequest): AsyncGenerator<QueryEvent, void, undefined> {
     const { statements, database, signal, asker = localAsker } = request;
     const info = {
@@ -158,7 +162,7 @@ export class QueryService {
         yield next.value;
         started.goesOn();
         if (!started.query.signal.aborted) continue;
-        // It was dropped while it waited.
+        // The query was aborted while it waited for its client.
         const { kind, statementId } = next.value;
         const failed = kind === "end" ? statementId + 1 : statementId;
         yield* droppedEnds(request, failed, toldError(started.query.signal.reason));
@@ -204,7 +208,7 @@ export class QueryService {
         error = toldError(thrown);
         hasFailed = true;
       }
-      // Hints are for answers without rows; with an error there are no warnings.
+      // Hints are sent only if the result is empty, and warnings only if the statement succeeded.
       const told = messages.filter(({ level }) => (level === "info" ? isEmpty : !error));
       yield { kind: "end", statementId, messages: told, error: undefined, ...error };
     }
@@ -215,7 +219,10 @@ export class QueryService {
     this.registry.killAll();
   }
 
-  /** Not a generator itself: each level of generators costs several promises per chunk. */
+  /**
+   * Dispatches a statement. This is not itself a generator, because each level of generators costs
+   * several promises per chunk.
+   */
   #answer(statement: Statement, run: StatementRun): AsyncIterable<ResultSeries> {
     run.query.signal.throwIfAborted();
     if (statement.kind !== "select") return this.#command(statement, run);
@@ -268,7 +275,10 @@ export class QueryService {
     yield* this.#show(statement, run);
   }
 
-  /** If the query is ended, the work on the measurement continues without it. */
+  /**
+   * Waits for the measurement's pending change. If the query is aborted, the change continues in
+   * the background.
+   */
   async #finishChange(statement: Defining, { request, query }: StatementRun): Promise<void> {
     if (statement.kind !== "alter measurement") return;
     const { catalog } = this.#options.models;
@@ -278,7 +288,7 @@ export class QueryService {
     await unlessAborted(finishChange(measurement, this.#options), query.signal);
   }
 
-  /** Runs steps through, with turns for others in between; throws when it is to end. */
+  /** Runs steps to completion, yielding after each time slice. Throws if the query is aborted. */
   async #inTurns<T>(steps: Steps<T>, { query, pause }: StatementRun): Promise<T> {
     const { clock } = this.#options;
     for (let since = clock.monotonic(); ;) {
@@ -346,7 +356,7 @@ export class QueryService {
     yield writtenTable(count);
   }
 
-  /** Fails after more than `rowsMax` rows; 0: no limit. */
+  /** Yields the result of a SELECT. Fails after more than `rowsMax` rows, unless that is 0. */
   async *#chunks(
     statement: SelectStatement,
     run: StatementRun,
@@ -403,7 +413,10 @@ export class QueryService {
     return { seriesMax, pointsMax, bucketsMax, heldMax, chunkRows };
   }
 
-  /** The statement is accepted, since data may come later; where there is some, it is a mistake. */
+  /**
+   * Warns about unknown names in continuous queries. They are not errors, because their data may be
+   * written later.
+   */
   #warnOfNames(statement: Defining, run: StatementRun): void {
     const { shard, models } = this.#options;
     const data = storedData({ shard, models, tags: this.#tags });
@@ -487,13 +500,16 @@ interface StatementRun {
   readonly request: QueryRequest;
   readonly query: RunningQuery;
   readonly memory: HeldMemory;
-  /** Gives other work a turn. */
+  /** Yields to the event loop until the query's next time slice. */
   readonly pause: () => Promise<void>;
   readonly statementId: number;
   readonly messages: Message[];
 }
 
-/** Whether 1.x warns of the statement in a request that should only read: not of DELETE. */
+/**
+ * Returns true if InfluxDB 1.x warns about the statement in a read-only request. It does not warn
+ * about DELETE.
+ */
 function changesSomething(statement: Statement): boolean {
   if (statement.kind === "select") return statement.into !== undefined;
   return /^(?:create|alter|drop|grant|revoke|set|run) ?/.test(statement.kind);
@@ -505,7 +521,10 @@ function deprecation(statement: Statement): string {
   return `deprecated use of '${text}' ${advice}`;
 }
 
-/** The message when a query ended in the middle of a statement. */
+/**
+ * Yields the end events of an aborted query: the error for statement `failed`, and "not executed"
+ * for later statements.
+ */
 function* droppedEnds(
   { statements }: QueryRequest,
   failed: number,
@@ -517,7 +536,9 @@ function* droppedEnds(
   }
 }
 
-/** The message of an error for the user; internal errors are shown without their cause. */
+/**
+ * Returns the message and code to show to the client. The details of internal errors are hidden.
+ */
 function toldError(thrown: unknown): { readonly error: string; readonly code: ErrorCode } {
   const { kind, code, message } = toCronosError(thrown);
   return { error: kind === "internal" ? "internal error" : message, code };

@@ -1,4 +1,3 @@
-/** Deletes of series and measurements. */
 import { testAnswers } from "../../../../test/support/query-fixture.ts";
 
 const lines = ["m,h=a v=1 1", "m,h=b v=2 1", "n,h=a v=3 1", "o v=4 1"].join("\n");

@@ -1,6 +1,6 @@
 /**
- * DROP SERIES, DROP MEASUREMENT, and DELETE where it takes whole series: what takes points away at
- * once. DELETE of some points of a series is in delete-points.ts.
+ * Executes the statements that remove whole series: DROP SERIES, DROP MEASUREMENT, and DELETE with
+ * only tag conditions. delete-points.ts handles other DELETE statements.
  */
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { Expression, Statement, StatementOf } from "../../../influxql/ast.ts";
@@ -19,7 +19,7 @@ import type { SeriesState } from "../state/series-state.ts";
 import type { Steps } from "../state/steps.ts";
 import { namesField } from "./delete-points.ts";
 
-/** Series that one operation takes out of the index. */
+/** The number of series that one operation removes from the index. */
 const SERIES_PER_OPERATION = 4096;
 
 type RemovingKind = "delete" | "drop series" | "drop measurement";
@@ -30,16 +30,16 @@ export function isRemoving(statement: Statement): statement is Removing {
   return kind === "delete" || kind === "drop series" || kind === "drop measurement";
 }
 
-/** What a statement that may take long goes by. */
+/** The shard, cancellation and scheduling that a long removal needs. */
 export interface RemoveContext {
   readonly shard: Shard;
-  /** Ends it. */
+  /** The signal that aborts the statement. */
   readonly signal: CancelSignal;
-  /** Runs steps, and lets others have their turns. */
+  /** Runs steps to completion, yielding to the event loop in between. */
   readonly run: <T>(steps: Steps<T>) => Promise<T>;
 }
 
-/** Runs a statement; durable when it resolves. */
+/** Executes a statement, and resolves when it is durable. */
 export async function remove(
   statement: Removing,
   state: SeriesState,
@@ -60,7 +60,7 @@ export async function remove(
     const message = "DROP SERIES doesn't support time in WHERE clause";
     throw seriesError("INVALID_ARGUMENT", message);
   }
-  // Rejects what is no condition even where there is nothing to remove.
+  // Validate the condition even if there is nothing to remove.
   splitCondition(condition, { now: state.now, zone: undefined });
   const measurements = measurementsOf(state, database, sources);
   for (const measurement of measurements) refuseFields(condition, measurement);
@@ -70,7 +70,10 @@ export async function remove(
   }
 }
 
-/** The snapshot is released before anything is removed, which may take long. */
+/**
+ * Finds the matching series in a snapshot, which is released before the possibly long removal
+ * begins.
+ */
 async function seriesToRemove(
   condition: Expression | undefined,
   measurement: Measurement,
@@ -89,7 +92,9 @@ interface Place {
   readonly database: SeriesDatabase;
 }
 
-/** Many are taken out of the index in several operations; their points go with the first. */
+/**
+ * Removes series from the index in batches. The first operation drops the points of all of them.
+ */
 async function removeSeries(
   seriesIds: SeriesIds,
   { measurement, database }: Place,
@@ -117,7 +122,7 @@ async function removeSeries(
     });
     if (isOver) return;
   }
-  // Points may have come for those that were still there.
+  // Drop the points again, because series in later batches may have received new points meanwhile.
   if (length <= SERIES_PER_OPERATION) return;
   await shard.execute((tx) => {
     tx.useReserve();
@@ -125,7 +130,7 @@ async function removeSeries(
   });
 }
 
-/** As 1.x words it; its number is that of a shard. */
+/** Rejects a condition on fields with the message of InfluxDB 1.x, which begins with a shard id. */
 function refuseFields(condition: Expression | undefined, measurement: Measurement): void {
   if (condition === undefined || !namesField(condition, measurement)) return;
   const message = "shard 1: fields not supported in WHERE clause during deletion";

@@ -16,7 +16,7 @@ test("renameDatabase() keeps points, policies and queries under the new name", a
   assert.doesNotMatch(queries, /db\./);
 });
 
-test("renameDatabase() refuses names that are there and databases that are not", async () => {
+test("renameDatabase() rejects a name that is in use and an unknown database", async () => {
   const { ask } = await openQueryFixture();
   await ask("CREATE DATABASE two");
   assert.match(await ask("ALTER DATABASE db RENAME TO two"), /database already exists: two/);

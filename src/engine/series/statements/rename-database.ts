@@ -1,10 +1,13 @@
-/** ALTER DATABASE … RENAME TO: all is stored by the id of the database, except definitions. */
+/**
+ * Executes ALTER DATABASE … RENAME TO. Data is stored by database id, so only the catalog and the
+ * texts of definitions change.
+ */
 import type { StatementOf } from "../../../influxql/ast.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { renameInDefinitions } from "./rename-in-definitions.ts";
 
-/** Throws if there is no such database, or the new name is one already. */
+/** Throws if the database does not exist, or if the new name is in use. */
 export function renameDatabase(
   tx: Transaction,
   { name, newName }: StatementOf<"alter database">,

@@ -1,9 +1,9 @@
-/** Continuous queries and bindings go on with a measurement that has a new name. */
+/** Tests that continuous queries and bindings follow a renamed measurement. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
 
-test("renaming a measurement updates what reads it and what writes it", async () => {
+test("renaming a measurement updates the definitions that read or write it", async () => {
   const db = await openSeriesEngine();
   const define = async (name: string, select: string): Promise<void> => {
     await db.ask(`CREATE CONTINUOUS QUERY ${name} ON db BEGIN ${select} END`);
@@ -29,7 +29,7 @@ test("renaming a measurement updates what reads it and what writes it", async ()
   await db.engine.close();
 });
 
-test("renaming a field or tag names the continuous queries that miss it", async () => {
+test("renaming a field or tag warns about the continuous queries that use it", async () => {
   const db = await openSeriesEngine();
   await db.write("cpu,host=a v=1,w=1 1");
   for (const field of ["v", "w", "x"]) {

@@ -1,6 +1,6 @@
 /**
- * Continuous queries and bindings are stored as texts, which contain names of databases and
- * measurements. The operation that renames one also rewrites them.
+ * Rewrites the stored statements of continuous queries and bindings when a database or measurement
+ * that they name is renamed.
  */
 import type { SelectStatement, Source } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
@@ -8,7 +8,7 @@ import { printStatement } from "../../../influxql/print-statement.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
-/** A measurement; `name` is "" where only the database is named. */
+/** The qualified name of a measurement. `name` is "" for a reference to a database alone. */
 interface Place {
   readonly database: string;
   readonly name: string;
@@ -56,7 +56,8 @@ function renamedSelect(select: SelectStatement, rename: Rename): SelectStatement
   const sources = select.sources.map((source) => renamedSource(source, rename));
   if (into === undefined) return { ...select, sources };
   const target = rename(into);
-  // INTO means.[host] writes into other measurements, whose names begin like this.
+  // Keep the name in a target such as INTO means.[host], where it is only a prefix of other
+  // measurements.
   const name = into.splitBy === undefined ? target.name : into.name;
   return { ...select, into: { ...into, database: target.database, name }, sources };
 }
@@ -74,7 +75,10 @@ function renamedSource(source: Source, rename: Rename): Source {
   }
 }
 
-/** Fields of a join are named by their measurement, unless it has an alias. */
+/**
+ * Renames one side of a join. The old name becomes its alias, because the join's fields are
+ * qualified with that name.
+ */
 function renamedSide(side: Source, rename: Rename): Source {
   const renamed = renamedSource(side, rename);
   if (side.kind !== "measurement" || renamed.kind !== "measurement") return renamed;

@@ -10,11 +10,11 @@ interface Kept extends QueryFixture {
   readonly keeper: RetentionKeeper;
   /** Moves the clock and waits for the checks that fell due. */
   pass(ms: number): Promise<void>;
-  /** SHOW SERIES, SHOW MEASUREMENTS, and how many shards there are. */
+  /** Returns the results of SHOW SERIES and SHOW MEASUREMENTS, and the number of shards. */
   known(): Promise<string>;
 }
 
-/** A default policy of two hours, in windows of one. */
+/** Creates a default policy that keeps two hours, in one-hour windows. */
 async function openKept(): Promise<Kept> {
   const fixture = await openQueryFixture();
   const { shard, clock, models, ask } = fixture;
@@ -41,7 +41,7 @@ test("RetentionKeeper drops windows that expired, and series without points", as
   await clock.advance(HOUR_MS);
   await write(`m,host=b v=2 ${at(1)}\n`);
   assert.match(await known(), /m,host=a.*m,host=b.*"n".* 2$/);
-  // The first window ends in an hour of ours at most, and is kept for two.
+  // The first window ends within an hour, and is then kept for two more hours.
   await pass(HOUR_MS);
   assert.match(await known(), / 2$/);
   await pass(HOUR_MS + RETENTION_CHECK_MS);
@@ -88,14 +88,14 @@ test("RetentionKeeper keeps what a shorter policy would delete for a day", async
   const told = await ask("SHOW RETENTION POLICIES");
   assert.match(told, warning);
   assert.match(await known(), / 1$/);
-  // The statement that the warning has.
+  // Run the statement that the warning suggests.
   await ask(/run (ALTER [^"]*)/.exec(told)?.[1] ?? "");
   assert.doesNotMatch(await ask("SHOW RETENTION POLICIES"), /warning/);
   await pass(10 * HOUR_MS);
   assert.match(await known(), / 1$/);
   await ask(shorten);
   await pass(23 * HOUR_MS);
-  // Saying it again does not begin the day anew.
+  // Repeating the statement does not restart the grace period.
   await ask(shorten);
   await pass(HOUR_MS);
   assert.match(await known(), / 0$/);

@@ -1,9 +1,9 @@
 /**
- * Applies retention policies: drops a window (drop-window.ts) when every point in it is older than
- * its policy allows, with a grace when that was shortened (retention-grace.ts). Only whole windows
- * are dropped, so a point may stay longer than its policy says, by up to the length of a window.
+ * Enforces retention policies. A window is dropped (drop-window.ts) when all its points have
+ * expired, after a grace period if the policy was shortened (retention-grace.ts). Only whole
+ * windows are dropped, so a point may outlive its policy by up to the length of a window.
  *
- * It also continues interrupted changes of measurements (pending-changes.ts).
+ * This service also resumes interrupted changes of measurements (pending-changes.ts).
  */
 import { toCronosError } from "../../../base/errors.ts";
 import { expiryOf } from "../../../models/series/catalog/retention-grace.ts";
@@ -17,7 +17,9 @@ import type { DoomedWindow } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { finishChange, unfinishedMeasurements } from "./pending-changes.ts";
 
-/** Between two checks, and from the start or a changed policy to the next one. */
+/**
+ * The interval between checks. After startup or a policy change, the shorter delay below applies.
+ */
 export const RETENTION_CHECK_MS = 30 * 60_000;
 export const RETENTION_SOON_MS = 1000;
 
@@ -34,18 +36,18 @@ export class RetentionKeeper {
   readonly #queue = new InOrder();
   #isClosed = false;
 
-  /** Begins to keep them. */
+  /** Schedules the first check. */
   constructor(options: RetentionKeeperOptions) {
     this.#options = options;
     this.#arm(RETENTION_SOON_MS);
   }
 
-  /** A policy was made or changed: checks soon. */
+  /** Schedules an early check. Must be called when a policy is created or changed. */
   changed(): void {
     this.#arm(RETENTION_SOON_MS);
   }
 
-  /** Drops what is expired now; resolves when that is durable. */
+  /** Drops all expired windows, and resolves when that is durable. */
   check(): Promise<void> {
     return this.#queue.run(() => this.#check());
   }
@@ -76,7 +78,7 @@ export class RetentionKeeper {
     });
   }
 
-  /** Whether any policy lets points go: without one there is nothing to wake for. */
+  /** Returns true if any policy has a finite duration. Otherwise no timer is needed. */
   #hasLimits(): boolean {
     const { databases } = this.#options.models.catalog;
     return databases.some(({ policies }) => policies.some(({ duration }) => duration > 0n));
@@ -84,7 +86,7 @@ export class RetentionKeeper {
 
   async #check(): Promise<void> {
     const expired = await this.#expired();
-    // Only blocks are searched for series.
+    // Seal first, because dropWindow() finds series only in blocks.
     if (expired.length > 0) await this.#options.models.points.seal();
     for (const each of expired) {
       if (this.#isClosed) return;
@@ -93,7 +95,10 @@ export class RetentionKeeper {
     }
   }
 
-  /** Not awaited by close(): the work may take long, and ends with the shard. */
+  /**
+   * Resumes pending measurement changes. close() does not wait for them, because they may take long
+   * and stop with the shard.
+   */
   #continueChanges(): void {
     for (const measurement of unfinishedMeasurements(this.#options.models)) {
       finishChange(measurement, this.#options).catch((error: unknown) => {
@@ -105,8 +110,8 @@ export class RetentionKeeper {
   }
 
   /**
-   * Before the first point goes. Continuous queries must know of it even when the policy is made
-   * longer afterwards: they would compute a total again from the rest of its points.
+   * Records the retention cutoff before any point is deleted. Without it, extending the policy
+   * later would let continuous queries recompute totals from incomplete data.
    */
   #noteCut(window: DoomedWindow): Promise<void> {
     const { shard, models } = this.#options;

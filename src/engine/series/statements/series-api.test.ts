@@ -19,7 +19,7 @@ test("linesOfPoints escapes names and values", () => {
   ]);
 });
 
-test("linesOfPoints refuses what no line can say", () => {
+test("linesOfPoints rejects points that line protocol cannot represent", () => {
   const refused = [
     { measurement: "", fields: { f: 1 } },
     { measurement: "m", fields: {} },
@@ -79,7 +79,7 @@ test("SeriesApi.query gives the series of all statements as objects", async (t) 
   assert.deepEqual(found?.rows, [{ time: 1.5, s: "x" }]);
 });
 
-test("SeriesApi tells in the words of InfluxQL which statement failed", async (t) => {
+test("SeriesApi reports which statement failed, with InfluxQL's message", async (t) => {
   const { series } = await openSeries(t);
   await assert.rejects(series.query("SELEC v"), {
     code: "INVALID_ARGUMENT",
@@ -117,7 +117,7 @@ test("SeriesApi.rows ends its query with the loop, and with its signal", async (
   await assert.rejects(series.query("SELECT v FROM m", { signal: stop.signal }), interrupted);
 });
 
-test("SeriesApi.stream gives what is written, and goes on from a token", async (t) => {
+test("SeriesApi.stream returns new writes, and resumes from a token", async (t) => {
   const { series } = await openSeries(t);
   await series.write("m,t=a v=1 1000000");
   const stream = await series.stream<{ time: number; v: number }>("SELECT v FROM m GROUP BY t");
@@ -137,7 +137,7 @@ test("SeriesApi.stream gives what is written, and goes on from a token", async (
   assert.equal((await waiting).done, true);
 });
 
-test("SeriesApi.createDatabase makes it once, whatever its name", async (t) => {
+test("SeriesApi.createDatabase is idempotent, and accepts any name", async (t) => {
   const { db } = await openSeries(t);
   const series = db.series('a "b" c');
   await series.createDatabase();

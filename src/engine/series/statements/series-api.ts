@@ -1,6 +1,6 @@
 /**
- * Time series for users of the library: db.series("metrics").write(…), query(), stream(), and in
- * db.transact(). The same in one process and over the network: what differs is the SeriesSource.
+ * The library's time-series interface: db.series() and its counterpart in db.transact(). Embedded
+ * and remote databases share this code, and differ only in their `SeriesSource`.
  */
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -19,7 +19,7 @@ import type { SeriesWriteService, WriteLines } from "../results/write-service.ts
 
 /** How points are written. */
 export interface SeriesWriteOptions {
-  /** Name of the retention policy; absent: the default one. */
+  /** The name of the retention policy. If omitted, the default policy is used. */
   readonly policy?: string;
   /** Unit of the timestamps in line protocol: n, u, ms, s, m or h. Default: n. */
   readonly precision?: string;
@@ -94,8 +94,8 @@ export interface SeriesApi {
     options?: SeriesRunOptions,
   ): Promise<readonly SeriesResult<Row>[]>;
   /**
-   * As query(), but returns the rows of all series one by one while they are read. Breaking out of
-   * the loop ends the query.
+   * Like query(), but returns the rows of all series one by one while they are read. Breaking out
+   * of the loop ends the query.
    */
   rows<Row = SeriesRow>(
     text: string,
@@ -116,7 +116,7 @@ export interface SeriesApi {
   readonly keys: SeriesKeysApi;
 }
 
-/** API keys of one database. All reject with NOT_FOUND for an unknown database. */
+/** The API keys of one database. All methods reject with NOT_FOUND for an unknown database. */
 export interface SeriesKeysApi {
   /**
    * Creates an API key and resolves with its secret, which cannot be retrieved later. Rejects with
@@ -125,13 +125,19 @@ export interface SeriesKeysApi {
   create(key: Omit<NewApiKey, "database">): Promise<string>;
   /** Lists the API keys in order of creation, without their secrets. */
   list(): Promise<readonly ApiKeyInfo[]>;
-  /** Revokes an API key, effective from the next request. NOT_FOUND for an unknown name. */
+  /**
+   * Revokes an API key, effective from the next request. Rejects with NOT_FOUND for an unknown
+   * name.
+   */
   revoke(name: string): Promise<void>;
 }
 
 /** A time series database in a transaction. */
 export interface SeriesScope {
-  /** Writes points. Throws NOT_FOUND, and INVALID_ARGUMENT when one cannot be stored. */
+  /**
+   * Writes points. Throws NOT_FOUND for an unknown database or policy, and INVALID_ARGUMENT if a
+   * point cannot be stored.
+   */
   write(input: SeriesInput, options?: SeriesWriteOptions): void;
 }
 
@@ -142,7 +148,7 @@ export interface SourceQuery {
   readonly text: string;
   readonly params: Readonly<Record<string, SeriesParameter>>;
   readonly database: string;
-  /** "": the default one. */
+  /** The retention policy, or "" for the default policy. */
   readonly policy: string;
 }
 
@@ -152,12 +158,15 @@ export type SourceItem =
   | { readonly kind: "rows"; readonly chunk: ResultSeries; readonly token: string }
   | { readonly kind: "gap"; readonly token: string };
 
-/** The implementation: the services of this process, or those of a server. */
+/** The backend of `SeriesApi`: either this process's services or a connection to a server. */
 export interface SeriesSource {
-  /** A promise: the lines are being made, and belong to the write already. */
+  /**
+   * Writes lines. If they are still being encoded, `request` is a promise, and the write already
+   * counts as started.
+   */
   write(request: WriteLines | Promise<WriteLines>): Promise<WriteOutcome>;
   query(request: SourceQuery, signal?: AbortSignal): AsyncIterable<QueryEvent>;
-  /** Resolves when the stream sees what is written. */
+  /** Resolves when the stream is open and will see all later writes. */
   stream(request: SourceStream): Promise<AsyncIterableIterator<SourceItem, undefined>>;
 }
 
@@ -199,10 +208,13 @@ export function seriesApi(source: SeriesSource, database: string): SeriesApi {
   };
 }
 
-/** Runs one statement and resolves with the rows of what it gives. */
+/** Runs one statement and resolves with its result rows. */
 type RunStatement = (statement: Statement) => Promise<readonly SeriesRow[]>;
 
-/** As statements: they are the same here and over the network, and need the same rights. */
+/**
+ * Implements API keys with InfluxQL statements, so that local and remote calls have the same
+ * behaviour and permissions.
+ */
 function keysApi(run: RunStatement, database: string): SeriesKeysApi {
   return {
     create: async ({ name, access, pattern: source }) => {

@@ -1,4 +1,3 @@
-/** CREATE USER, GRANT and so on. */
 import { testAnswers } from "../../../../test/support/query-fixture.ts";
 
 const grants = (privilege: string): string =>

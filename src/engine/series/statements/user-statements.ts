@@ -1,4 +1,4 @@
-/** Statements about users, grants and API keys. */
+/** Executes the statements for users, grants and API keys. */
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
@@ -25,7 +25,7 @@ const kinds = [
   "show api keys",
 ] as const satisfies readonly Statement["kind"][];
 
-/** Statements of this file. */
+/** The statements that this file executes. */
 export type Managing = StatementOf<(typeof kinds)[number]>;
 
 const managingKinds: ReadonlySet<Statement["kind"]> = new Set(kinds);
@@ -37,7 +37,7 @@ export function isManaging(statement: Statement): statement is Managing {
 export interface ManagedAccess {
   readonly users: SeriesUsers;
   readonly keys: SeriesKeys;
-  /** Absent: changes are not noted. */
+  /** The audit log. If omitted, changes are not audited. */
   readonly changes?: ChangeLog;
 }
 
@@ -53,7 +53,7 @@ const operations: Partial<Readonly<Record<Managing["kind"], string>>> = {
   "drop api key": "dropped the API key",
 };
 
-/** Notes who has run a statement that changes something. Printed statements have no passwords. */
+/** Records a change and its author in the audit log. printStatement() redacts passwords. */
 export async function noteManaged(
   statement: Managing,
   { changes }: ManagedAccess,
@@ -66,8 +66,8 @@ export async function noteManaged(
 }
 
 /**
- * Runs a statement; resolves with its result once it is durable. `database`: of the request, for
- * SHOW API KEYS that names none.
+ * Executes a statement, and resolves with its result when it is durable. `database` is the default
+ * for SHOW API KEYS.
  */
 export async function manageAccess(
   statement: Managing,

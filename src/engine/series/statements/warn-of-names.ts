@@ -1,6 +1,6 @@
 /**
- * Warnings about continuous queries that cannot run, or name fields or tags that there are not:
- * when one is created, and when a field or tag is renamed or dropped that others use.
+ * Warns about continuous queries that cannot run or that refer to unknown fields or tags. The check
+ * runs when a query is created, and when a field or tag is renamed or dropped.
  */
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
@@ -9,13 +9,13 @@ import { warnOfMistakes } from "../../../influxql/warn-of-mistakes.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import type { Defining } from "./define.ts";
 
-/** Whether a statement may have such warnings. */
+/** Returns true if the statement creates a continuous query, or renames or drops a field or tag. */
 export function concernsNames(statement: Defining): boolean {
   if (statement.kind === "create continuous query") return true;
   return statement.kind === "alter measurement" && renamedFrom(statement) !== undefined;
 }
 
-/** `context`: after the statement. */
+/** Returns the warnings for a statement. `context` must reflect the state after the statement. */
 export function warnOfNames(
   statement: Defining,
   { continuousQueries }: SeriesModels,
