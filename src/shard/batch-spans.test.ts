@@ -13,7 +13,7 @@ function write(shard: Shard): Promise<void> {
 }
 
 for (const groupCommit of [true, false]) {
-  test(`each request of a record shows its append and sync; grouped: ${groupCommit}`, async (t) => {
+  test(`each request in a record gets append and sync spans; grouped: ${groupCommit}`, async (t) => {
     const spans = new RecordedSpans(t);
     const { shard } = await openTestShard({ groupCommit });
     const names = ["a", "b", "c"];
@@ -35,7 +35,7 @@ for (const groupCommit of [true, false]) {
   });
 }
 
-test("a record that is lost is an error of all who wait for it", async (t) => {
+test("a lost record is an error in the trace of every request that waits for it", async (t) => {
   const spans = new RecordedSpans(t);
   const { shard, log } = await openTestShard();
   log.failNext(new CronosError("IO", "Disk is gone"));
@@ -44,7 +44,7 @@ test("a record that is lost is an error of all who wait for it", async (t) => {
   assert.deepEqual(spans.children(request).map(failureOf), ["IO"]);
 });
 
-test("a span shows each record once, and not more than a limit", async (t) => {
+test("a span gets one child span per record, up to a limit", async (t) => {
   const spans = new RecordedSpans(t);
   const { shard } = await openTestShard();
   const twice = await spans.around("a", () => Promise.all([write(shard), write(shard)]));
@@ -55,7 +55,7 @@ test("a span shows each record once, and not more than a limit", async (t) => {
   assert.equal(spans.children(stream).length, APPENDS_SHOWN_MAX);
 });
 
-test("what follows a record is no part of the request that wrote it", async (t) => {
+test("work that follows a commit is not traced as part of the request that wrote it", async (t) => {
   const spans = new RecordedSpans(t);
   const { shard } = await openTestShard({ groupCommit: false });
   const seen: unknown[] = [];

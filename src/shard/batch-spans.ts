@@ -1,6 +1,7 @@
 /**
- * What a record shows in the traces of those who wait for it. One record serves many requests, so
- * each of them gets spans of its own, made when the outcome is known:
+ * Adds the append and the sync of a log record to the traces of the requests that wait for the
+ * record. One record serves many requests, so each request gets its own spans, which are created
+ * when the outcome is known:
  *
  *   request      ├─────────────────────────────────────┤
  *   log append       ├─ the batch is open, or queued ─────────┤
@@ -9,10 +10,15 @@
 import { continuing } from "../ports/trace-context.ts";
 import { endSpan, spanTime, startSpan } from "../ports/tracing.ts";
 
-/** Records that are shown below one span: a stream may write for days. */
+/**
+ * The maximum number of append spans under one parent span. A streaming request may write for days.
+ */
 export const APPENDS_SHOWN_MAX = 100;
 
-/** A span. The package's declarations reach this file, and its users need not have the API's. */
+/**
+ * The part of an OpenTelemetry span that is used here. It is declared locally because the package's
+ * type declarations include this file, and users may not have OpenTelemetry's types installed.
+ */
 export interface WaitingSpan {
   spanContext(): { readonly traceId: string; readonly spanId: string; readonly traceFlags: number };
 }
@@ -20,7 +26,7 @@ export interface WaitingSpan {
 const appendsShown = new WeakMap<WaitingSpan, number>();
 
 export class BatchSpans {
-  /** Since when each of them waits. */
+  /** The time at which each span started waiting. */
   readonly #waiting = new Map<WaitingSpan, number>();
   #sync: { readonly start: number; readonly end: number } | undefined;
 
@@ -31,20 +37,20 @@ export class BatchSpans {
     this.#waiting.set(span, spanTime());
   }
 
-  /** A sync that covers the record has just ended. */
+  /** Records that a sync which covers the record has just finished. */
   synced(durationMs: number): void {
     const end = spanTime();
     this.#sync ??= { start: end - durationMs, end };
   }
 
-  /** The record is durable, or with `errorType` lost. */
+  /** Emits the spans once the record is durable or lost. `errorType` is set if it was lost. */
   end(attributes: Readonly<Record<string, number | undefined>>, errorType?: string): void {
     const sync = this.#sync;
     const now = spanTime();
     for (const [waiting, startTime] of this.#waiting) {
       const append = startSpan("log append", { startTime, attributes }, below(waiting));
       if (sync !== undefined) {
-        // Who only read the record's rows may have come during the sync.
+        // A request that only read the record's rows may have started waiting during the sync.
         const options = { startTime: Math.min(Math.max(sync.start, startTime), sync.end) };
         endSpan(startSpan("log sync", options, below(append)), undefined, sync.end);
       }

@@ -1,9 +1,9 @@
 /**
- * A batch: the operations that will become one record, from the first of them until the record is
- * durable or lost.
+ * A batch collects the operations that will become one log record. It exists from its first
+ * operation until the record is durable or lost.
  *
- *   open ──seal──▶ sealed ──append resolves, after those before it──▶ durable
- *     └──────────────┴─────append rejects, of it or one before it───▶ lost
+ *   open ──seal──▶ sealed ──its append and all earlier ones succeed──▶ durable
+ *     └──────────────┴──────its append or an earlier one fails───────▶ lost
  */
 import type { CronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
@@ -11,20 +11,23 @@ import type { MutationArena } from "../log/mutation-arena.ts";
 import type { TipMark } from "../store/store.ts";
 import type { BatchSpans } from "./batch-spans.ts";
 
-/** What a sealed batch gets. */
+/** The log position and the time that a batch is assigned when it is sealed. */
 export interface Seal {
   readonly index: LogIndex;
   readonly time: number;
-  /** The tip with this batch as its newest. */
+  /** The state of the store directly after this batch. */
   readonly mark: TipMark;
 }
 
-/** What somebody who saw or wrote something waits for. */
+/** Writes that may not be durable yet. A caller that made or read them waits for the outcome. */
 export interface Pending {
   readonly state: "pending" | "durable" | "lost";
-  /** Settles when it is durable; rejects when it is lost. */
+  /** Resolves when the writes are durable, and rejects if they are lost. */
   readonly settled: Promise<void>;
-  /** While it is pending: the hooks run when it is durable, after those of its operations. */
+  /**
+   * Adds hooks that run when the writes are durable, after the hooks of their operations. The state
+   * must still be "pending".
+   */
   addHooks(hooks: readonly (() => void)[]): void;
 }
 
@@ -33,14 +36,17 @@ export class Batch implements Pending {
   readonly arena: MutationArena;
   /** Settles when the batch is durable or lost. */
   readonly settled: Promise<void>;
-  /** Operations that wrote. */
+  /** The number of operations that wrote to this batch. */
   operations = 0;
   seal: Seal | undefined;
-  /** How its own append ended, before or after those of other batches. */
+  /** The result of this batch's append, which may arrive before the results of earlier batches. */
   appended: "durable" | CronosError | undefined;
-  /** Undefined: no sampled span waits for it. */
+  /** The sampled trace spans that wait for this batch, if there are any. */
   spans: BatchSpans | undefined;
-  /** See Spread.copying(). They do not reject. */
+  /**
+   * Functions that copy the batch's changes to other shards (see Spread.copying()). They never
+   * reject.
+   */
   copies: Set<() => Promise<void>> | undefined;
   readonly #hooks: (() => void)[] = [];
   #resolve!: () => void;
@@ -52,7 +58,8 @@ export class Batch implements Pending {
       this.#resolve = resolve;
       this.#reject = reject;
     });
-    // Whoever executed an operation awaits this; a batch nobody awaits must not end the process.
+    // Callers of execute() handle the rejection. If no caller is waiting, an unhandled rejection
+    // must not end the process.
     this.settled.catch(() => {});
   }
 

@@ -37,7 +37,7 @@ test("CommitHistory: a reader conflicts with newer operations only", () => {
   assert.equal(next.conflict(reads("a")), undefined, "forgotten with its last reader");
 });
 
-test("CommitHistory above its bound: who began before what it knows is too old", () => {
+test("CommitHistory over its size limit: a reader that began before the retained history is too old", () => {
   const history = new CommitHistory(10_000);
   const old = history.open(0);
   let version = 0;
@@ -71,12 +71,12 @@ function isIn(key: Key, { start, end }: KeyRange): boolean {
   return key >= start && (end === undefined || key < end);
 }
 
-/** Every key that aKey makes. */
+/** Every key that `aKey` can generate. */
 const universe = ["", ..."ab\0"].flatMap((a) =>
   ["", ..."ab\0"].flatMap((b) => ["", ..."ab\0"].map((c) => a + b + c)),
 );
 
-test("CommitHistory knows exactly which keys have been written since", () => {
+test("CommitHistory reports exactly the keys that were written since a reader began", () => {
   const property = fc.property(
     fc.array(aWrite, { maxLength: 20 }),
     fc.array(aKey, { maxLength: 3 }),

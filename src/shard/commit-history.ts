@@ -1,17 +1,18 @@
 /**
- * Which keys were written since the oldest interactive transaction began: what commit() checks its
- * read set against. Kept only while interactive transactions are open, so that plain operations
- * pay nothing for it.
+ * Tracks the keys that were written since the oldest interactive transaction began, so that
+ * commit() can check its read set against them. The history is kept only while interactive
+ * transactions are open, so it costs nothing otherwise.
  *
- * A write's version is the number of its operation, counted from the start of the process and never
- * used again, even if the operation is lost. A reader saw every operation up to that of its
- * snapshot. Conflict: a key it read has a larger version.
+ * The version of a write is the sequence number of its operation. Numbers count from the start of
+ * the process and are never reused, even if the operation is lost. A reader has seen every
+ * operation up to the version of its snapshot, and has a conflict if a key that it read has a
+ * higher version.
  *
- * Bounded: there are two generations. When the newer one holds HISTORY_BYTES_MAX / 2 it becomes the
- * older one, whose predecessor is forgotten; readers that began before the end of what was
- * forgotten are too old to commit writes.
+ * Two generations bound the memory. When the newer one reaches HISTORY_BYTES_MAX / 2, it replaces
+ * the older one, which is discarded. A reader that has not seen all discarded writes gets the
+ * result "too-old".
  *
- *   forgotten │ older generation │ newer generation ──▶ writes
+ *   discarded │ older generation │ newer generation ──▶ writes
  *             └ floor: a reader must have seen the operations up to here
  */
 import { assert } from "../base/assert.ts";
@@ -19,34 +20,37 @@ import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "../store/ordered-tree.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
-/** Of both generations. */
+/** The size limit for both generations together. */
 const HISTORY_BYTES_MAX = 64 * 1024 * 1024;
-/** What an entry costs beside its key, which the memtable usually holds as well. */
+/** The memory overhead of an entry, excluding its key. */
 const ENTRY_BYTES = 48;
 
-/** start <= key < end; end undefined: to the last key. */
+/** The keys with start <= key < end. An undefined `end` means that there is no upper bound. */
 export interface KeyRange {
   readonly start: Key;
   readonly end: Key | undefined;
 }
 
-/** What a transaction read: single keys and ranges. */
+/** The single keys and the key ranges that a transaction has read. */
 export interface ReadSet {
   readonly keys: Iterable<Key>;
   readonly ranges: readonly KeyRange[];
 }
 
-/** A key that was read and has been written since, or "too-old" if that is not known any more. */
+/**
+ * A key that was written after it was read, or "too-old" if the history no longer goes back far
+ * enough.
+ */
 export type Conflict = { readonly key: Key } | "too-old";
 
-/** Whether a key that was written is a conflict. A deleted range always is. */
+/** Decides whether a write to `key` is a conflict. A range deletion is always a conflict. */
 export type WriteTest = (key: Key) => boolean;
 
 const always: WriteTest = () => true;
 
-/** An open reader; `close()` once. */
+/** A transaction's handle on the history. It must be closed exactly once. */
 export interface HistoryReader {
-  /** What in the read set was written since the reader's snapshot, if anything was. */
+  /** Returns a conflict if anything in the read set was written since the reader's snapshot. */
   conflict(reads: ReadSet, isConflict?: WriteTest): Conflict | undefined;
   close(): void;
 }
@@ -57,19 +61,21 @@ export class CommitHistory implements WriteSink {
   #older = new Generation();
   #newer = new Generation();
   #version = 0;
-  /** Writes of operations up to here may have been forgotten. */
+  /** The highest version whose writes may have been discarded. */
   #floor = 0;
 
   constructor(bytesMax = HISTORY_BYTES_MAX) {
     this.#bytesMax = bytesMax;
   }
 
-  /** Whether writes must be noted. */
+  /** Whether any reader is open, in which case writes must be recorded. */
   get active(): boolean {
     return this.#readers > 0;
   }
 
-  /** Opens a reader that saw every operation up to `seen`, which must be the newest of all. */
+  /**
+   * Opens a reader that has seen every operation up to `seen`, which must be the latest version.
+   */
   open(seen: number): HistoryReader {
     this.#readers++;
     let closed = false;
@@ -83,7 +89,9 @@ export class CommitHistory implements WriteSink {
     };
   }
 
-  /** Returns the sink that notes writes of operation `version`, valid until the next call. */
+  /**
+   * Returns a sink that records the writes of operation `version`. It is valid until the next call.
+   */
   noting(version: number): WriteSink {
     if (this.#newer.bytes > this.#bytesMax / 2) {
       this.#floor = this.#older.newestVersion;
@@ -129,13 +137,14 @@ export class CommitHistory implements WriteSink {
   }
 }
 
-/** The writes of some stretch of time. */
+/** The writes of a consecutive sequence of operations. */
 class Generation {
   newestVersion = 0;
   readonly #written = new OrderedTree<number>();
   /**
-   * Version of the newest deleteRange over each key, as steps: an entry holds from its key to the
-   * next one's. So it takes as little as its result, however many ranges were deleted.
+   * The version of the newest range deletion that covers each key, as a step function: an entry
+   * applies from its key up to the next entry's key. Overlapping deletions therefore do not
+   * accumulate.
    */
   readonly #deleted = new OrderedTree<number>();
   #bytes = 0;
@@ -162,7 +171,7 @@ class Generation {
     return Math.max(this.#written.get(key) ?? 0, this.#deleted.floor(key) ?? 0);
   }
 
-  /** A key of the range that was written after operation `seen`, if any was. */
+  /** Returns a key in the range that was written after operation `seen`, if there is one. */
   writtenIn(range: KeyRange, seen: number, isConflict: WriteTest): Key | undefined {
     if ((this.#deleted.floor(range.start) ?? 0) > seen) return range.start;
     for (const key of newerIn(this.#written, range, seen)) if (isConflict(key)) return key;
@@ -188,7 +197,7 @@ function* newerIn(tree: OrderedTree<number>, range: KeyRange, seen: number): Ite
   }
 }
 
-/** The same keys as disjoint ranges: each part of the history is then looked at once. */
+/** Merges overlapping ranges, so that each part of the history is scanned only once. */
 function merged(ranges: readonly KeyRange[]): KeyRange[] {
   const sorted = ranges
     .filter(({ start, end }) => end === undefined || start < end)

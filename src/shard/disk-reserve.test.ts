@@ -5,7 +5,7 @@ import { hasCode } from "../../test/support/test-shard.ts";
 import type { TestShard } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
 
-/** Puts rows until one is refused; returns how many there are. */
+/** Puts rows until a write is rejected, and returns the number of rows written. */
 async function fill(parts: TestShard, prefix: string): Promise<number> {
   for (let count = 0; ; count++) {
     try {
@@ -17,7 +17,7 @@ async function fill(parts: TestShard, prefix: string): Promise<number> {
   }
 }
 
-test("DiskReserve refuses writes in time, and takes them when rows are gone", async () => {
+test("DiskReserve rejects writes before the disk is full, and accepts them after deletions", async () => {
   const disk = new TestDisk();
   const parts = await disk.open();
   const { shard } = parts;
@@ -38,7 +38,7 @@ test("DiskReserve refuses writes in time, and takes them when rows are gone", as
   assert.equal(disk.refused, 6);
 });
 
-test("DiskReserve keeps enough to delete every row by itself", async () => {
+test("DiskReserve keeps enough space to delete the rows one by one", async () => {
   const disk = new TestDisk();
   const parts = await disk.open();
   const count = await fill(parts, "a");
@@ -48,7 +48,7 @@ test("DiskReserve keeps enough to delete every row by itself", async () => {
   assert.equal(parts.shard.cause, undefined);
 });
 
-test("DiskReserve: useReserve() lets through what leads to space", async () => {
+test("DiskReserve: useReserve() allows a write that will free space later", async () => {
   const parts = await new TestDisk().open();
   await fill(parts, "a");
   await parts.shard.execute((tx) => {
@@ -58,7 +58,7 @@ test("DiskReserve: useReserve() lets through what leads to space", async () => {
   assert.notEqual(parts.shard.cause, undefined);
 });
 
-test("DiskReserve notices what others write, and what they give back", async () => {
+test("DiskReserve notices when other programs use or free disk space", async () => {
   const disk = new TestDisk();
   const parts = await disk.open();
   await put(parts, "a");
@@ -72,7 +72,7 @@ test("DiskReserve notices what others write, and what they give back", async () 
   await put(parts, "c");
 });
 
-test("DiskReserve says how much to free when others have used up the reserve", async () => {
+test("DiskReserve reports how much to free when other programs have used up the reserve", async () => {
   const disk = new TestDisk();
   disk.totalBytes = 64 * KiB * KiB;
   const parts = await disk.open();
@@ -87,7 +87,7 @@ test("DiskReserve says how much to free when others have used up the reserve", a
   await put(parts, "c");
 });
 
-test("DiskReserve: an append that finds no space makes the disk full at once", async () => {
+test("DiskReserve: an append that runs out of space marks the disk as full at once", async () => {
   const disk = new TestDisk();
   const parts = await disk.open();
   disk.log.failNext(new CronosError("DISK_FULL", "Disk is full: simulated"));
@@ -98,9 +98,9 @@ test("DiskReserve: an append that finds no space makes the disk full at once", a
   assert.deepEqual(disk.states, ["DISK_FULL", undefined]);
 });
 
-test("DiskReserve: a shard opens on a full disk, and a deletion makes room", async () => {
+test("DiskReserve: a shard opens on a full disk, and a deletion frees space", async () => {
   const disk = new TestDisk();
-  // As a database without a reserve leaves it: rows in the log that the base tree has no room for.
+  // A database without a reserve can leave rows in the log that do not fit into the base tree.
   const before = await disk.open({ disk: undefined, memtableBytesMax: 2048 * KiB });
   for (let n = 0; n < 240; n++) await put(before, `a${n}`);
   await before.shard.close();
@@ -115,7 +115,7 @@ test("DiskReserve: a shard opens on a full disk, and a deletion makes room", asy
   await put(parts, "b");
 });
 
-/** Writes over 20 rows of 4 KiB again and again; returns how little was free meanwhile. */
+/** Overwrites 20 rows of 4 KiB repeatedly, and returns the lowest free space that was seen. */
 async function overwrite(disk: TestDisk, parts: TestShard): Promise<number> {
   let least = disk.totalBytes;
   for (let n = 0; n < 1000; n++) {
@@ -126,7 +126,7 @@ async function overwrite(disk: TestDisk, parts: TestShard): Promise<number> {
   return least;
 }
 
-test("DiskReserve ends who reads for long before that fills the disk", async () => {
+test("DiskReserve aborts a long-running reader before its snapshot fills the disk", async () => {
   const disk = new TestDisk();
   const ended: string[] = [];
   const parts = await disk.open({ onSnapshotEnded: ({ message }) => ended.push(message) });
@@ -150,7 +150,7 @@ test("DiskReserve ends who reads for long before that fills the disk", async () 
   await same.commit();
 });
 
-test("DiskReserve: on a disk that data fills, who reads goes on", async () => {
+test("DiskReserve does not abort readers when the disk is filled by data", async () => {
   const disk = new TestDisk();
   const parts = await disk.open();
   await fill(parts, "a");
@@ -164,7 +164,7 @@ test("DiskReserve: on a disk that data fills, who reads goes on", async () => {
   assert.equal(query.get("a1")?.length, 4 * KiB);
 });
 
-test("DiskReserve names who reads for long when an append finds no space", async () => {
+test("DiskReserve mentions a long-running reader when an append runs out of space", async () => {
   const disk = new TestDisk();
   disk.totalBytes *= 8;
   const parts = await disk.open();

@@ -1,31 +1,35 @@
 /**
- * Keeps a part of the disk for what frees space. Without it a disk that writes have filled could
- * not even take the record of a deletion, nor the pages that removing rows needs for a while.
+ * Reserves part of the disk for operations that free space. Without a reserve, a full disk could
+ * store neither the log record of a deletion nor the pages that removing rows needs temporarily.
  *
- *   ample ── little is left ──> flush, which trims the log ──┬── enough is left ──> ample
- *                                                            └──> full ── space is back ──> ample
+ *   ample ── space is low ──> flush, which trims the log ──┬── enough is left ──> ample
+ *                                                          └──> full ── space is freed ──> ample
  *
- * While the disk is full, operations are refused unless they free space (frees-space.ts). Those are
- * flushed soon: only then the log gets shorter and the base tree has pages to use again.
+ * While the disk is full, operations are rejected unless they free space (frees-space.ts). Accepted
+ * operations are flushed soon, because only a flush shortens the log and frees pages in the base
+ * tree.
  *
- * Three things need room: the log, from when a record is written until it is trimmed; rows in
- * memory, when they are written to the base tree; and the flush itself, for copies of the pages it
- * changes. The base tree's file never shrinks, so what is free inside it counts as well.
+ * Three things need space: log records, until they are trimmed; rows in memory, once they are
+ * written to the base tree; and the flush itself, which copies the pages that it changes. The base
+ * tree's file never shrinks, so its free pages count as free space.
  *
- * What snapshots pin is neither free nor used (held-snapshots.ts). Before the reserve is touched
- * for their sake, the one that pins most is ended, while rows are written to the base tree, too.
+ * Pages that snapshots pin cannot be reused (held-snapshots.ts). Before pinned pages can use up the
+ * reserve, the snapshot that pins the most is aborted, even in the middle of a flush.
  *
- * Writing costs a subtraction. The disk is looked at when a part of what was left has been written,
- * and, since others may write to it, once in LOOK_MS while there are writes.
+ * A write only decrements a budget. The disk is measured again when the budget is spent. Because
+ * other programs may write to the disk, it is also measured every LOOK_MS while there are writes.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import type { HeldSnapshots } from "./held-snapshots.ts";
 
-/** What is asked of the disk that the log and the base tree are on. */
+/** The reserve and the free space of the disk that holds the log and the base tree. */
 export interface DiskSpace {
-  /** Bytes kept for what frees space; on a small disk RESERVE_PART of it. */
+  /**
+   * The number of bytes reserved for operations that free space. At most RESERVE_PART of the disk
+   * is reserved.
+   */
   readonly reserveBytes: number;
   readonly measure: () => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
 }
@@ -35,30 +39,35 @@ export interface DiskReserveOptions {
   readonly base: BaseTree;
   readonly clock: Clock;
   readonly snapshots: HeldSnapshots;
-  /** Bytes of rows that are not in the base tree yet. */
+  /** Returns the size of the rows that are not in the base tree yet. */
   readonly memoryBytes: () => number;
-  /** Writes them to the base tree and trims the log. */
+  /** Writes the rows in memory to the base tree and trims the log. */
   readonly flush: () => Promise<void>;
-  /** Lets transactions read newer snapshots, where they can. */
+  /** Moves open transactions to newer snapshots where possible. */
   readonly moveOn: () => Promise<void>;
-  /** Told when `cause` comes and goes. */
+  /** Called when `cause` is set or cleared. */
   readonly onChange: () => void;
 }
 
-/** The reserve is at most this part of the disk. */
+/** The largest fraction of the disk that is reserved. */
 const RESERVE_PART = 1 / 8;
-/** Longest time between two looks while there are writes, and between looks at a full disk. */
+/** The intervals between measurements of the disk: while there are writes, and while it is full. */
 const LOOK_MS = 1000;
 const LOOK_FULL_MS = 250;
-/** Rows take up to so many times their size in the base tree: pages are half full at worst. */
+/**
+ * Rows take up to this many times their size in the base tree, where pages are half full at worst.
+ */
 const BASE_FACTOR = 2;
 
-/** ... and at least so many times. */
+/** Rows take at least this many times their size in the base tree. */
 const BASE_FACTOR_MIN = 1.1;
-/** What a flush needs at least, for copies of the pages it changes; less on a tiny disk. */
+/**
+ * The minimum space that a flush needs to copy the pages that it changes. On a tiny disk, the
+ * fraction FLUSH_PART_MIN of the disk is used instead.
+ */
 const FLUSH_BYTES_MIN = 512 * 1024;
 const FLUSH_PART_MIN = 1 / 64;
-/** A snapshot that pins less is not worth a word. */
+/** The DISK_FULL error mentions a snapshot only if it pins at least this many bytes. */
 const PINNED_BYTES_TOLD = 1024 * 1024;
 const almostFull = ", which is almost full";
 
@@ -68,8 +77,8 @@ interface SpaceParts {
 }
 
 /**
- * Whether the base tree has room for so many bytes of rows. A flush that cannot succeed would use
- * up what is left, and LMDB does not survive many of them.
+ * Returns whether the base tree has space for `rowBytes` of rows. A flush that cannot succeed would
+ * use up the remaining space, and LMDB does not survive repeated failed flushes.
  */
 export async function hasRoomForRows(parts: SpaceParts, rowBytes: number): Promise<boolean> {
   return (await missingForRows(parts, rowBytes)) <= 0;
@@ -85,13 +94,13 @@ async function missingForRows({ disk, base }: SpaceParts, rowBytes: number): Pro
 interface Room {
   readonly freeBytes: number;
   readonly reserveBytes: number;
-  /** What rows may still take beyond the reserve. */
+  /** The space that is available for new rows without using the reserve. */
   readonly rowBytes: number;
-  /** Size of the base tree. */
+  /** The size of the base tree on disk. */
   readonly baseBytes: number;
 }
 
-/** A part of the reserve that is worth something. */
+/** Returns the smallest amount of free space that is considered useful. */
 function leastOf({ reserveBytes }: Room): number {
   return reserveBytes / 8;
 }
@@ -99,16 +108,16 @@ function leastOf({ reserveBytes }: Room): number {
 export class DiskReserve {
   readonly #options: DiskReserveOptions;
   #cause: CronosError | undefined;
-  /** Bytes that may be written before the next look. */
+  /** The number of bytes that may be written before the disk is measured again. */
   #left = 0;
-  /** What was measured last, and how much was written to the log since. */
+  /** The latest measurement. `#loggedBytes` counts the bytes appended to the log since then. */
   #room: Room | undefined;
   #loggedBytes = 0;
   #lookedAt: number;
   #logHeldBytesMax: number | undefined;
   #looking: Promise<void> | undefined;
   #timer: Timer | undefined;
-  /** Something was written that was not flushed from here. */
+  /** Whether anything was written since this class last requested a flush. */
   #hasWritten = true;
   #closed = false;
 
@@ -117,22 +126,22 @@ export class DiskReserve {
     this.#lookedAt = options.clock.monotonic();
   }
 
-  /** Why only what frees space is taken now, if so. */
+  /** The error for operations that do not free space, or undefined if the disk is not full. */
   get cause(): CronosError | undefined {
     return this.#cause;
   }
 
-  /** How long the log may be for the sake of who reads it later; undefined while space is ample. */
+  /** The limit on the log that is retained for its readers, or undefined while space is ample. */
   get logHeldBytesMax(): number | undefined {
     return this.#logHeldBytesMax;
   }
 
-  /** What to wait for before the next write: that there is more room than was known. */
+  /** Returns the running measurement if the write budget is spent. Writers must wait for it. */
   room(): Promise<void> | undefined {
     return this.#left < 0 ? this.#looking : undefined;
   }
 
-  /** A record of so many bytes is on its way to the log. */
+  /** Accounts for a record of this size that is being appended to the log. */
   wrote(bytes: number): void {
     this.#left -= bytes;
     this.#loggedBytes += bytes;
@@ -141,7 +150,9 @@ export class DiskReserve {
     if (this.#left < 0 || isOld) void this.look();
   }
 
-  /** The log could not be written for want of space, whatever was known of the disk. */
+  /**
+   * Marks the disk as full because an append ran out of space, regardless of the last measurement.
+   */
   failed(cause: CronosError): void {
     // The log of a cluster is not on this disk, so the advice would be wrong.
     const isElsewhere = cause.details["stream"] !== undefined;
@@ -149,7 +160,7 @@ export class DiskReserve {
     this.#lookLater();
   }
 
-  /** Like hasRoomForRows(), after ending snapshots if that makes room. */
+  /** Works like hasRoomForRows(), but first aborts snapshots if that frees enough space. */
   async hasRoom(rowBytes: number): Promise<boolean> {
     for (;;) {
       const missing = await missingForRows(this.#options, rowBytes);
@@ -158,7 +169,7 @@ export class DiskReserve {
     }
   }
 
-  /** To be called while the base tree is written to: ends snapshots that make it grow too much. */
+  /** Aborts snapshots that make the base tree grow into the reserve. Call this during a flush. */
   keepReserve(): void {
     const room = this.#room;
     if (room === undefined) return;
@@ -171,7 +182,9 @@ export class DiskReserve {
     } while (missing > 0 && this.#endLargest(Math.max(missing, leastOf(room))));
   }
 
-  /** Finds out how much is left, after a flush if it is little. */
+  /**
+   * Measures the free space and updates `cause`. If space is low, it flushes and measures again.
+   */
   look(): Promise<void> {
     this.#looking ??= this.#look().finally(() => {
       this.#looking = undefined;
@@ -198,7 +211,7 @@ export class DiskReserve {
       if (isWanted) await moveOn();
       if (isWanted && (await this.hasRoom(memoryBytes())) && !this.#closed) {
         this.#hasWritten = false;
-        // If it fails that is told, and tried again, by the flusher.
+        // The flusher reports a failure and retries by itself.
         await flush().catch(() => {});
         room = await this.#measure();
       }
@@ -207,7 +220,7 @@ export class DiskReserve {
       }
       this.#judge(room);
     } catch (error) {
-      // A disk that does not tell its size is written to until it refuses.
+      // If the disk cannot be measured, writes continue until one fails.
       this.#left = Number.POSITIVE_INFINITY;
       this.#become(toCronosError(error).code === "DISK_FULL" ? this.#cause : undefined);
     }
@@ -226,11 +239,13 @@ export class DiskReserve {
   }
 
   #isShort(room: Room): boolean {
-    // Some more must be free before writes go on, or they would stop again at once.
+    // Writes resume only when some extra space is free, or they would stop again at once.
     return room.rowBytes <= (this.#cause === undefined ? 0 : leastOf(room));
   }
 
-  /** Ends the snapshot that pins most, if without it nothing is missing any more. */
+  /**
+   * Aborts the snapshot that pins the most if that frees `missingBytes`. Returns whether it did.
+   */
   #endLargest(missingBytes: number): boolean {
     const { snapshots } = this.#options;
     return snapshots.stats.pinnedBytes >= missingBytes && snapshots.endLargest(almostFull);
@@ -251,7 +266,7 @@ export class DiskReserve {
     if (freeBytes >= leastOf(room)) {
       return this.#fullError(`${left} reserved for writes that free space`, "delete data");
     }
-    // The reserve is gone, and deleted rows only free pages inside the base tree's file.
+    // The reserve is used up, and deleting rows only frees pages inside the base tree's file.
     const missingBytes = leastOf(room) - Math.min(freeBytes, rowBytes);
     const remedy = `free about ${Math.ceil(missingBytes / 2 ** 20)} MB outside the database`;
     return this.#fullError(`${left} not enough, and deleting data may not help`, remedy);

@@ -32,7 +32,7 @@ test("Flusher moves full memtables to the base tree and trims the log", async ()
   assert.equal([...shard.durable.range("", undefined)].length, 200);
 });
 
-test("Flusher is asked when few rows have made much log, too", async () => {
+test("Flusher also runs when a few rows have produced a long log", async () => {
   const parts = await openTestShard({ memtableBytesMax: 64 * KiB });
   for (let k = 0; k < 1000; k++) await put(parts, "same", KiB);
   await turn();
@@ -58,7 +58,7 @@ test("Shard.flush() writes everything, empties the log, and frees the memory at 
   assert.equal(storage.appliedIndex, 2);
 });
 
-test("Shard.holdLog() keeps the log for who reads it later", async () => {
+test("Shard.holdLog() retains the log for a later reader", async () => {
   const parts = await openTestShard();
   const { shard, log } = parts;
   for (const key of ["a", "b", "c"]) await put(parts, key);
@@ -71,7 +71,7 @@ test("Shard.holdLog() keeps the log for who reads it later", async () => {
   assert.equal(log.first, 5);
 });
 
-test("Flusher keeps as much of the log as it is told, and no more", async () => {
+test("Flusher retains the configured amount of log, and no more", async () => {
   const parts = await openTestShard({ logKeptBytes: 64 * KiB });
   const { shard, log } = parts;
   for (let key = 0; key < 8; key++) await put(parts, `k${key}`, 4 * KiB);
@@ -93,7 +93,7 @@ test("Shard.flush() while another flush runs covers the newest rows", async () =
   assert.equal(storage.rows.size, 9);
 });
 
-test("Shard.flush() throws what failed; the rows stay and it is tried again", async () => {
+test("Shard.flush() throws on failure, keeps the rows, and retries", async () => {
   const errors: string[] = [];
   const parts = await openTestShard({ onFlushError: ({ code }) => errors.push(code) });
   const { shard, storage, clock } = parts;
@@ -109,7 +109,7 @@ test("Shard.flush() throws what failed; the rows stay and it is tried again", as
   assert.equal(shard.stats.memtableBytes, 0);
 });
 
-test("Shard refuses writes and says why while the base tree fails for long", async () => {
+test("Shard rejects writes with the cause while the base tree keeps failing", async () => {
   const states: (string | undefined)[] = [];
   const onStateChange = (cause?: CronosError) => states.push(cause?.message);
   const parts = await openTestShard({ onStateChange });
@@ -166,7 +166,7 @@ test("Shard.execute() waits when two memtables wait for the base tree", async ()
   await all;
 });
 
-test("Shard.close() ends a flush and its retries", async () => {
+test("Shard.close() stops a flush and its retries", async () => {
   const parts = await openTestShard();
   const { shard, storage, clock } = parts;
   let slices = 0;

@@ -1,17 +1,16 @@
 /**
- * Writes frozen memtables to the base tree in the background, oldest first, and trims the log
- * behind them.
+ * Writes frozen memtables to the base tree in the background, oldest first, and then trims the log.
  *
  *   idle ── start() ──> flushing ── nothing durable is left ──> idle
  *                          └── failed ──> waiting ── RETRY_MS, or start() ──> flushing
  *
- * Who reads the log from a kept position on holds it there (hold()), within LOG_HELD_BYTES_MAX or,
- * when there is little space, less.
+ * A reader of the log calls hold() to keep its records from being trimmed. Holds are honoured up to
+ * LOG_HELD_BYTES_MAX, or less when disk space is low.
  *
- * A failure loses nothing, the rows stay in memory and in the log. It is tried again without being
- * asked, since a shard whose memory is full gets no commits that would ask. When nothing but
- * failures has come for FAILING_MS_MAX there is a `cause` not to write any more; a full disk is
- * none, since deletions make it better.
+ * A failed flush loses nothing, because the rows stay in memory and in the log. It is retried on a
+ * timer, since a shard whose memory is full has no commits that would trigger a flush. When flushes
+ * have kept failing for FAILING_MS_MAX, `cause` is set and the shard rejects writes. A full disk
+ * does not set `cause`, because deletions must remain possible.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
@@ -20,13 +19,15 @@ import type { Log } from "../log/log.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Store } from "../store/store.ts";
 
-/** How long after a failure it is tried again. */
+/** The delay before a failed flush is retried. */
 const RETRY_MS = 1000;
 /** How long flushes may fail before writes are refused. */
 const FAILING_MS_MAX = 3000;
-/** Rows between two calls of onProgress: what the base tree commits at a time. */
+/** The number of rows between calls of onProgress. It matches the size of one base tree commit. */
 const PROGRESS_ROWS = 1000;
-/** The log is not longer than this for the sake of those who hold it; half of it stays for them. */
+/**
+ * The maximum size to which holds may grow the log. A larger log is trimmed to half of this size.
+ */
 export const LOG_HELD_BYTES_MAX = 1024 * 1024 * 1024;
 
 export interface FlusherOptions {
@@ -34,29 +35,29 @@ export interface FlusherOptions {
   readonly log: Pick<Log, "sync" | "trim" | "stats">;
   readonly clock: Clock;
   readonly durableIndex: () => LogIndex;
-  /** Whether the base tree has room for so many bytes of rows. */
+  /** Returns whether the base tree has space for this many bytes of rows. */
   readonly hasRoom: (rowBytes: number) => Promise<boolean>;
-  /** How long the log may be for the sake of those who hold it, if there is little space. */
+  /** Returns the limit that replaces LOG_HELD_BYTES_MAX while disk space is low. */
   readonly heldBytesMax: () => number | undefined;
-  /** How much of the log stays in any case, as far as there is space. Default 0. */
+  /** The amount of log that is retained even without holds, if space allows. The default is 0. */
   readonly logKeptBytes?: number;
-  /** Called again and again while rows are written. */
+  /** Called periodically while rows are written. */
   readonly onProgress?: () => void;
   readonly onFlush?: ((durationMs: number) => void) | undefined;
   readonly onFlushError?: ((cause: CronosError) => void) | undefined;
-  /** Told when `cause` comes and goes. */
+  /** Called when `cause` is set or cleared. */
   readonly onCause?: () => void;
 }
 
 export class Flusher {
   readonly #options: FlusherOptions;
-  /** Resolves with what went wrong, if anything did. */
+  /** The running flush. It resolves with the error if it fails. */
   #running: Promise<CronosError | undefined> | undefined;
   #flushingLayer: Promise<boolean> | undefined;
   #retry: Timer | undefined;
   #closed = false;
   readonly #holds = new Set<() => LogIndex>();
-  /** When the first of the failures came that no success has followed. */
+  /** The time of the first failure since the last successful flush. */
   #failingSince: number | undefined;
   #cause: CronosError | undefined;
 
@@ -64,37 +65,39 @@ export class Flusher {
     this.#options = options;
   }
 
-  /** Why the base tree takes nothing, if it has not for some time. */
+  /** The latest flush error, once flushes have kept failing for FAILING_MS_MAX. */
   get cause(): CronosError | undefined {
     return this.#cause;
   }
 
-  /** Keeps the log from the record on that `from` tells, until the result is called. */
+  /**
+   * Retains the log from the index that `from` returns. Returns a function that releases the hold.
+   */
   hold(from: () => LogIndex): () => void {
-    // A function of its own for each call: the same one may hold twice.
+    // The wrapper gives each hold its own identity, even if the same function is passed twice.
     const first = (): LogIndex => from();
     this.#holds.add(first);
     return () => void this.#holds.delete(first);
   }
 
-  /** Flushes what is frozen and durable, unless that is being done. */
+  /** Starts flushing the frozen, durable memtables, unless a flush is already running. */
   start(): void {
     if (this.#running === undefined && this.#options.store.frozenCount > 0) void this.#start();
   }
 
-  /** Resolves when the flush that is running now, if any, has ended, well or not. */
+  /** Resolves when the running flush, if any, has succeeded or failed. */
   async idle(): Promise<void> {
     await this.#running;
   }
 
-  /** The same for the one memtable that is being written. */
+  /** Resolves when writing the current memtable, if any, has succeeded or failed. */
   async layerDone(): Promise<void> {
     await this.#flushingLayer?.catch(() => this.#running);
   }
 
-  /** Flushes what is frozen and durable now; throws what went wrong. */
+  /** Flushes the memtables that are frozen and durable now. Throws if the flush fails. */
   async flush(): Promise<void> {
-    // A flush that is running may have begun before the newest layer was there.
+    // A running flush may have started before the newest memtable was frozen.
     await this.#running;
     const failure = await (this.#running ?? this.#start());
     if (failure !== undefined) throw failure;
@@ -112,7 +115,7 @@ export class Flusher {
       this.#running = undefined;
     });
     this.#running = running;
-    // Writers may be waiting for the room that it makes.
+    // Writers may be waiting for the memory that the flush frees.
     this.#options.clock.write(running);
     return running;
   }
@@ -147,7 +150,7 @@ export class Flusher {
     if (isNew) this.#options.onCause?.();
   }
 
-  /** Tells whether there was a layer to flush. */
+  /** Flushes the oldest frozen memtable. Returns false if none was ready. */
   async #flushOldest(): Promise<boolean> {
     const { store, log, clock, durableIndex, hasRoom, onFlush, onProgress } = this.#options;
     if (!(await hasRoom(store.frozenRowBytes))) {
@@ -156,13 +159,14 @@ export class Flusher {
     const start = clock.monotonic();
     const durable = durableIndex();
     const before = store.appliedIndex;
-    // The base tree must not get ahead of what the log has after a power loss.
+    // Sync the log first, so that the base tree cannot be ahead of it after a power loss.
     await log.sync();
     let rows = 0;
     const onRow = (): void => {
       if (++rows % PROGRESS_ROWS === 0) onProgress?.();
     };
-    // Writers that wait for room write nothing, so their rate cannot set the pace.
+    // A flush is paced by the write rate. Blocked writers write nothing, so it must hurry when
+    // there is a backlog.
     const applied = await store.flush(durable, onRow, () => this.#closed || store.frozenCount > 1);
     onProgress?.();
     if (applied === before) return false;
@@ -173,13 +177,15 @@ export class Flusher {
     return true;
   }
 
-  /** What the log must begin with: all that the base tree has not, and what is held. */
+  /**
+   * Returns the first record that must stay in the log because it is unflushed, held or retained.
+   */
   async #firstNeeded(applied: LogIndex): Promise<LogIndex> {
     const first = Math.min(applied + 1, ...Array.from(this.#holds, (from) => from()));
     const { log, heldBytesMax, logKeptBytes = 0 } = this.#options;
     if (first > applied && logKeptBytes === 0) return logIndex(first);
     const { bytes, firstIndex, headIndex } = await log.stats();
-    /** The first of the newest records that together have so many bytes. */
+    /** Estimates the index at which the newest `keptBytes` of the log begin. */
     const firstOf = (keptBytes: number): number => {
       return Math.ceil(headIndex - ((headIndex - firstIndex) * keptBytes) / bytes);
     };

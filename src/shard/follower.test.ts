@@ -78,7 +78,7 @@ test("a replica goes from a follower to a shard and back, and stays open", async
   await follower.close();
 });
 
-test("a shard that may not lead any more shows nothing and runs nothing", async () => {
+test("a shard that is no longer the leader rejects reads and operations", async () => {
   const leadership = { isHeld: true };
   const { shard } = await openTestShard({ leadership }, { clock });
   await shard.execute((tx) => tx.put("a", bytes("1")));

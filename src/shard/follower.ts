@@ -1,7 +1,7 @@
 /**
- * Applies records that another node wrote to a replica, all the time, so that it can lead at once.
- * No models, no derived state: mutations are absolute. What is in memory is written to the base
- * tree as by a shard; the log is not trimmed from here.
+ * Continuously applies the leader's log records to a replica, so that this node can take over at
+ * once. Mutations set absolute values, so no models or derived state are needed. Memtables are
+ * flushed to the base tree as in a shard, but a follower never trims the log.
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -16,16 +16,16 @@ import type { DiskSpace } from "./disk-reserve.ts";
 import { Flusher } from "./flusher.ts";
 import type { Replica } from "./replica.ts";
 
-/** Frozen memtables waiting for the base tree before records have to wait. */
+/** Records are not applied while this many frozen memtables are waiting to be flushed. */
 const FROZEN_MAX = 2;
-/** Pause while the base tree fails and there is no more room in memory. */
+/** The polling interval while memory is full and flushes are failing. */
 const ROOM_AGAIN_MS = 250;
 
 export interface FollowerOptions {
   readonly replica: Replica;
   readonly clock: Clock;
   readonly disk?: DiskSpace | undefined;
-  /** Saved before rows are written. */
+  /** The node's position and checksum in the log, which are saved before each flush. */
   readonly history?: { save(): Promise<void> } | undefined;
   readonly onFlushError?: ((cause: CronosError) => void) | undefined;
 }
@@ -54,23 +54,25 @@ export class Follower {
     return this.#options.replica.index;
   }
 
-  /** Shard time of that record; 0 before the first one here. */
+  /** The shard time of the newest applied record, or 0 if this follower has applied none. */
   get time(): number {
     return this.#time;
   }
 
-  /** The state after that record. Read it within one turn of the event loop. */
+  /**
+   * The state after the newest applied record. It is only stable within one tick of the event loop.
+   */
   get view(): ReadView {
     return this.#options.replica.store.tip;
   }
 
-  /** The same, kept as it is until it is released. */
+  /** Returns a snapshot of `view`, which the caller must release. */
   snapshot(): Snapshot {
     const { store } = this.#options.replica;
     return store.snapshot(store.mark());
   }
 
-  /** Applies the record after the last one. Wait for room() first. */
+  /** Applies the next record. The caller must wait for room() first. */
   apply(record: LogRecord): void {
     const { replica } = this.#options;
     const { store, freezeRule } = replica;
@@ -79,7 +81,7 @@ export class Follower {
       record.index === replica.index + 1,
       () => `Record ${record.index} must be the one after ${replica.index}`,
     );
-    // The record's body is only lent: the rows keep a copy of it.
+    // The body's buffer is reused after this call, so the rows need a copy.
     decodeMutations(Buffer.from(record.body), store);
     replica.index = record.index;
     this.#time = record.time;
@@ -88,24 +90,24 @@ export class Follower {
     this.#flusher.start();
   }
 
-  /** What to wait for before the next record, when the base tree cannot keep up. */
+  /** Returns a promise to await before the next record if flushing cannot keep up. */
   room(): Promise<void> | undefined {
     return this.#hasRoom ? undefined : this.#waitForRoom();
   }
 
-  /** Writes all rows to the base tree. Throws what it threw; nothing is lost then. */
+  /** Writes all rows to the base tree. Throws if that fails, in which case no rows are lost. */
   async flush(): Promise<void> {
     const { replica } = this.#options;
     replica.store.freeze(logIndex(replica.index));
     await this.#flusher.flush();
   }
 
-  /** Resolves when no rows are being written to the base tree, or that failed. */
+  /** Resolves when the running flush, if any, has succeeded or failed. */
   idle(): Promise<void> {
     return this.#flusher.idle();
   }
 
-  /** Waits for a running flush. The replica stays open, for whoever has it next. */
+  /** Waits for a running flush. The replica stays open for its next owner. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#flusher.close();
@@ -125,7 +127,10 @@ export class Follower {
   }
 }
 
-/** Nobody holds the log here. */
+/**
+ * The flusher reads log statistics only if the log is held or retained, which a follower never
+ * does.
+ */
 function neverAsked(): never {
   throw new CronosError("INTERNAL", "A follower has no log of its own");
 }

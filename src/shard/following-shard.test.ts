@@ -9,7 +9,7 @@ import { Follower } from "./follower.ts";
 import { openReplica } from "./replica.ts";
 import type { Transaction } from "./transaction.ts";
 
-test("FollowingShard shows one state until it is refreshed, whatever is flushed", async () => {
+test("FollowingShard serves the same state until it is refreshed, even across flushes", async () => {
   const clock = new SimulatedClock();
   const { shard, log } = await openTestShard({}, { clock });
   const replica = openReplica(openMemoryTree(new MemoryTreeStorage()), 2_000);
@@ -39,7 +39,7 @@ test("FollowingShard shows one state until it is refreshed, whatever is flushed"
   assert.equal(rowsOf(held), first);
   held.release();
   held.release();
-  // Not again at once: it may cost much.
+  // A refresh can be expensive, so it is not repeated at once.
   await write("6");
   following.refresh();
   assert.equal(text(tip.get("k1")), "5");

@@ -1,9 +1,9 @@
 /**
- * The shard of a node that follows another one: it shows the rows that the node has, as of one
- * record, and writes nothing. refresh() moves it on to what has come since; whatever the models
- * keep in memory is read again then.
+ * The read-only shard that serves stale reads on a follower. It reads the node's rows as of one log
+ * record. refresh() advances it to the newest applied record and rebuilds the models' in-memory
+ * state.
  *
- *   Follower applies records ──> rows ──refresh()──> one state, for all reads until the next one
+ *   Follower applies records ──> rows ──refresh()──> snapshot, used until the next refresh
  */
 import { CronosError } from "../base/errors.ts";
 import { epoch, logIndex } from "../base/ids.ts";
@@ -22,21 +22,21 @@ import { Shard } from "./shard.ts";
 import type { Transaction } from "./transaction.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
-/** Between two refreshes: for each ms that the last one took, with these bounds. */
+/** The pause after a refresh is REFRESH_COST_FACTOR times its duration, within these bounds. */
 const REFRESH_MS_MIN = 5;
 const REFRESH_MS_MAX = 5_000;
 const REFRESH_COST_FACTOR = 20;
 
-/** What an operation may write before it is undone anyway. */
+/** The size limit for an operation's writes, which are always undone on a follower. */
 const OPERATION_BYTES_MAX = 32 * 1024 * 1024;
 
-/** What a node that follows has. */
+/** The rows that a follower has replicated. */
 export interface FollowedRows {
-  /** The newest record in the rows. */
+  /** The index of the newest record that the rows include. */
   readonly index: LogIndex;
-  /** There are none yet that can be shown. */
+  /** True if the node has no readable rows yet. */
   readonly isEmpty?: boolean;
-  /** The rows as of that record. */
+  /** Returns a snapshot of the rows as of `index`. */
   snapshot(): Snapshot;
 }
 
@@ -44,7 +44,7 @@ export class FollowingShard extends Shard {
   readonly #rows: FollowedRows;
   readonly #time: Clock;
   readonly #models: DerivedState[] = [];
-  /** Stays the same object, and reads the newest state. */
+  /** A stable object that always reads from the current snapshot. */
   readonly #view: ReadView = {
     get: (key) => this.#state.get(key),
     range: (start, end, options) => this.#state.range(start, end, options),
@@ -58,7 +58,7 @@ export class FollowingShard extends Shard {
   private constructor(rows: FollowedRows, clock: Clock) {
     const base = openMemoryTree(new MemoryTreeStorage());
     const log = new MemoryLog();
-    // What the other class does with its own rows never happens: it has none.
+    // The base class gets an empty store and log, which are never used.
     const options = { log, base, clock, epoch: epoch(0), groupCommit: true, memtableBytesMax: 1 };
     super(options, openReplica(base, 1));
     this.#rows = rows;
@@ -71,7 +71,7 @@ export class FollowingShard extends Shard {
     return new FollowingShard(rows, clock);
   }
 
-  /** Shows what has come since, unless that was done just now and it is not urgent. */
+  /** Advances to the newest applied record. Refreshes are rate-limited unless `isUrgent` is set. */
   refresh(isUrgent = false): void {
     const now = this.#time.monotonic();
     if (this.#index === this.#rows.index || (now < this.#refreshNotBefore && !isUrgent)) return;
@@ -117,7 +117,7 @@ export class FollowingShard extends Shard {
     return undefined;
   }
 
-  /** Runs an operation that only reads; one that writes is undone, and the error says why. */
+  /** Runs a read-only operation. An operation that writes is undone and fails with UNAVAILABLE. */
   override run<T>(operation: (tx: Transaction) => T): T {
     const tx = this.#reading;
     tx.begin(this.#arena, this.now);
@@ -159,7 +159,7 @@ export class FollowingShard extends Shard {
   }
 }
 
-/** The log, as far as its figures are known here. */
+/** An empty placeholder log whose statistics report the follower's newest record. */
 export class FollowedLog extends MemoryLog {
   readonly #rows: Pick<FollowedRows, "index">;
 
@@ -173,7 +173,7 @@ export class FollowedLog extends MemoryLog {
   }
 }
 
-/** One snapshot, for as long as anybody reads it. */
+/** A reference-counted snapshot. */
 class SharedState implements ReadView {
   readonly #snapshot: Snapshot;
   #holders = 1;

@@ -53,13 +53,13 @@ const cases: readonly [what: string, writes: (sink: WriteSink) => void, expected
   ],
 ];
 
-test("freesSpace() compares what goes with what comes", () => {
+test("freesSpace() compares removed bytes with added bytes", () => {
   for (const [what, writes, expected] of cases) {
     assert.equal(freesSpace(writes, before, 0), expected, what);
   }
 });
 
-test("freesSpace() does not count what is allowed", () => {
+test("freesSpace() does not count the allowed bytes", () => {
   const writes = (sink: WriteSink): void => sink.put("d", bytes("0123456789"));
   assert.equal(freesSpace(writes, before, 10), false);
   assert.equal(freesSpace(writes, before, 11), true);

@@ -1,14 +1,16 @@
 /**
- * Whether an operation takes away more than it adds: what a full disk still takes. Told by what it
- * writes and not by its name, so that every way to delete is one, of today and of tomorrow.
+ * Decides whether an operation removes more data than it adds, and is therefore allowed on a full
+ * disk. The decision is based on the operation's writes rather than its name, so it covers every
+ * way of deleting data, including future ones.
  */
 import type { Key } from "../base/key.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 /**
- * `writes` hands over what the operation writes; `before` is what was there before it. So many
- * bytes as `allowed` do not count (Transaction.useReserve()).
+ * Returns whether the writes free space. `writes` sends the operation's writes to a sink, and
+ * `before` is the state before the operation. The first `allowed` added bytes are not counted (see
+ * Transaction.useReserve()).
  */
 export function freesSpace(
   writes: (sink: WriteSink) => void,
@@ -34,7 +36,7 @@ export function freesSpace(
     delete: remove,
     deleteRange: (start, end) => {
       if (removed > added) return;
-      // Only as far as it matters: the range may be all there is.
+      // Stop as soon as the result is known, because the range may cover the whole database.
       for (const [key, value] of before.range(start, end)) {
         removed += key.length + value.length;
         if (removed > added) return;

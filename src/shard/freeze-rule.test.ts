@@ -37,7 +37,7 @@ test("FreezeRule freezes small rows early if they arrive sorted", () => {
   assert.deepEqual([1, -1, 0x9e3779b1].map(frozenAt), [16, 16, 20]);
 });
 
-test("FreezeRule takes rows for small although another one is replaced all the time", () => {
+test("FreezeRule treats rows as small even if one row is overwritten constantly", () => {
   const rule = new FreezeRule(20 * MB);
   const store = new Store(openMemoryTree());
   const small = Buffer.alloc(8);

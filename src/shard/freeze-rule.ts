@@ -1,18 +1,18 @@
 /**
- * When the active memtable is put aside for the base tree: when it has become large, or the log
- * behind it has. Without the second, deleting the same rows again and again would never freeze
- * anything: the log could not be trimmed, and a start would read all of it.
+ * Decides when the active memtable is frozen for flushing: when either the memtable or its part of
+ * the log has become large. Without the second condition, repeatedly deleting the same rows would
+ * never cause a flush. The log could then not be trimmed, and a restart would replay all of it.
  *
  * A large memtable pays off only for many small rows in random order, which then share the pages
- * that a flush rewrites. Others, such as the sorted entries of an index build, are frozen up to
- * 48 MB earlier, to save memory and time at the next stop and start.
+ * that a flush rewrites. Other memtables, such as those with the sorted entries of an index build,
+ * are frozen up to 48 MB earlier. That saves memory, and time at the next shutdown and startup.
  */
 import type { Store } from "../store/store.ts";
 
-/** Bytes of log that a memtable may stand for, as a multiple of its size limit. */
+/** The maximum size of a memtable's log records, as a multiple of the memtable's size limit. */
 const LOG_FACTOR = 2;
 const SMALL_ROW_BYTES = 320;
-/** Rows count as sorted if on average so many in a row are neighbours. */
+/** Rows count as sorted if, on average, this many consecutive writes have adjacent keys. */
 const SORTED_RUN_KEYS = 4;
 const EARLIER_BYTES = 48 * 1024 * 1024;
 const EARLY_BYTES_MIN = 16 * 1024 * 1024;
@@ -29,10 +29,11 @@ export class FreezeRule {
     this.#earlyBytes = Math.min(bytesMax, Math.max(EARLY_BYTES_MIN, bytesMax - EARLIER_BYTES));
   }
 
-  /** To be asked at each record; `true` means that the memtable is frozen now. */
+  /** Call this once for each record. If it returns true, the caller must freeze the memtable. */
   isDue(store: ActiveMemtable, recordBytes: number): boolean {
     const { activeBytes, activeRowBytes, activeKeys, activeJumps } = store;
-    // Without replaced values: a sorted set writes its counts again with every member.
+    // Overwritten values are not counted, because a sorted set rewrites its counts for every
+    // member.
     const areSmall = activeRowBytes < activeKeys * SMALL_ROW_BYTES;
     const areSorted = activeJumps * SORTED_RUN_KEYS <= activeKeys;
     const limit = areSmall && !areSorted ? this.#bytesMax : this.#earlyBytes;

@@ -10,7 +10,7 @@ import { MemoryLog } from "../log/memory/memory-log.ts";
 
 const MiB = 1024 * 1024;
 
-/** Keys of the puts of each record. */
+/** Returns the keys that each record puts. */
 async function records(log: MemoryLog): Promise<string[]> {
   const texts: string[] = [];
   for await (const { body } of log.read(logIndex(1))) {
@@ -50,7 +50,7 @@ class ManualLog extends MemoryLog {
   }
 }
 
-test("GroupCommit puts the operations of a turn into one record", async () => {
+test("GroupCommit puts the operations of one tick into one record", async () => {
   const parts = await openTestShard();
   for (const key of ["a", "b", "c"]) put(parts, key);
   await parts.shard.tipDurable();
@@ -59,7 +59,7 @@ test("GroupCommit puts the operations of a turn into one record", async () => {
   assert.deepEqual(await records(parts.log), ["abc", "d"]);
 });
 
-test("GroupCommit collects while a record is on its way", async () => {
+test("GroupCommit collects operations while a record is in flight", async () => {
   const parts = await openTestShard();
   parts.log.hold();
   for (const key of ["a", "b", "c", "d"]) {
@@ -72,7 +72,7 @@ test("GroupCommit collects while a record is on its way", async () => {
   assert.deepEqual(await records(parts.log), ["a", "bcd"]);
 });
 
-test("GroupCommit seals large batches up to inFlightMax, then waits for room", async () => {
+test("GroupCommit seals large batches up to inFlightMax, then applies backpressure", async () => {
   const parts = await openTestShard({ memtableBytesMax: 256 * MiB });
   const { shard, log } = parts;
   log.hold();
@@ -93,7 +93,7 @@ test("GroupCommit seals large batches up to inFlightMax, then waits for room", a
   assert.deepEqual(await records(log), ["a", "b", "c", "d", "efg", "h"]);
 });
 
-test("GroupCommit without grouping makes a record of each operation, few at a time", async () => {
+test("GroupCommit without grouping writes one record per operation, a few at a time", async () => {
   const parts = await openTestShard({ groupCommit: false });
   const keys = Array.from({ length: 20 }, (_, number) => String.fromCharCode(97 + number));
   for (const key of keys) put(parts, key);
@@ -124,7 +124,7 @@ test("GroupCommit without grouping slows callers down, then refuses", async () =
   assert.equal(shard.durableIndex, 1500 + 4096 - 1024);
 });
 
-test("GroupCommit: durable shows records when they are durable, in order", async () => {
+test("GroupCommit: the durable view includes records once they are durable, in order", async () => {
   const log = new ManualLog();
   const parts = await openTestShard({ log, groupCommit: false });
   const { shard } = parts;
@@ -180,7 +180,7 @@ test("GroupCommit: a later append that is rejected first waits for the earlier o
   assert.equal(rowsOf(shard.durable), "a= z=");
 });
 
-test("GroupCommit tells how long commits took and of how many operations", async () => {
+test("GroupCommit reports the duration and the number of operations of each commit", async () => {
   const commits: string[] = [];
   const parts = await openTestShard({
     onCommit: (durationMs, operations) => commits.push(`${durationMs} ms, ${operations}`),
@@ -193,7 +193,7 @@ test("GroupCommit tells how long commits took and of how many operations", async
   assert.deepEqual(commits, ["7 ms, 2"]);
 });
 
-test("lastIndex and written tell of operations that wrote, durable or not", async () => {
+test("lastIndex and written reflect all operations that wrote, durable or not", async () => {
   const opened = await openTestShard();
   const { shard } = opened;
   const told = (): readonly number[] => [shard.lastIndex, shard.written];

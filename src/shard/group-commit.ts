@@ -1,17 +1,17 @@
 /**
- * From operations to durable records. Operations join the open batch; sealing makes it the next
- * record; the log takes `inFlightMax` records at a time, the others wait their turn.
+ * Groups operations into log records and tracks the records until they are durable. Operations join
+ * the open batch, and sealing turns that batch into the next record. At most `inFlightMax` records
+ * are appended at a time, and the rest are queued.
  *
- *   open ──seal()──▶ sealed: [ at the log | waiting ] ──in order──▶ durable
- *                              └─ the first failure loses all of them, and the open one
+ *   open ──seal()──▶ sealed: [ in flight | queued ] ──in order──▶ durable
+ *                              └─ the first failure loses all sealed batches and the open one
  *
- * When a batch is sealed:
- *   grouped      at the end of the event loop's turn if no record is on its way; else it goes on
- *                collecting until none is, or until it is worth a write of its own
- *   not grouped  after each operation that wrote
+ * With grouping, a batch is sealed at the end of the event loop's tick if no record is in flight.
+ * Otherwise it collects operations until the log is idle or the batch reaches SEAL_BYTES. Without
+ * grouping, a batch is sealed after each operation that writes.
  *
- * Invariants: records are appended densely and in order; they are settled in order, whatever the
- * order in which the log's promises settle; a batch that was lost is never heard of again.
+ * Invariants: records are appended in order and without gaps. They are settled in order, even if
+ * the log's promises are not. A lost batch produces no further events.
  */
 import { assert } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
@@ -26,19 +26,24 @@ import type { WaitingSpan } from "./batch-spans.ts";
 import { Batch } from "./batch.ts";
 import type { Seal } from "./batch.ts";
 
-/** A batch this large is sealed while others are in flight: the log is then busy with writing. */
+/** A batch of this size is worth its own write, so it is sealed even while others are in flight. */
 const SEAL_BYTES = 256 * 1024;
-/** Sealed records above which callers are asked to wait, and above which they are refused. */
+/** Callers must wait when SEALED_ROOM records are pending, and are rejected at SEALED_MAX. */
 const SEALED_ROOM = 1024;
 const SEALED_MAX = 4096;
 
-/** What happens to batches, told in this order. */
+/** Callbacks for the life cycle of a batch, in the order in which they are called. */
 export interface BatchEvents {
-  /** The tip is marked as the state after record `index`. */
+  /**
+   * Called when a batch is sealed. Marks the store's newest state as the state after record
+   * `index`.
+   */
   seal(index: LogIndex, batch: Batch): Seal;
-  /** The record is durable; its hooks and promises follow. */
+  /** Called when the record is durable, before its hooks run and its callers resume. */
   durable(seal: Seal): void;
-  /** An append failed: everything not durable is lost; the promises follow. */
+  /**
+   * Called when an append has failed and all pending batches are lost, before their callers resume.
+   */
   lost(cause: CronosError): void;
 }
 
@@ -51,15 +56,18 @@ export interface GroupCommitOptions {
 }
 
 export class GroupCommit {
-  /** Half a record: what is in the open batch and one more operation always fit in one. */
+  /**
+   * The size limit of one operation. It is half a record, so that the open batch plus one more
+   * operation always fits into a record.
+   */
   readonly operationBytesMax: number;
-  /** An open batch that is larger is sealed before the next operation. */
+  /** An open batch above this size is sealed before the next operation. */
   readonly #openBytesMax: number;
   readonly #options: GroupCommitOptions;
   readonly #log: Log;
   readonly #events: BatchEvents;
   #open = new Batch(new MutationArena());
-  /** Oldest first; the first `#atLog` are being appended. */
+  /** The sealed batches, oldest first. The first `#atLog` of them are in flight. */
   readonly #sealed: Batch[] = [];
   #atLog = 0;
   #tipIndex: LogIndex;
@@ -97,27 +105,27 @@ export class GroupCommit {
     return this.#open.empty ? this.#tipIndex : this.nextIndex;
   }
 
-  /** Operations that wrote something, in all. */
+  /** The total number of operations that have written something. */
   get written(): number {
     return this.#written;
   }
 
-  /** Records that are sealed and not durable yet. */
+  /** The number of records that are sealed but not yet durable. */
   get sealedCount(): number {
     return this.#sealed.length;
   }
 
-  /** The batch whose end makes everything that ran until now durable. */
+  /** The newest pending batch. Once it is durable, all operations so far are durable. */
   get newest(): Batch | undefined {
     return this.#open.empty ? this.#sealed.at(-1) : this.#open;
   }
 
-  /** What to wait for before the next operation while the log cannot keep up. */
+  /** Returns a promise to await before the next operation if the log cannot keep up. */
   room(): Promise<void> | undefined {
     return this.#hasRoom(SEALED_ROOM) ? undefined : this.#waitForRoom();
   }
 
-  /** Makes room for one more operation in the open batch, or throws OVERLOADED. */
+  /** Ensures that one more operation fits into the open batch, or throws OVERLOADED. */
   makeRoom(): void {
     if (!this.#hasRoom(SEALED_MAX)) {
       throw new CronosError(
@@ -128,7 +136,9 @@ export class GroupCommit {
     if (this.#open.arena.byteLength > this.#openBytesMax) this.seal();
   }
 
-  /** An operation wrote to the open batch. */
+  /**
+   * Counts an operation that wrote to the open batch, and seals the batch now or soon if it is due.
+   */
   wrote(): void {
     this.#open.operations++;
     this.#written++;
@@ -141,7 +151,7 @@ export class GroupCommit {
     });
   }
 
-  /** The span waits until everything that ran until now is durable, and is to show that. */
+  /** Adds the wait for the newest pending batch to the trace of `span`. */
   showWait(span: WaitingSpan): void {
     const { newest } = this;
     if (newest !== undefined) (newest.spans ??= new BatchSpans()).add(span);
@@ -158,7 +168,7 @@ export class GroupCommit {
     this.#appendWaiting();
   }
 
-  /** Resolves when nothing is on its way to the log any more. */
+  /** Resolves when every sealed batch is durable or lost. */
   async settled(): Promise<void> {
     while (this.#sealed.length > 0) await this.#sealed.at(-1)?.settled.catch(() => {});
   }
@@ -173,7 +183,8 @@ export class GroupCommit {
 
   async #waitForRoom(): Promise<void> {
     while (!this.#hasRoom(SEALED_ROOM)) {
-      // Half of them: if all who wait woke at each record, they would cost more than the records.
+      // Wait for half of the queue. Waking every waiter after each record would cost more than
+      // writing the records.
       await this.#sealed[this.#sealed.length >>> 1]?.settled.catch(() => {});
     }
   }
@@ -219,7 +230,10 @@ export class GroupCommit {
     }
   }
 
-  /** A log may reject a later append before an earlier one resolves: each waits for its turn. */
+  /**
+   * Settles batches in log order, because a log may reject a later append before an earlier one
+   * resolves.
+   */
   #settleOldest(): void {
     for (;;) {
       const oldest = this.#sealed[0];

@@ -7,7 +7,9 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { Row, TreeSnapshot } from "../store/base-tree.ts";
 import { HeldSnapshots } from "./held-snapshots.ts";
 
-/** A snapshot of four rows that pins as much as it is told to; counts what is not given back. */
+/**
+ * Creates snapshots of four rows with an adjustable pinned size, and counts unreleased resources.
+ */
 class FakeSnapshot implements TreeSnapshot {
   pinnedBytes: number;
   openScans = 0;
@@ -47,7 +49,7 @@ async function open(...pinned: number[]) {
   return { clock, held, views, snapshots, ended };
 }
 
-test("HeldSnapshots end those that pin too much, the largest first", async () => {
+test("HeldSnapshots aborts snapshots that pin too much, largest first", async () => {
   const { held, views, snapshots, ended } = await open(90, 130, 0, 101);
   assert.deepEqual(held.stats, { ageMs: 4500, pinnedBytes: 130 * 2 ** 20 });
   held.endTooLarge();
@@ -73,7 +75,7 @@ test("HeldSnapshots end those that pin too much, the largest first", async () =>
   assert.deepEqual(held.stats, { ageMs: 0, pinnedBytes: 0 });
 });
 
-test("HeldSnapshots tell a transaction, and end nothing that pins nothing", async () => {
+test("HeldSnapshots notifies a transaction, and never aborts a snapshot that pins nothing", async () => {
   const { held } = await open(0);
   const told: CronosError[] = [];
   const view = new FakeSnapshot(1);
@@ -93,7 +95,7 @@ test("HeldSnapshots tell a transaction, and end nothing that pins nothing", asyn
   assert.equal(view.isReleased, true);
 });
 
-test("HeldSnapshots: a scan left half way ends with its snapshot, and says so", async () => {
+test("HeldSnapshots: an unfinished scan is closed with its snapshot, and then throws", async () => {
   const { held, snapshots, views } = await open(1, 0);
   const [scan, other] = snapshots.map((each) => each.range("", undefined)[Symbol.iterator]());
   assert.ok(scan !== undefined && other !== undefined);

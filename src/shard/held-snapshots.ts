@@ -1,13 +1,13 @@
 /**
- * The snapshots that are held, and what they cost. A snapshot pins what the base tree replaces: it
- * cannot use that part of its files again, so they grow, by about all that is written meanwhile,
- * and never get smaller. So a snapshot that pins more than PINNED_BYTES_MAX is ended, and near the
- * end of the disk (disk-reserve.ts) the one that pins most.
+ * Tracks open snapshots and the disk space that they pin. While a snapshot is open, the base tree
+ * cannot reuse the pages that it replaces. Its files then grow by about the amount that is written,
+ * and never shrink. So a snapshot is aborted if it pins more than PINNED_BYTES_MAX, or if it pins
+ * the most when the disk is almost full (disk-reserve.ts).
  *
  *   held ──┬── release() ──> released
- *          └── end() ──> ended: its holder is told, reads throw why ── release() ──> released
+ *          └── end() ──> aborted: the owner is notified, reads throw ── release() ──> released
  *
- * Scans over a snapshot end with it: one that was left half way would pin the same.
+ * Scans are closed with their snapshot, because an unfinished scan would pin the same pages.
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -15,36 +15,41 @@ import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { RangeOptions, ReadView, Row, Snapshot, TreeSnapshot } from "../store/base-tree.ts";
 
-/** A snapshot may pin so much: that is half a minute and more of as many small writes as can be. */
+/**
+ * The most that one snapshot may pin. Small writes at full speed need at least 30 s to reach it.
+ */
 export const PINNED_BYTES_MAX = 1024 * 1024 * 1024;
 
 export interface HeldStats {
-  /** How long ago the oldest was taken. */
+  /** The age of the oldest snapshot. */
   readonly ageMs: number;
-  /** What the one that pins most does. */
+  /** The largest number of bytes that any one snapshot pins. */
   readonly pinnedBytes: number;
 }
 
 export interface HeldSnapshotsOptions {
   readonly clock: Clock;
   readonly pinnedBytesMax?: number | undefined;
-  /** Told when one is ended. */
+  /** Called when a snapshot is aborted. */
   readonly onEnded?: ((why: CronosError) => void) | undefined;
 }
 
-/** A transaction hears that its snapshot is ended; others notice when they read on. */
+/**
+ * Notifies a transaction that its snapshot was aborted. Other readers get the error on their next
+ * read.
+ */
 type OnEnd = (why: CronosError) => void;
 
 export class HeldSnapshots {
   readonly #options: HeldSnapshotsOptions;
-  /** Oldest first. */
+  /** The open snapshots, oldest first. */
   readonly #held = new Set<HeldSnapshot>();
 
   constructor(options: HeldSnapshotsOptions) {
     this.#options = options;
   }
 
-  /** Takes a snapshot over. With `onEnd` it is a transaction's. */
+  /** Takes ownership of a snapshot and tracks it. Only transactions pass `onEnd`. */
   hold(view: TreeSnapshot, onEnd?: OnEnd): Snapshot {
     const takenAt = this.#options.clock.monotonic();
     const snapshot: HeldSnapshot = new HeldSnapshot(view, {
@@ -64,13 +69,16 @@ export class HeldSnapshots {
     };
   }
 
-  /** Ends those that pin more than they may. To be called while the base tree is written to. */
+  /** Aborts the snapshots that pin more than the limit. Call this during a flush. */
   endTooLarge(): void {
     const { pinnedBytesMax = PINNED_BYTES_MAX } = this.#options;
     while (this.stats.pinnedBytes > pinnedBytesMax) this.endLargest("");
   }
 
-  /** Ends the one that pins most, if any pins something; `state` says why it may not go on. */
+  /**
+   * Aborts the snapshot that pins the most, or returns false if none pins anything. `state`
+   * describes the disk in the error message.
+   */
   endLargest(state: string): boolean {
     const largest = this.#largest();
     if (largest === undefined) return false;
@@ -149,7 +157,7 @@ class HeldSnapshot implements Snapshot {
     return new HeldRows(this, this.#scans, this.held().range(start, end, options));
   }
 
-  /** Throws why it was ended. */
+  /** Returns the underlying view. Throws if the snapshot was aborted. */
   held(): ReadView {
     if (this.#endedBy !== undefined) throw this.#endedBy;
     assert(this.#view !== undefined, "Snapshot must not be read after its release");
@@ -174,13 +182,13 @@ class HeldSnapshot implements Snapshot {
 
 const finished: IteratorResult<Row, undefined> = { done: true, value: undefined };
 
-/** A scan of a snapshot that may end before it. */
+/** A scan whose snapshot may be aborted or released before the scan has finished. */
 class HeldRows implements IterableIterator<Row> {
   readonly #snapshot: HeldSnapshot;
-  /** Those that have begun and not ended. */
+  /** The snapshot's scans that have started and not finished. */
   readonly #running: Set<HeldRows>;
   readonly #rows: Iterator<Row>;
-  /** cut: by the end of the snapshot. */
+  /** The state is "cut" if the snapshot was closed during the scan. */
   #state: "new" | "running" | "over" | "cut" = "new";
 
   constructor(snapshot: HeldSnapshot, running: Set<HeldRows>, rows: Iterable<Row>) {
@@ -212,7 +220,9 @@ class HeldRows implements IterableIterator<Row> {
     return finished;
   }
 
-  /** Reading on throws then: the rows that are missing must be missed. */
+  /**
+   * Closes the scan and makes further reads throw, so that a partial result never looks complete.
+   */
   cut(): void {
     this.return();
     this.#state = "cut";

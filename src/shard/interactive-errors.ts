@@ -1,7 +1,10 @@
-/** Why an interactive transaction has ended, and what it cannot know before its commit. */
+/**
+ * The errors of interactive transactions, and stand-ins for the commit stamp, which is unknown
+ * before the commit.
+ */
 import { CronosError } from "../base/errors.ts";
 
-/** Made once: the stack trace of an error costs more than the rest of a small transaction. */
+/** These errors are created once, because a stack trace costs more than a small transaction. */
 export const endings = {
   committed: new CronosError("CLOSED", "Transaction was ended by commit()"),
   rolledBack: new CronosError("CLOSED", "Transaction was rolled back"),
@@ -16,7 +19,7 @@ export function idleError(timeoutMs: number): CronosError {
   );
 }
 
-/** As long as a stamp. */
+/** Returns a placeholder with the length of a commit stamp. */
 export function anyStamp(): Uint8Array {
   return new Uint8Array(10);
 }

@@ -1,4 +1,4 @@
-/** What an interactive transaction is given, and what it needs of its shard. */
+/** The options of an interactive transaction, and the interface through which it uses its shard. */
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { ReadsHost } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
@@ -7,35 +7,36 @@ import type { Turn, Turns } from "./turns.ts";
 export interface InteractiveOptions {
   readonly bytesMax?: number;
   readonly idleTimeoutMs?: number;
-  /** Told when it was rolled back because that time was over. */
+  /** Called when the transaction is rolled back because of the idle timeout. */
   readonly onTimeout?: (timeoutMs: number) => void;
-  /** Rows that moveOn() compares before others have their turn. */
+  /** The number of rows that moveOn() compares before it yields to the event loop. */
   readonly stepRows?: number;
-  /** It has failed before; the turn ends with it. */
+  /** The retry priority from a failed earlier attempt. It is released when the transaction ends. */
   readonly turn?: Turn | undefined;
 }
 
 /**
- * Where a commit is: its record, and its stamp (see Merge), which tells its place in the record.
+ * The position of a commit: the index of its record, and its stamp (see Merge), which orders it
+ * within the record.
  */
 export interface CommitPlace {
   readonly version: LogIndex;
   readonly stamp: Uint8Array;
 }
 
-/** Runs the operation of a commit; resolves when what it wrote and saw is durable. */
+/** Runs a commit as an operation. Resolves when everything that it read and wrote is durable. */
 export type CommitRunner = <T>(operation: (tx: Transaction) => T) => Promise<T>;
 
-/** What the transaction needs of its shard. */
+/** The services that a shard provides to an interactive transaction. */
 export interface InteractiveHost extends ReadsHost {
   readonly turns: Turns;
-  /** Shard time at begin. */
+  /** The shard time at which the transaction began. */
   readonly now: ShardTimeMs;
-  /** What one operation, such as that of commit(), may write, in bytes. */
+  /** The maximum number of bytes that one operation, such as a commit, may write. */
   readonly writtenBytesMax: number;
   readonly execute: CommitRunner;
-  /** Where the writes of the running operation will be. */
+  /** Returns the position in the log that the running operation's writes will have. */
   place(): CommitPlace;
-  /** The transaction has ended; called once. */
+  /** Called once, when the transaction has ended. */
   ended(): void;
 }

@@ -1,8 +1,9 @@
 /**
- * Interactive transactions are serializable: a random history of overlapping ones, mixed with plain
- * operations, lost records and flushes, gives the reads and rows of running the committed ones one
- * after another in the order of their commits. (One without writes runs at some moment before its
- * end.) Meanwhile they move on to newer states, row by row.
+ * Checks that interactive transactions are serializable. A random history of overlapping
+ * transactions, mixed with plain operations, lost records and flushes, must give the same reads and
+ * rows as running the committed transactions serially in commit order. A read-only transaction may
+ * be placed at any moment before its end. During the test, open transactions are moved to newer
+ * snapshots, one row per step.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -25,7 +26,7 @@ type Step =
       readonly start: Key;
       readonly end: Key | undefined;
       readonly options: RangeOptions;
-      /** The loop is left after so many rows. */
+      /** The scan stops after this many rows. */
       readonly leave: number;
     }
   | { readonly kind: "put" | "modify"; readonly key: Key }
@@ -83,22 +84,22 @@ const anAction: fc.Arbitrary<Action> = fc.oneof(
   { weight: 3, arbitrary: fc.constant<Action>({ kind: "moveOn" }) },
 );
 
-/** Rows at some moment, and all that had made them. */
+/** The rows at one moment, and the transactions that produced them. */
 interface Moment {
   readonly rows: readonly Row[];
   readonly after: readonly Entry[];
 }
 
-/** One of the history: what it did and saw, in words. */
+/** One transaction of the history, with its steps and their results as text. */
 interface Entry {
   readonly steps: Step[];
   readonly seen: string[];
   readonly name: string;
-  /** All from its beginning to its end. */
+  /** All states of the rows between the start and the end of the transaction. */
   readonly moments: Moment[];
 }
 
-/** Does a step as `name` (the value that it puts); returns what it saw. */
+/** Runs one step and returns what it read. Puts use `name` as their value. */
 function perform(tx: Writer, step: Step, name: string): string {
   switch (step.kind) {
     case "get":
@@ -136,7 +137,7 @@ interface Open {
   readonly entry: Entry;
 }
 
-/** Does it all again: it must see what it saw. */
+/** Replays the transaction's steps and checks that they read the same values. */
 function repeat(tx: Writer, entry: Entry): void {
   assert.deepEqual(sees(tx, entry), entry.seen, entry.name);
 }
@@ -148,7 +149,7 @@ function sees(tx: Writer, { steps, name }: Entry): string[] {
 class History {
   readonly #parts: TestShard;
   readonly #open: (Open | undefined)[] = [];
-  /** In the order in which they were applied to the tip; the lost ones are taken out again. */
+  /** The transactions in the order in which they were applied. Lost transactions are removed. */
   #serial: Entry[] = [];
   #names = 0;
   readonly #lost = new Set<Entry>();
@@ -189,7 +190,8 @@ class History {
         log.release();
         return shard.flush();
       case "moveOn":
-        // After a flush the old ones begin to, and go on in the next turns.
+        // After a flush, old transactions start moving to a newer snapshot, which takes several
+        // ticks.
         await clock.advance(2000);
         log.release();
         this.#operate([{ kind: "put", key: "A" }]);
@@ -263,7 +265,7 @@ class History {
       this.#settling.push(committed.catch((error) => assert.ok(isCronosError(error, "CONFLICT"))));
       return;
     }
-    // commit() applies it before it returns, unless it conflicts.
+    // commit() applies the writes synchronously, unless there is a conflict.
     this.#serial = [...this.#serial, entry];
     this.#settle(tx.commit(), entry);
   }

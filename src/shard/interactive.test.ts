@@ -47,7 +47,10 @@ const put = (key: Key) => (tx: Writer) => tx.put(key, bytes("1"));
 const remove = (key: Key) => (tx: Writer) => tx.delete(key);
 const removeRange = (start: Key, end?: Key) => (tx: Writer) => tx.deleteRange(start, end);
 
-/** Rows are b, d, f, h. What one reads, what another writes meanwhile, the key in the conflict. */
+/**
+ * The rows are b, d, f and h. Each case has a read, a concurrent write, and the expected
+ * conflicting key.
+ */
 const conflicts: readonly {
   readonly read: string;
   readonly run: (tx: InteractiveTransaction) => void;
@@ -112,7 +115,7 @@ for (const { read, run, write, key } of conflicts) {
   });
 }
 
-test("InteractiveTransaction reads the snapshot of its begin and its own writes", async () => {
+test("InteractiveTransaction reads its initial snapshot and its own writes", async () => {
   const { shard } = await openWithRows("a", "b", "c");
   const transaction = shard.begin();
   await shard.execute((tx) => tx.deleteRange("", undefined));
@@ -228,7 +231,7 @@ test("InteractiveTransaction: a retry after a conflict sees the other's write", 
   assert.equal(rowsOf(shard.durable), "a=012");
 });
 
-test("InteractiveTransaction: lost writes conflict with nobody who begins later", async () => {
+test("InteractiveTransaction: lost writes do not conflict with later transactions", async () => {
   const { shard, log, clock } = await openWithRows("a");
   const open = shard.begin();
   log.failNext(new CronosError("IO", "simulated"));
@@ -242,7 +245,7 @@ test("InteractiveTransaction: lost writes conflict with nobody who begins later"
   open.rollback();
 });
 
-test("InteractiveTransaction.atCommit() changes what is there then", async () => {
+test("InteractiveTransaction.atCommit() operates on the state at commit time", async () => {
   const { shard } = await openWithRows("n");
   const add = (tx: Transaction) => tx.put("n", bytes(`${Number(text(tx.get("n"))) + 1}`));
   const both = [shard.begin(), shard.begin()];
@@ -316,7 +319,7 @@ async function openCounting() {
   return { ...parts, held: () => held };
 }
 
-test("InteractiveTransaction gives its snapshot back however it ends", async () => {
+test("InteractiveTransaction releases its snapshot however it ends", async () => {
   const { shard, clock, held } = await openCounting();
   const ended = (transaction: InteractiveTransaction, code: string) => {
     assert.equal(held(), 0, code);
@@ -391,7 +394,7 @@ test("InteractiveTransaction.range() throws when the transaction ends meanwhile"
   assert.deepEqual(seen, ["a"]);
 });
 
-test("InteractiveTransaction.put() refuses a key that is too long, and lives on", async () => {
+test("InteractiveTransaction.put() rejects a key that is too long, and stays open", async () => {
   const { shard } = await openWithRows();
   const transaction = shard.begin();
   const long = "k".repeat(3000);
@@ -410,7 +413,7 @@ test("Shard.begin() refuses more than 1024 open transactions", async () => {
   for (const transaction of open) transaction.rollback();
 });
 
-test("InteractiveTransaction.savepoint() takes writes back and leaves reads", async () => {
+test("InteractiveTransaction.savepoint() undoes writes but keeps the read set", async () => {
   const { shard } = await openWithRows("a", "b", "n");
   const transaction = shard.begin();
   transaction.put("own", bytes("1"));
@@ -463,7 +466,7 @@ test("InteractiveTransaction refuses the write that would make it too large", as
   assert.equal([...shard.durable.range("", undefined)].length, 4);
 });
 
-test("InteractiveTransaction.savepoint(): a failed assertion is its end", async () => {
+test("InteractiveTransaction.savepoint(): a failed assertion ends the transaction", async () => {
   const { shard } = await openWithRows();
   const transaction = shard.begin();
   const part = (): void => {

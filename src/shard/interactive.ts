@@ -1,20 +1,25 @@
 /**
- * An interactive transaction: many calls, with waiting between them, then one commit.
+ * An interactive transaction makes many calls, may wait between them, and then commits once.
  *
- * Reads see a snapshot of the tip at begin plus own writes. Writes are kept in memory. commit()
- * checks the read set against everything applied since and applies the writes as one operation:
- * serializable, first committer wins. A conflict is a CONFLICT error that names the key.
- * The tip and not the durable state: that is as old as an fsync takes, and whoever reads it beside
- * busy writers conflicts with what was written before it began. So what is read may not be durable
- * yet: commit() resolves when it is, and if it is lost the transaction ends with the cause.
- * What only rests on a part of a row (assume) conflicts only when that part has changed, and what a
- * query has read (forQuery) only when its result may have.
- * Blind writes never conflict, nor do changes by atCommit() and modify(): the latter are kept as
- * they are, over the own writes, and made at commit; a read of their key makes them own writes. A
- * transaction without writes never conflicts either (it is serialized where it began).
+ * Reads see the transaction's own writes on top of a snapshot of the tip (the newest state). Writes
+ * are buffered in memory. commit() checks the read set against everything applied since the
+ * snapshot, and applies the writes as one operation. This is serializable, and the first committer
+ * wins. The loser gets a CONFLICT error that names the key.
  *
- * States: open → ended: committed, or rolled back (also by idle time-out, by the memory bound, and
- * by closing the shard). The end gives everything back; a call after it throws why it ended.
+ * The snapshot is not of the durable state, which is one fsync old: under heavy writing, a
+ * transaction would conflict with writes from before it began. Reads may therefore return data that
+ * is not durable yet. commit() waits until that data is durable, and the transaction fails if the
+ * data is lost.
+ *
+ * A read that is narrowed by assume() conflicts only if the assumption no longer holds. A read
+ * through forQuery() conflicts only if the query's result may have changed. Blind writes,
+ * atCommit() and modify() never conflict. The merges of modify() are deferred to the commit, unless
+ * their key is read first, which turns them into ordinary writes. A read-only transaction never
+ * conflicts either, because it is serialized at its snapshot.
+ *
+ * A transaction ends by commit or rollback. The idle timeout, the memory limit and closing the
+ * shard also roll it back. Ending releases all resources, and later calls throw the reason for the
+ * end.
  */
 import { isCronosError, toCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
@@ -47,17 +52,17 @@ import type { Footprint, Turn } from "./turns.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
-/** Default bound of own writes and read set together in memory, in bytes. */
+/** The default memory limit for the buffered writes and the read set together, in bytes. */
 const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
-/** Default time without a call after which a transaction is rolled back. */
+/** The default idle time after which a transaction is rolled back. */
 const IDLE_TIMEOUT_MS = 60_000;
-/** What is written at commit is taken to be so many bytes if nobody says more. */
+/** The assumed size of an atCommit() write if the caller gives none. */
 const SMALL_ROW_BYTES = 64;
 
-/** Changes of a row that are made at commit. */
+/** The merges that are applied to one row at commit. */
 interface Changes {
   readonly merges: Merge[];
-  /** What they make of the value that the transaction sees, and the state in which it sees that. */
+  /** The result of applying the merges to the row as it is in the snapshot `seenIn`. */
   value: Uint8Array | undefined;
   seenIn: ReadView;
 }
@@ -72,15 +77,18 @@ export interface LongSavepoint {
 type Hook = () => void;
 
 export class InteractiveTransaction implements Transaction {
-  /** Shard time at begin. */
+  /** The shard time at which the transaction began. */
   readonly now: ShardTimeMs;
-  /** While it is set, what is read is not checked at commit. */
+  /** While this is true, reads are not checked for conflicts at commit. */
   snapshotReads = false;
-  /** Set if nobody can come between it and its commit: then what it has stamped can be read. */
+  /**
+   * Provides the commit stamp in advance, which makes stamped values readable. It is only set if no
+   * other commit can come before this one.
+   */
   earlyStamp: (() => Uint8Array) | undefined;
-  /** Those whose changes have asked for the stamp. */
+  /** The keys whose merges use the commit stamp. */
   stampedRows: Set<Key> | undefined;
-  /** Its commit has failed because of a row that it has read, but not written. */
+  /** Whether the commit failed because of a row that the transaction read but did not write. */
   hasReadConflict = false;
   readonly #host: InteractiveHost;
   readonly #reads: TransactionReads;
@@ -89,7 +97,7 @@ export class InteractiveTransaction implements Transaction {
   readonly #onTimeout: InteractiveOptions["onTimeout"];
   readonly #turn: Turn | undefined;
   readonly #overlay = new WriteOverlay();
-  /** Changes to be made at commit, after the writes of the overlay. */
+  /** The merges that are applied at commit, after the overlay's writes. */
   readonly #changes = new Map<Key, Changes>();
   /** The key that the last get() added to the read set. */
   #keyAdded: Key | undefined;
@@ -98,7 +106,7 @@ export class InteractiveTransaction implements Transaction {
   readonly #applied: Hook[] = [];
   readonly #durable: Hook[] = [];
   readonly #undone: Hook[] = [];
-  /** In a savepoint: takes back what was done to maps, oldest first. */
+  /** The undo log of the current savepoint for merges and assumptions, oldest entry first. */
   #steps: Hook[] | undefined;
   readonly #begunAt: number;
   #lastUse: number;
@@ -126,28 +134,32 @@ export class InteractiveTransaction implements Transaction {
     this.#timer = this.#armIdleTimer(this.#idleTimeoutMs);
   }
 
-  /** How long ago it began. */
+  /** The time since the transaction began. */
   get ageMs(): number {
     return Math.floor(this.#host.clock.monotonic() - this.#begunAt);
   }
 
-  /** Whether all other writes wait for it now. */
+  /** Whether the transaction is exclusive, which blocks all other writes. */
   get holdsWrites(): boolean {
     return this.#turn !== undefined && this.#host.turns.exclusive === this.#turn;
   }
 
-  /** Bytes of own writes and read set, as counted against the bound. */
+  /** The size of the buffered writes and the read set in bytes, as counted against the limit. */
   get approximateSize(): number {
     return this.#size.bytes;
   }
 
-  /** The newest record that it sees as a whole: from now on no newer ones. */
+  /**
+   * The newest record that the snapshot fully includes. Reading this property pins the snapshot.
+   */
   get readVersion(): LogIndex {
     this.#reads.stay();
     return this.#reads.seen.version;
   }
 
-  /** What it reads but was not durable when it began: commit() waits for that. */
+  /**
+   * The writes in the snapshot that were not durable when it was taken. commit() waits for them.
+   */
   get pending(): Pending | undefined {
     return this.#reads.seen.pending;
   }
@@ -156,17 +168,20 @@ export class InteractiveTransaction implements Transaction {
     return this.#reads;
   }
 
-  /** Why it has ended; undefined while it is open. */
+  /** The reason why the transaction ended, or undefined while it is open. */
   get endedBy(): CronosError | undefined {
     return this.#ended;
   }
 
-  /** After a conflict: what it read and wrote, for the turn of the one that does it again. */
+  /**
+   * The keys that the transaction read and wrote, if it had a conflict. Its retry gets priority on
+   * them.
+   */
   get failed(): Footprint | undefined {
     return this.#failed;
   }
 
-  /** Another transaction that goes first, unless this one fails anyway. */
+  /** The retry that this commit must wait for. It is undefined if the commit would fail anyway. */
   get turnInTheWay(): Turn | undefined {
     const turn = this.#host.turns.inTheWay(() => this.#written(), this.#turn);
     return turn === undefined || this.#reads.hasConflict ? undefined : turn;
@@ -177,7 +192,10 @@ export class InteractiveTransaction implements Transaction {
     return this.#overlay.size + this.#changes.size + this.#atCommit.length > 0;
   }
 
-  /** Shows the rows that it rests on, and those that it writes other than by atCommit(). */
+  /**
+   * Sends the read set to `reads`, and the writes to `writes`. Writes of atCommit() are not
+   * included.
+   */
   showRows(reads: WriteSink, writes: WriteSink): void {
     this.#use();
     this.#reads.show(reads);
@@ -185,7 +203,7 @@ export class InteractiveTransaction implements Transaction {
     for (const key of this.#changes.keys()) writes.delete(key);
   }
 
-  /** Whether the row was not there in the state that it reads. */
+  /** Returns whether the row is absent from the snapshot, without recording a read. */
   lacks(key: Key): boolean {
     this.#use();
     return this.#reads.seen.view.get(key) === undefined;
@@ -198,7 +216,10 @@ export class InteractiveTransaction implements Transaction {
     return this.#read(key);
   }
 
-  /** See CheckedView. What was read before counts as it was; own writes need no check. */
+  /**
+   * See CheckedView. An earlier read of the key still counts in full, and the transaction's own
+   * writes need no check.
+   */
   assume(key: Key, assumption: Assumption): void {
     this.#use();
     if (this.#overlay.lookup(key) !== undefined) return;
@@ -206,7 +227,7 @@ export class InteractiveTransaction implements Transaction {
     if (this.snapshotReads && assumption.mend === undefined) return;
     this.#size.add(key.length + READ_OVERHEAD_BYTES);
     const leave = this.#reads.assume(key, assumption);
-    // That it was read stays so, but there is nothing to make up for.
+    // After a rollback to a savepoint the read still counts, but there is no write left to correct.
     const holds = this.snapshotReads ? undefined : assumption.holds;
     this.#steps?.push(() => leave(holds));
   }
@@ -228,7 +249,7 @@ export class InteractiveTransaction implements Transaction {
     };
   };
 
-  /** Whether another transaction has written the row since the state that this one reads. */
+  /** Returns whether another transaction has written the row since this transaction's snapshot. */
   isOutdated(key: Key): boolean {
     return typeof this.#reads.seen.conflict({ keys: [key], ranges: [] }) === "object";
   }
@@ -247,7 +268,7 @@ export class InteractiveTransaction implements Transaction {
     }
   }
 
-  /** What a read would show, without being one. */
+  /** Returns the row's value without adding the key to the read set. */
   #see(key: Key): Uint8Array | undefined {
     const own = this.#overlay.lookup(key);
     return own === undefined ? this.#reads.seen.view.get(key) : (own ?? undefined);
@@ -255,7 +276,8 @@ export class InteractiveTransaction implements Transaction {
 
   #read(key: Key, isChecked = !this.snapshotReads, rows?: QueryRows): Uint8Array | undefined {
     const own = this.#overlay.lookup(key);
-    // What it wrote itself it did not read: nobody else's write can change the answer.
+    // Reading its own write cannot make a transaction conflict, so the key stays out of the read
+    // set.
     if (own !== undefined) return own ?? undefined;
     if (isChecked && !(rows ?? this.#reads).keys.has(key)) {
       this.#size.add(key.length + READ_OVERHEAD_BYTES);
@@ -267,8 +289,8 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /**
-   * Rows of the range as they are when the loop begins. What counts as read is the part that was
-   * iterated: with a limit, or when the loop is left, up to the last row, in either direction.
+   * Returns the rows of the range as they are when the iteration starts. If a limit or the caller
+   * stops the scan early, only the part up to the last returned row counts as read.
    */
   range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
     return this.#range({ start, end }, options, undefined);
@@ -306,7 +328,7 @@ export class InteractiveTransaction implements Transaction {
     this.reserve(key, value.length).set(value);
   }
 
-  /** The bytes may be filled until the next call. */
+  /** The caller must fill the returned buffer before its next call on the transaction. */
   reserve(key: Key, length: number): Buffer {
     this.#use();
     checkRowKey(key);
@@ -351,7 +373,9 @@ export class InteractiveTransaction implements Transaction {
     this.#changes.set(key, changes);
   }
 
-  /** Tries changes out again if the transaction has moved on since: see moveOn(). */
+  /**
+   * Recomputes the merged value if the transaction has moved to a newer snapshot (see moveOn()).
+   */
   #seeAnew(key: Key, changes: Changes): void {
     const { view } = this.#reads.seen;
     if (changes.seenIn === view) return;
@@ -361,7 +385,7 @@ export class InteractiveTransaction implements Transaction {
     changes.seenIn = view;
   }
 
-  /** See Transaction. What it writes is not seen by reads before commit(). */
+  /** See Transaction. The writes of `run` are not visible to reads before commit(). */
   atCommit(run: (tx: Transaction) => void, heldBytes = SMALL_ROW_BYTES): void {
     this.#use();
     this.#size.addWrite(heldBytes);
@@ -373,8 +397,8 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /**
-   * See Transaction. What was read stays in the read set, since the caller goes by the error. After
-   * a bug it is the end.
+   * See Transaction. Reads stay in the read set after a rollback, because the caller may act on the
+   * error. An internal error ends the whole transaction.
    */
   savepoint<T>(run: () => T): T {
     this.#use();
@@ -411,14 +435,15 @@ export class InteractiveTransaction implements Transaction {
         }
       },
       undo: (cause) => {
-        // The writes of another statement in between would be undone silently.
+        // If another statement wrote in between, a partial rollback would silently undo its writes
+        // too.
         if (!isAlone || writtenBytes !== this.#size.writtenBytes) this.end(toCronosError(cause));
         if (this.#ended === undefined) takeBack();
       },
     };
   }
 
-  /** What takes back everything that is written from now on. */
+  /** Returns a function that undoes everything that is written from now on. */
   #mark(steps: Hook[]): () => void {
     const size = this.#overlay.mark();
     const forgetWrites = this.#size.mark();
@@ -435,7 +460,10 @@ export class InteractiveTransaction implements Transaction {
     };
   }
 
-  /** Runs at commit, if anything is written, before that; a throw makes the commit fail. */
+  /**
+   * Registers a check that runs at commit, before the writes are applied. If the check throws, the
+   * commit fails. A read-only commit skips the check.
+   */
   checkAtCommit(check: (view: ReadView) => void): void {
     this.#use();
     this.#size.add(WRITE_OVERHEAD_BYTES);
@@ -458,10 +486,12 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /**
-   * Applies the writes, all or none, and resolves when they are durable: with their place, or with
-   * undefined if there were none. It is the end in any case.
-   * Throws CONFLICT, naming a key, when something it read was written by another since it began.
-   * With `through` its reads are checked in any case, and it waits for no turns.
+   * Applies the writes atomically and ends the transaction, whatever the outcome. Resolves with the
+   * commit's position once it is durable, or with undefined if there were no writes. Throws
+   * CONFLICT, naming a key, if another transaction has since written something that this one read.
+   *
+   * If `through` is given, it runs the commit. The reads are then checked even without writes, and
+   * the commit does not wait for retries with priority.
    */
   async commit(through?: CommitRunner): Promise<CommitPlace | undefined> {
     this.#use();
@@ -504,19 +534,22 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /**
-   * Sees the newest state from now on if the one that it sees is so old, and nothing that it has
-   * read has changed since. It can be used meanwhile.
+   * Moves to a snapshot of the newest state if the current snapshot is at least `leastAgeMs` old
+   * and nothing that was read has changed. The transaction stays usable in the meantime.
    */
   moveOn(leastAgeMs: number): Promise<void> {
     return this.#reads.moveOn(leastAgeMs);
   }
 
-  /** Forgets everything. Harmless after the end. */
+  /** Discards the writes. Does nothing if the transaction has already ended. */
   rollback(): void {
     this.end(endings.rolledBack);
   }
 
-  /** Rolls it back for another's reason, which later calls throw. Harmless after the end. */
+  /**
+   * Rolls the transaction back, and makes later calls throw `why`. Does nothing if it has already
+   * ended.
+   */
   end(why: CronosError): void {
     if (this.#ended !== undefined) return;
     this.#ended = why;
@@ -562,11 +595,11 @@ export class InteractiveTransaction implements Transaction {
     });
   }
 
-  /** Makes the changes of a key own writes, because it is read. */
+  /** Turns the deferred merges of a key into an ordinary write, because the key is being read. */
   #settle(key: Key): void {
     const changes = this.#changes.get(key);
     if (changes === undefined) return;
-    // What is written then depends on it, so that it must not have changed.
+    // The written value depends on the old value, so this read is always checked for conflicts.
     const before = this.#read(key, true);
     let value = before;
     for (const merge of changes.merges) value = merge(value, this.earlyStamp ?? unknownStamp);
@@ -576,7 +609,7 @@ export class InteractiveTransaction implements Transaction {
     else this.put(key, value);
   }
 
-  /** What a change would make of the value, so that what is wrong shows now and not at commit. */
+  /** Runs a merge provisionally, so that its errors are thrown now rather than at commit. */
   #tryOut(key: Key, merge: Merge, value: Uint8Array | undefined): Uint8Array | undefined {
     try {
       return merge(value, () => {
@@ -584,7 +617,7 @@ export class InteractiveTransaction implements Transaction {
         return anyStamp();
       });
     } catch (error) {
-      // The caller learns by the error what is there.
+      // The error reveals something about the row's value, so it counts as a read.
       this.#read(key, true);
       throw error;
     }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLOSING_MS, LongWrites } from "./long-writes.ts";
 
-test("a long write goes on for a while when the database is closed", async () => {
+test("a long write gets a grace period when the database is closed", async () => {
   let now = 0;
   const writes = new LongWrites({ monotonic: () => now });
   let end = (): void => {};

@@ -1,12 +1,15 @@
 /**
- * Writes that take several operations, such as a large body of points: between two of them others
- * have their turn. One that was begun is done whole when the database is closed, but for those that
- * may take any time: they ask checkTime(), and end a few seconds later.
+ * Tracks writes that consist of several operations with other work in between, such as a large
+ * request with points. Closing the database waits until they are complete. Writes of unbounded
+ * duration call checkTime(), which stops them after a grace period.
  */
 import { CronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 
-/** Together with the last answers to clients less than supervisors wait for a process to stop. */
+/**
+ * The grace period at shutdown. Together with sending the last replies, it must be shorter than the
+ * time that process supervisors wait for an exit.
+ */
 export const CLOSING_MS = 3_000;
 
 export class LongWrites {
@@ -19,7 +22,7 @@ export class LongWrites {
     this.#clock = clock;
   }
 
-  /** Throws CLOSED when the database has waited for long enough. */
+  /** Throws CLOSED if the database is closing and the grace period is over. */
   checkTime(): void {
     if (this.#closedAt === undefined) return;
     if (this.#clock.monotonic() < this.#closedAt + CLOSING_MS) return;
@@ -37,7 +40,7 @@ export class LongWrites {
     }
   }
 
-  /** Resolves when those that run have ended, well or not. */
+  /** Rejects new writes, and resolves when the running writes have succeeded or failed. */
   async close(): Promise<void> {
     this.#closedAt ??= this.#clock.monotonic();
     if (this.#running > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));

@@ -11,7 +11,7 @@ const appended =
 const removed: Merge = () => undefined;
 const stamped: Merge = (_, stamp) => stamp();
 
-test("modify() in an operation shows at once, and can remove the row", async () => {
+test("modify() in an operation is visible at once, and can remove the row", async () => {
   const { shard } = await openTestShard();
   await shard.execute((tx) => {
     tx.modify("a", appended("1"));
@@ -23,7 +23,7 @@ test("modify() in an operation shows at once, and can remove the row", async () 
   assert.equal(rowsOf(shard.durable), "a=12");
 });
 
-test("modify() in an interactive transaction changes what is there at commit", async () => {
+test("modify() in an interactive transaction applies to the value at commit time", async () => {
   const { shard } = await openTestShard();
   const one = shard.begin();
   const two = shard.begin();
@@ -35,7 +35,7 @@ test("modify() in an interactive transaction changes what is there at commit", a
   assert.equal(rowsOf(shard.durable), "a=012");
 });
 
-test("modify() shows in reads of its own transaction, which are reads like any other", async () => {
+test("modify() is visible to reads of its own transaction, which count as ordinary reads", async () => {
   const { shard } = await openTestShard();
   await shard.execute((tx) => tx.put("a", bytes("0")));
   for (const read of [
@@ -65,7 +65,7 @@ test("modify() and writes of the same key take effect in their order", async () 
   assert.equal(rowsOf(shard.durable), "a=p1 b=2");
 });
 
-test("modify() counts what it holds against the bound", async () => {
+test("modify() counts its memory against the limit", async () => {
   const { shard } = await openTestShard();
   const transaction = shard.begin({ bytesMax: 1000 });
   assert.throws(
@@ -84,7 +84,7 @@ test("modify() that throws at commit leaves nothing behind", async () => {
   assert.equal(rowsOf(shard.durable), "b=2");
 });
 
-test("modify() that throws for what is there throws at once, and has read it", async () => {
+test("modify() that rejects the current value throws at once, and counts as a read", async () => {
   const { shard } = await openTestShard();
   await shard.execute((tx) => tx.put("b", bytes("2")));
   const transaction = shard.begin();

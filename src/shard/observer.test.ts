@@ -12,7 +12,7 @@ function put({ shard }: TestShard, key: string): Promise<void> {
   return shard.tipDurable();
 }
 
-/** Follows the shard in the background; what it got is in `seen`, "end" at the end. */
+/** Observes the shard in the background, and collects the records in `seen`, followed by "end". */
 function follow({ shard }: TestShard, from = 1): { readonly seen: (number | string)[] } {
   const seen: (number | string)[] = [];
   const records = shard.observe(logIndex(from));
@@ -68,7 +68,7 @@ test("observe() never yields what is not durable or was lost", async () => {
   assert.deepEqual(seen, [1]);
 });
 
-test("observe() is OUT_OF_RANGE behind the trimmed end", async () => {
+test("observe() throws OUT_OF_RANGE for trimmed records", async () => {
   const parts = await openTestShard();
   for (const key of ["a", "b"]) await put(parts, key);
   const slow = parts.shard.observe(logIndex(1));
@@ -84,7 +84,7 @@ test("observe() is OUT_OF_RANGE behind the trimmed end", async () => {
   assert.deepEqual(next, [3]);
 });
 
-test("observe() is left by break, or by return() while it waits, without a trace", async () => {
+test("observe() cleans up after break, and after return() while it waits", async () => {
   const log = new MemoryLog();
   const feed = new ObserverFeed(log, () => log.head);
   const append = async (index: number) => {

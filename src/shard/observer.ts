@@ -1,7 +1,7 @@
 /**
- * The feed of durable records: what change feeds, watches and followers read. A reader pulls from
- * the log at its own pace, so a slow one costs no memory; one that falls behind the log's trimmed
- * end gets OUT_OF_RANGE.
+ * The stream of durable records that change feeds, watches and followers read. Each reader pulls
+ * from the log at its own pace, so a slow reader costs no memory. A reader whose next record has
+ * been trimmed gets OUT_OF_RANGE.
  *
  *   reading ── at the durable end ──> waiting ── wake() ──> reading
  *      └────────────┴── return(), or the feed is closed ──> ended
@@ -10,7 +10,7 @@ import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Log, LogRecord } from "../log/log.ts";
 
-/** One reader's place to wait. */
+/** The wait state of one reader. */
 interface Waiter {
   hasLeft: boolean;
   wake: (() => void) | undefined;
@@ -32,14 +32,14 @@ export class ObserverFeed {
     return this.#waiting.size;
   }
 
-  /** Durable records from `from` on; see Shard.observe. */
+  /** Yields the durable records, starting at `from`. See Shard.observe(). */
   observe(from: LogIndex): AsyncIterableIterator<LogRecord> {
     const waiter: Waiter = { hasLeft: false, wake: undefined };
     const records = this.#records(from, waiter);
     const iterator: AsyncIterableIterator<LogRecord> = {
       next: () => records.next(),
       return: () => {
-        // A generator that waits would hear of return() only after the next record.
+        // Wake the generator, which would otherwise process return() only after the next record.
         waiter.hasLeft = true;
         waiter.wake?.();
         return records.return(undefined);
@@ -49,7 +49,7 @@ export class ObserverFeed {
     return iterator;
   }
 
-  /** More records are durable. */
+  /** Wakes the waiting readers because more records are durable. */
   wake(): void {
     for (const waiter of this.#waiting) waiter.wake?.();
   }
@@ -68,7 +68,7 @@ export class ObserverFeed {
         continue;
       }
       for await (const record of this.#log.read(logIndex(next))) {
-        // The log may be ahead: what it resolved has not been told to anybody yet.
+        // The log may already contain records that the shard has not yet declared durable.
         if (record.index > this.#durableIndex() || this.#closed) break;
         yield record;
         next = record.index + 1;

@@ -7,7 +7,7 @@ import type { Key } from "../base/key.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import type { ShardOptions } from "./shard-options.ts";
 
-/** Writes new values, which go to the base tree at once. */
+/** Writes new values and flushes them to the base tree at once. */
 async function write({ shard }: TestShard, value: string, ...keys: Key[]): Promise<void> {
   await shard.execute((tx) => {
     for (const key of keys) tx.put(key, bytes(value));
@@ -28,10 +28,10 @@ async function turns(): Promise<void> {
 interface Case {
   readonly name: string;
   readonly use: (transaction: InteractiveTransaction) => void;
-  /** What is written meanwhile beside z. */
+  /** The concurrent writes, in addition to the write of row z. */
   readonly written?: readonly Key[];
   readonly ageMs?: number;
-  /** What it reads of z afterwards. */
+  /** The value of row z that the transaction reads afterwards. */
   readonly sees: "old" | "new";
 }
 
@@ -79,7 +79,7 @@ function scanOf(transaction: InteractiveTransaction) {
 }
 
 for (const { name, use, written = [], ageMs = 2000, sees } of cases) {
-  test(`OpenTransactions.moveOn(): one that ${name} sees what is ${sees}`, async () => {
+  test(`OpenTransactions.moveOn(): a transaction that ${name} sees the ${sees} value`, async () => {
     const parts = await open();
     const transaction = parts.shard.begin();
     use(transaction);
@@ -93,7 +93,9 @@ for (const { name, use, written = [], ageMs = 2000, sees } of cases) {
   });
 }
 
-/** Starts to move a transaction on that has read a and c; it has just compared a. */
+/**
+ * Starts advancing a transaction that has read rows a and c, and returns once row a is compared.
+ */
 async function inTheMiddle(parts: TestShard): Promise<InteractiveTransaction> {
   const transaction = parts.shard.begin({ stepRows: 1 });
   for (const key of ["a", "c"]) transaction.get(key);
@@ -103,7 +105,7 @@ async function inTheMiddle(parts: TestShard): Promise<InteractiveTransaction> {
   return transaction;
 }
 
-test("OpenTransactions.moveOn(): what is read meanwhile counts", async () => {
+test("OpenTransactions.moveOn(): reads made during the comparison are compared too", async () => {
   for (const [key, sees] of [
     ["d", "new"],
     ["b", "old"],
@@ -135,7 +137,7 @@ test("OpenTransactions.moveOn(): the transaction may end meanwhile", async () =>
   }
 });
 
-test("OpenTransactions.moveOn(): changes to be made at commit are tried out anew", async () => {
+test("OpenTransactions.moveOn(): deferred merges are recomputed", async () => {
   const parts = await open();
   const transaction = parts.shard.begin();
   const seen: string[] = [];
@@ -153,7 +155,7 @@ test("OpenTransactions.moveOn(): changes to be made at commit are tried out anew
   assert.equal(text(parts.shard.durable.get("b")), "new++");
 });
 
-test("OpenTransactions: one that cannot move on is ended when it pins too much", async () => {
+test("OpenTransactions: a transaction that cannot advance is aborted when it pins too much", async () => {
   const ended: CronosError[] = [];
   const onSnapshotEnded = (why: CronosError) => ended.push(why);
   const parts = await open({ pinnedBytesMax: 2 ** 20, onSnapshotEnded });

@@ -1,7 +1,7 @@
 /**
- * The open interactive transactions of a shard, and what they need of it. Each sees a state that
- * costs disk and memory as soon as the base tree was written to since; then they are moved on to
- * the newest one, where that makes no difference to them.
+ * Starts and tracks the interactive transactions of a shard. A transaction's snapshot starts to
+ * cost disk space and memory at the next flush. So after a flush, transactions are moved to the
+ * newest state if that does not change anything that they have read.
  */
 import { CronosError } from "../base/errors.ts";
 import type { ShardTimeMs } from "../base/ids.ts";
@@ -17,9 +17,9 @@ import type { SeenState } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
 import type { Turn, Turns } from "./turns.ts";
 
-/** Interactive transactions open at once. */
+/** The maximum number of interactive transactions that are open at once. */
 const OPEN_MAX = 1024;
-/** A state that is younger is left alone: most transactions are over before that. */
+/** Snapshots younger than this are not replaced, because most transactions finish sooner. */
 const MOVE_ON_MS = 2000;
 
 export interface OpenTransactionsHost {
@@ -30,17 +30,17 @@ export interface OpenTransactionsHost {
   readonly clock: Clock;
   readonly turns: Turns;
   readonly now: () => ShardTimeMs;
-  /** Throws CLOSED when the states that were seen can soon be read no more. */
+  /** Throws CLOSED if the shard is closing, after which snapshots cannot be read. */
   readonly checkOpen: () => void;
-  /** Runs what a transaction with this turn, if any, commits. */
+  /** Runs the commit of a transaction, which may have a retry priority. */
   readonly execute: <T>(operation: (tx: Transaction) => T, turn: Turn | undefined) => Promise<T>;
 }
 
 export class OpenTransactions {
-  /** What is written while there are any. */
+  /** The keys that are written while any transaction is open. */
   readonly history = new CommitHistory();
   readonly #host: OpenTransactionsHost;
-  /** In the order in which they began. */
+  /** The open transactions, oldest first. */
   readonly #open = new Set<InteractiveTransaction>();
   #moving: Promise<void> | undefined;
 
@@ -52,13 +52,13 @@ export class OpenTransactions {
     return this.#open.size;
   }
 
-  /** How long ago the oldest began. */
+  /** The age of the oldest open transaction. */
   get ageMsMax(): number {
     const [oldest] = this.#open;
     return oldest?.ageMs ?? 0;
   }
 
-  /** Starts one on the tip of now. */
+  /** Starts a transaction on a snapshot of the tip (the newest state). */
   begin(options: InteractiveOptions): InteractiveTransaction {
     const { store, commits, clock, turns, now, checkOpen, execute } = this.#host;
     checkOpen();
@@ -85,19 +85,19 @@ export class OpenTransactions {
     return transaction;
   }
 
-  /** Ends all. */
+  /** Rolls back all open transactions with the given error. */
   end(why: CronosError): void {
     for (const transaction of this.#open) transaction.end(why);
   }
 
-  /** Ends those that read what was not durable: it has never happened. */
+  /** Rolls back the transactions whose snapshots include writes that a failed append has lost. */
   lost(cause: CronosError): void {
     for (const transaction of this.#open) {
       if (transaction.pending?.state === "lost") transaction.end(lostReads(cause));
     }
   }
 
-  /** Moves on those that can be, one after another. */
+  /** Moves the transactions to the newest state where possible, one after another. */
   moveOn(leastAgeMs = MOVE_ON_MS): Promise<void> {
     this.#moving ??= this.#moveAll(leastAgeMs).finally(() => {
       this.#moving = undefined;
@@ -107,12 +107,12 @@ export class OpenTransactions {
 
   async #moveAll(leastAgeMs: number): Promise<void> {
     for (const transaction of this.#open) {
-      // What cannot be read now is told to who reads it; the next flush tries again.
+      // A read error will reach the transaction through its own reads. The next flush tries again.
       await transaction.moveOn(leastAgeMs).catch(() => {});
     }
   }
 
-  /** The tip, kept as it is, and what is written from now on. */
+  /** Takes a snapshot of the tip and starts tracking later writes. */
   #see(onEnd: (why: CronosError) => void): SeenState {
     const { store, commits, snapshots, clock, checkOpen } = this.#host;
     checkOpen();

@@ -128,7 +128,7 @@ test("Operation must not start inside another one, nor be used after its end", a
   assert.equal(rowsOf(shard.durable), "c=1");
 });
 
-test("Operation with a key that is too long is undone, and the shard goes on", async () => {
+test("Operation with a key that is too long is undone, and the shard keeps working", async () => {
   const { shard } = await openTestShard();
   const long = "k".repeat(keyBytesMax + 1);
   for (const write of [
@@ -146,7 +146,7 @@ test("Operation with a key that is too long is undone, and the shard goes on", a
   assert.equal(rowsOf(shard.durable), "b=1");
 });
 
-test("Operation over half a record is TOO_LARGE, before it takes the memory", async () => {
+test("Operation over half a record is TOO_LARGE, before it allocates the memory", async () => {
   const { shard, log } = await openTestShard();
   const bytesMax = log.bodyBytesMax / 2;
   const isTooLarge = hasCode("TOO_LARGE");
@@ -163,7 +163,7 @@ test("Operation over half a record is TOO_LARGE, before it takes the memory", as
   assert.equal(rowsOf(shard.durable), "a=1");
 });
 
-test("Operation.savepoint() takes back what threw, with its hooks, and nothing else", async () => {
+test("Operation.savepoint() undoes the part that threw and its hooks, and nothing else", async () => {
   const { shard, log } = await openTestShard();
   const calls: string[] = [];
   const hooks = (tx: Transaction, name: string): void => {
@@ -206,7 +206,7 @@ test("Operation.savepoint(): parts that fail late in a long operation stay cheap
   const count = 20_000;
   shard.run((tx) => {
     for (let row = 0; row < count; row++) tx.put(`row ${row}`, bytes("1"));
-    // If each made the index of all writes anew, this would take minutes.
+    // This would take minutes if each rollback rebuilt the index of all writes.
     for (let row = 0; row < count; row++) {
       const part = (): void => {
         tx.put(`row ${row}`, bytes("2"));
@@ -233,7 +233,7 @@ test("Operation.savepoint(): a failed assertion fails the operation, caught or n
   assert.equal(rowsOf(shard.tip), "b=1");
 });
 
-test("Operation refuses a write without a length, and the batch is as it was", async () => {
+test("Operation rejects a value without a length, and leaves the batch unchanged", async () => {
   const { shard } = await openTestShard();
   const noBytes = 42 as unknown as Uint8Array;
   shard.run((tx) => {
@@ -244,7 +244,7 @@ test("Operation refuses a write without a length, and the batch is as it was", a
   assert.equal(rowsOf(shard.durable), "b=1");
 });
 
-test("room() inside an operation makes it fail and never lets the caller go on", async () => {
+test("room() inside an operation fails the operation and never resolves", async () => {
   const { shard } = await openTestShard();
   const operation = (): void => void shard.execute((tx) => tx.put("a", bytes("1")));
   assert.throws(() => shard.run(operation), /must not call the database: use what the function/);

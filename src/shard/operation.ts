@@ -1,10 +1,10 @@
 /**
- * The transaction an operation runs in. One object serves every operation of a shard in turn:
- * begin() … finish() or undo(). Bytes go straight into the open batch's arena (they are the
- * record), the rows are views of them; the overlay keeps the rows until the operation succeeded.
+ * The transaction in which a synchronous operation runs. A shard reuses one object for all
+ * operations, each from begin() to finish() or undo(). Writes are encoded directly into the open
+ * batch's arena, which becomes the log record, and row values are views of those bytes. An overlay
+ * buffers the rows until the operation has succeeded.
  *
- * Whatever can be wrong with a write is found when it is made, never in finish(), which could not
- * be undone any more.
+ * Each write is validated when it is made, because a failure in finish() could not be undone.
  */
 import { assert, AssertionError } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
@@ -34,11 +34,14 @@ export class Operation implements Transaction {
   #applied: (() => void)[] | undefined;
   #durable: (() => void)[] | undefined;
   #undone: (() => void)[] | undefined;
-  /** Why it must not succeed, whatever it returns. */
+  /** An error that fails the operation even if its function returns normally. */
   #failure: unknown;
   #reserveBytes = 0;
 
-  /** An operation reads `tip` and may encode to `bytesMax` bytes; `stamp` tells its place. */
+  /**
+   * Operations read from `tip` (the newest state) and may write `bytesMax` encoded bytes. `stamp`
+   * returns the commit stamp of the running operation.
+   */
   constructor(tip: ReadView, bytesMax: number, stamp: () => Uint8Array) {
     this.#tip = tip;
     this.#bytesMax = bytesMax;
@@ -64,12 +67,12 @@ export class Operation implements Transaction {
     this.#failure ??= failure;
   }
 
-  /** Throws what the running operation has failed with, if it has. */
+  /** Throws the error that was passed to fail(), if any. */
   checkEnd(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Whether a full disk takes the running operation. */
+  /** Whether the running operation frees space, and is therefore allowed on a full disk. */
   get freesSpace(): boolean {
     return freesSpace((sink) => this.peek(sink), this.#tip, this.#reserveBytes);
   }
@@ -78,12 +81,12 @@ export class Operation implements Transaction {
     return this.#overlay.size > 0;
   }
 
-  /** Shows the writes of a running operation, in order. */
+  /** Sends the writes of the running operation to `sink`, in order, without ending it. */
   peek(sink: WriteSink): void {
     this.#overlay.replayInto(sink);
   }
 
-  /** Ends it with success: its rows go to `sink`. Tells whether it wrote anything. */
+  /** Completes the operation and sends its writes to `sink`. Returns whether there were any. */
   finish(sink: WriteSink): boolean {
     const wrote = this.#overlay.size > 0;
     if (wrote) {
@@ -95,7 +98,7 @@ export class Operation implements Transaction {
     return wrote;
   }
 
-  /** Ends it without a trace. */
+  /** Discards the operation's writes and runs its onUndone hooks. */
   undo(): void {
     this.#running().rewind(this.#mark as Mark);
     this.#overlay.clear();
@@ -215,17 +218,22 @@ export class Operation implements Transaction {
     return this.#arena;
   }
 
-  /** Refuses a write of so many bytes that would be too large, before it takes memory. */
+  /**
+   * Returns the arena for a write of `bytes`. Throws before allocating if the limit would be
+   * exceeded.
+   */
   #writing(bytes: number): MutationArena {
     const arena = this.#running();
     const after = arena.byteLength - this.#startBytes + bytes + mutationOverheadMax;
-    // So that NaN, the length of what is no bytes, is refused too: the batch would be lost with it.
+    // The negation also rejects NaN, from a value without a length, which would corrupt the batch.
     if (!(after <= this.#bytesMax)) throw badWrite(after, this.#bytesMax);
     return arena;
   }
 }
 
-/** The error for a write after which a transaction would write so many bytes. */
+/**
+ * Returns the error for a write that brings a transaction to `bytes`, which is too large or NaN.
+ */
 export function badWrite(bytes: number, bytesMax: number): CronosError {
   if (Number.isNaN(bytes)) {
     return new CronosError("INVALID_ARGUMENT", "Value must be bytes: it has no length");
@@ -238,7 +246,7 @@ export function badWrite(bytes: number, bytesMax: number): CronosError {
   );
 }
 
-/** Whether an error says that nobody knows the state any more. */
+/** Returns whether the error is internal, in which case the in-memory state cannot be trusted. */
 export function isBug(error: unknown): boolean {
   return error instanceof AssertionError || (isCronosError(error) && error.kind === "internal");
 }

@@ -8,7 +8,10 @@ import { getOrCreate } from "../base/maps.ts";
 import type { Conflict, KeyRange, ReadSet, WriteTest } from "./commit-history.ts";
 import type { Query, QueryStates } from "./transaction.ts";
 
-/** Writes that one commit tests, a few microseconds each; any further one is a conflict. */
+/**
+ * The maximum number of writes that one commit tests, at a few microseconds each. Any further write
+ * counts as a conflict.
+ */
 const TESTS_MAX = 5_000;
 
 export interface QueryRows extends ReadSet {

@@ -35,7 +35,7 @@ const cases: readonly {
 
 const none: ReadSet = { keys: [], ranges: [] };
 
-/** The first key that has changed, and how many steps it took to find out. */
+/** Returns the first key that has changed, and the number of steps that the comparison took. */
 function compare(comparison: ReadComparison): { readonly changed: Key | undefined; steps: number } {
   for (let steps = 0; ; steps++) {
     if (comparison.isDone) return { changed: undefined, steps };
@@ -51,7 +51,7 @@ for (const { reads, after, changed } of cases) {
   });
 }
 
-test("ReadComparison takes as many steps as there are rows, and goes on where it was", () => {
+test("ReadComparison takes steps in proportion to the rows, and resumes where it stopped", () => {
   const rows: Record<Key, string> = {};
   for (let n = 1000; n < 3500; n++) rows[`k${n}`] = "1";
   const ranges = [{ start: "", end: undefined }];
@@ -63,7 +63,7 @@ test("ReadComparison takes as many steps as there are rows, and goes on where it
   assert.deepEqual(compare(last), { changed: "k3499", steps: 3 });
 });
 
-test("ReadComparison is not done before what was read meanwhile is compared, too", () => {
+test("ReadComparison also compares reads that are made between its steps", () => {
   const ranges: KeyRange[] = [];
   const states = { before: state(before), after: state({ ...before, b: "2" }) };
   const comparison = new ReadComparison({ keys: ["a"], ranges, ...states });
@@ -77,7 +77,7 @@ test("ReadComparison is not done before what was read meanwhile is compared, too
   assert.deepEqual([comparison.isDone, comparison.step()], [false, "b"]);
 });
 
-test("ReadComparison looks only at what may have been written", () => {
+test("ReadComparison reads only rows that may have been written", () => {
   const read: Key[] = [];
   const noting = (view: ReadView): ReadView => ({
     get: (key) => {

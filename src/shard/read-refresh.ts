@@ -1,24 +1,25 @@
 /**
- * Whether two states show the same of what a transaction read: then it may go on with the newer one
- * as if it had begun there. Looks at so few rows in a step that others go on meanwhile, the
- * transaction, too: what it reads between steps is compared as well.
+ * Checks whether everything that a transaction has read is identical in two states. If so, the
+ * transaction can continue on the newer state as if it had begun there. The comparison runs in
+ * short steps so that it does not block other work. Reads that the transaction makes between steps
+ * are compared as well.
  */
 import type { Key } from "../base/key.ts";
 import type { ReadView, Row } from "../store/base-tree.ts";
 import type { Conflict, KeyRange, ReadSet } from "./commit-history.ts";
 
-/** By default: a millisecond or two. */
+/** The default number of rows per step, which takes 1 to 2 ms. */
 const STEP_ROWS = 1_000;
 
 export interface ComparedReads {
   readonly keys: Iterable<Key>;
-  /** May grow meanwhile, at its end. */
+  /** The ranges that were read. More may be appended during the comparison. */
   readonly ranges: readonly KeyRange[];
   readonly before: ReadView;
   readonly after: ReadView;
-  /** What was written since `before`, if that is known: all else need not be compared. */
+  /** Finds writes since `before`. If it is given, keys and ranges without writes are skipped. */
   readonly conflict?: (reads: ReadSet) => Conflict | undefined;
-  /** Rows compared in one step. */
+  /** The number of rows to compare in one step. */
   readonly stepRows?: number | undefined;
 }
 
@@ -26,9 +27,9 @@ export class ReadComparison {
   readonly #reads: ComparedReads;
   readonly #keys: Iterator<Key>;
   #nextKey: IteratorResult<Key, unknown>;
-  /** Keys that were read meanwhile. */
+  /** The keys that were read after the comparison started. */
   #later: Key[] = [];
-  /** The range that is being compared, and from where on. */
+  /** The index of the range that is being compared. `#start` is the key at which to resume. */
   #rangeAt = 0;
   #start: Key | undefined;
   readonly #stepRows: number;
@@ -41,18 +42,18 @@ export class ReadComparison {
     this.#nextKey = this.#keys.next();
   }
 
-  /** Everything that was read until now has been compared. */
+  /** Whether all reads so far have been compared. */
   get isDone(): boolean {
     const { ranges } = this.#reads;
     return !this.#hasKeys && this.#rangeAt >= ranges.length;
   }
 
-  /** A key was read meanwhile. */
+  /** Adds a key that was read after the comparison started. */
   add(key: Key): void {
     this.#later.push(key);
   }
 
-  /** Compares some more; returns the first key that is not the same in both states. */
+  /** Compares the next batch of rows, and returns the first key that differs, if any. */
   step(): Key | undefined {
     this.#rowsLeft = this.#stepRows;
     return this.#hasKeys ? this.#changedKey() : this.#changedInRanges();

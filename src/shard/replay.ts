@@ -1,8 +1,7 @@
 /**
- * Brings a replica up to the head of its log, at open: the records behind what it has (at first
- * what the base tree has) are decoded into the memtable, and flushed on the way as often as in
- * normal running. What the disk has no room for stays in memory, as it was before: a deletion may
- * still take it away.
+ * Replays the log when a shard opens. Records that the replica does not have yet are decoded into
+ * the memtable, which is flushed as often as in normal operation. Rows that do not fit on the disk
+ * stay in memory, as they did before the restart, where a deletion can still remove them.
  */
 import { incompleteError } from "../base/incomplete.ts";
 import { logIndex } from "../base/ids.ts";
@@ -10,11 +9,11 @@ import type { Log } from "../log/log.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
 import type { Replica } from "./replica.ts";
 
-/** Throws CORRUPTION when log and base tree do not fit together, or a record is bad. */
+/** Throws CORRUPTION if the log and the base tree do not match, or if a record is damaged. */
 export async function replay(
   log: Log,
   replica: Replica,
-  /** Whether the base tree has room for so many bytes of rows. */
+  /** Returns whether the base tree has space for this many bytes of rows. */
   hasRoom: (rowBytes: number) => Promise<boolean>,
 ): Promise<void> {
   const { store, freezeRule } = replica;
@@ -30,7 +29,7 @@ export async function replay(
     throw incompleteError(`Log starts at record ${log.first}, but ${state}`, "the base tree");
   }
   for await (const record of log.read(from)) {
-    // The record's body is only lent: the rows keep a copy of it.
+    // The body's buffer is reused for the next record, so the rows need a copy.
     decodeMutations(Buffer.from(record.body), store);
     replica.index = record.index;
     if (!freezeRule.isDue(store, record.body.length)) continue;

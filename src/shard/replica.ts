@@ -1,8 +1,9 @@
 /**
- * The rows of a shard and how far they are in its log. A single node has them for as long as its
- * shard; a node of a cluster for longer: whoever leads, they stay open and in memory.
+ * A replica is a node's copy of a shard's rows, together with its position in the log. On a single
+ * node it lives as long as the Shard. In a cluster it stays open while the node changes between
+ * follower and leader:
  *
- *   openReplica() ──> Follower applies records ──> Shard writes them ──> Follower ...
+ *   openReplica() ──> Follower applies records ──> Shard writes records ──> Follower ...
  */
 import type { LogIndex } from "../base/ids.ts";
 import type { BaseTree } from "../store/base-tree.ts";
@@ -13,11 +14,13 @@ export interface Replica {
   readonly base: BaseTree;
   readonly store: Store;
   readonly freezeRule: FreezeRule;
-  /** The newest record that is in the store. A shard says so again when it is closed. */
+  /** The index of the newest record in the store. A Shard updates it only when it closes. */
   index: LogIndex;
 }
 
-/** What the base tree has; the records behind that come from the log. */
+/**
+ * Opens a replica with the contents of the base tree. Later records must be replayed from the log.
+ */
 export function openReplica(base: BaseTree, memtableBytesMax: number): Replica {
   return {
     base,

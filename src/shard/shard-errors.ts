@@ -1,4 +1,4 @@
-/** Why a shard refuses an operation. */
+/** The errors with which a shard rejects an operation. */
 import { CronosError } from "../base/errors.ts";
 
 export function notLeading(details = {}): CronosError {

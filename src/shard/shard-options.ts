@@ -1,4 +1,4 @@
-/** What a shard is opened with, and the figures that it gives. */
+/** The options and statistics of a shard. */
 import type { CronosError } from "../base/errors.ts";
 import type { Epoch, LogIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
@@ -8,50 +8,57 @@ import type { DiskSpace } from "./disk-reserve.ts";
 import type { Replica } from "./replica.ts";
 
 /**
- * Whether a shard is the one that answers. Another node may lead by now, though nobody could say so
- * here: this one was paused, or cut off. Writes need not ask, the log refuses them.
+ * Reports whether this node may serve reads. If the node was paused or cut off, another node may
+ * have become the leader without its knowledge. Writes do not depend on this check, because the log
+ * rejects a former leader.
  */
 export interface Leadership {
-  /** Asked for each answer, so it must be cheap, and right at once after a pause. */
+  /**
+   * Whether the node holds the lease. It is read for every reply, so it must be cheap, and it must
+   * be correct immediately after a pause.
+   */
   readonly isHeld: boolean;
 }
 
 export interface ShardOptions {
   readonly log: Log;
   readonly base: BaseTree;
-  /** The rows of `base` that are open already: on a node that followed, or will. */
+  /** An open replica on `base`, which a cluster node keeps across changes of its role. */
   readonly replica?: Replica | undefined;
-  /** On a node of a cluster: whether it leads. A single node always does. */
+  /** The lease of a cluster node. If omitted, the node is always the leader. */
   readonly leadership?: Leadership | undefined;
   /** The first record that other nodes may still read from the log: see Shard.holdLog(). */
   readonly othersNeedFrom?: (() => LogIndex) | undefined;
   readonly clock: Clock;
   readonly epoch: Epoch;
-  /** False seals a record after every operation (fsync-mode every_event). */
+  /** If false, each operation gets its own record (fsync-mode every_event). */
   readonly groupCommit: boolean;
-  /** Bytes of rows in memory above which they are written to the base tree. */
+  /** The size at which a memtable is flushed to the base tree. */
   readonly memtableBytesMax: number;
-  /** How much of the log stays though the base tree has it, for backups. Default 0. */
+  /** The amount of already flushed log that is retained for backups. The default is 0. */
   readonly logKeptBytes?: number;
-  /** The disk that log and base tree are on; absent: they have no end. */
+  /** The disk that holds the log and the base tree. If omitted, space is treated as unlimited. */
   readonly disk?: DiskSpace | undefined;
-  /** Told how long each group commit took, from seal to durable, in ms. */
+  /** Called after each group commit with the time that its record took to become durable. */
   readonly onCommit?: (durationMs: number, operations: number) => void;
-  /** Told when the shard becomes read-only (with the cause) and when it is open again. */
+  /**
+   * Called with the cause when the shard becomes read-only, and with undefined when it is writable
+   * again.
+   */
   readonly onStateChange?: (cause: CronosError | undefined) => void;
-  /** Told of each operation that was refused because the shard is read-only. */
+  /** Called for each operation that is rejected because the shard is read-only. */
   readonly onRefused?: () => void;
-  /** Told how long writing a memtable to the base tree took, in ms. */
+  /** Called after a memtable was written to the base tree. */
   readonly onFlush?: (durationMs: number) => void;
-  /** Bytes that a snapshot may pin before it is ended; a test makes it small. */
+  /** The number of bytes that a snapshot may pin before it is aborted. Tests lower it. */
   readonly pinnedBytesMax?: number;
-  /** Told when a snapshot, or the transaction that reads it, is ended because it costs too much. */
+  /** Called when a snapshot or its transaction is aborted for pinning too much disk space. */
   readonly onSnapshotEnded?: (why: CronosError) => void;
-  /** Told when writing to the base tree failed; it is tried again. */
+  /** Called when writing to the base tree fails. The flush is retried. */
   readonly onFlushError?: (cause: CronosError) => void;
 }
 
-/** What a node of a cluster leads with, beside the log. */
+/** The additional shard options that a cluster node supplies when it becomes the leader. */
 export interface LeadingParts {
   readonly replica: Replica;
   readonly leadership: Leadership;
@@ -61,18 +68,20 @@ export interface LeadingParts {
 
 export interface ShardStats {
   readonly memtableBytes: number;
-  /** Records that are sealed and not durable. */
+  /** The number of records that are sealed but not yet durable. */
   readonly inFlight: number;
-  /** Open interactive transactions, and how long ago the oldest began. */
+  /** The number of open interactive transactions. */
   readonly transactions: number;
   readonly transactionAgeMsMax: number;
-  /** How long ago the oldest snapshot was taken that is held, and what the largest one pins. */
+  /** The age of the oldest open snapshot. */
   readonly snapshotAgeMsMax: number;
   readonly snapshotPinnedBytes: number;
 }
 
 /** State that a model derives from rows. */
 export interface DerivedState {
-  /** Rebuilds everything from the rows; called when the tip rolled back. */
+  /**
+   * Rebuilds the state from the rows. It is called after a failed append has rolled writes back.
+   */
   rebuild(view: ReadView): void;
 }

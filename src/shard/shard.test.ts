@@ -55,7 +55,7 @@ test("Shard.now never goes back, over clock steps and restarts", async () => {
   assert.equal(second.shard.now, start + 60_000);
 });
 
-test("Shard.snapshot() stays while the tip, the log and the base tree move on", async () => {
+test("Shard.snapshot() stays unchanged while the tip, the log and the base tree advance", async () => {
   const parts = await openTestShard();
   await put(parts, "a");
   parts.log.hold();
@@ -200,7 +200,7 @@ test("Shard.close() ends when the append in flight fails, and while read-only", 
   assert.throws(() => again.shard.run(() => {}), hasCode("CLOSED"));
 });
 
-test("Shard on a full disk refuses writes, reads on, and recovers with the space", async () => {
+test("Shard on a full disk rejects writes, serves reads, and recovers when space is freed", async () => {
   const random = new SeededRandom(7);
   const disk = new SimulatedDisk(random);
   const clock = new SimulatedClock();

@@ -1,30 +1,31 @@
 /**
- * A shard: one log, one store, one writer.
+ * A shard is one log, one store and one writer.
  *
- * Operations run at once against the tip and join the open batch, which becomes one record
- * (group-commit.ts). When the record is durable, observers, hooks and promises hear of it.
+ * Operations run synchronously against the tip (the newest state) and join the open batch, which
+ * becomes one record (group-commit.ts). When the record is durable, hooks run, promises resolve and
+ * observers are notified.
  *
  *   run(op) ─▶ tip ─▶ open batch ─seal─▶ log.append ─▶ durable mark ─▶ hooks, promises, observers
  *
  * States:
- *   open       operations run
- *              (on a full disk only those that free space: disk-reserve.ts; none while the base
- *              tree fails for long: flusher.ts)
- *   read-only  an append failed: everything not durable was undone, the models were rebuilt, writes
- *              are refused with the cause while recovery is tried every RECOVERY_INTERVAL_MS
- *   closing    operations are refused, what is in flight settles
+ *   open       Operations run. On a full disk, writes must free space (disk-reserve.ts). While
+ *              flushes keep failing, all writes are rejected (flusher.ts).
+ *   read-only  An append has failed. Writes that were not durable are undone, derived state is
+ *              rebuilt, and new writes are rejected until the log has recovered.
+ *   closing    New operations are rejected, and records in flight finish.
  *   closed
  *
- * Invariants: records become durable in order; `durable` shows exactly the records up to
- * `durableIndex`; the tip is `durable` plus the sealed batches plus the open batch; shard time
- * never goes back, across restarts too.
+ * Invariants: records become durable in order. `durable` contains exactly the records up to
+ * `durableIndex`. The tip is `durable` plus the sealed batches plus the open batch. Shard time
+ * never goes back, even across restarts.
  *
- * Memory: the rows of the memtables, at most MEMORY_FACTOR_MAX times memtableBytesMax, and the
- * record buffers they lie in (freeze-rule.ts); with interactive transactions their own bound each
- * and the commit history's. A caller that waits for room() before it writes is slowed down before
- * it is refused.
+ * Memory use consists of the memtables, at most MEMORY_FACTOR_MAX times memtableBytesMax, and the
+ * record buffers that hold their values (freeze-rule.ts). Interactive transactions and the commit
+ * history have their own limits. A caller that awaits room() before writing is slowed down before
+ * it would be rejected.
  *
- * Not here: what rows mean (models/), files (log/, store/), conflict checks (interactive.ts).
+ * The meaning of rows is defined in models/, files are handled in log/ and store/, and conflicts
+ * are checked in interactive.ts.
  */
 import { assert } from "../base/assert.ts";
 import { toCronosError } from "../base/errors.ts";
@@ -63,7 +64,7 @@ import { WatchedRows } from "./watched-rows.ts";
 
 /** How often a read-only shard tries to append again. */
 const RECOVERY_INTERVAL_MS = 250;
-/** Frozen memtables waiting for the base tree before execute() makes callers wait. */
+/** Callers of execute() must wait while this many frozen memtables are waiting to be flushed. */
 const FROZEN_MAX = 2;
 /** Memory for rows, as a multiple of memtableBytesMax, above which writes are refused. */
 const MEMORY_FACTOR_MAX = 8;
@@ -75,12 +76,15 @@ type State = "open" | "read-only" | "closing" | "closed";
 const mustWrite = { mayRead: false };
 
 export class Shard {
-  /** Who goes first among transactions that conflict. */
+  /** Decides which of several conflicting transactions goes first. */
   readonly turns: Turns;
   readonly longWrites: LongWrites;
   readonly stamps: Stamps;
   readonly watched = new WatchedRows();
-  /** Sees each operation last, before it joins the tip, and may throw to undo it. */
+  /**
+   * A final check of each operation before its writes are applied. It may throw to undo the
+   * operation.
+   */
   guard: ((operation: Operation) => void) | undefined;
   spread: Spread | undefined;
   readonly #options: ShardOptions;
@@ -101,10 +105,10 @@ export class Shard {
   readonly #disk: DiskReserve | undefined;
   #state: State = "open";
   #cause: CronosError | undefined;
-  /** What onStateChange was told last. */
+  /** Whether the last call of onStateChange reported the shard as read-only. */
   #isToldReadOnly = false;
   #recovery: Timer | undefined;
-  /** A rebuild failed: the derived state is not that of the rows. */
+  /** Whether the derived state does not match the rows because rebuilding it has failed. */
   #derivedIsStale = false;
   #lastTime: number;
   #durableIndex: LogIndex;
@@ -191,8 +195,8 @@ export class Shard {
   }
 
   /**
-   * Opens the shard: replays the records behind the base tree's applied index.
-   * Throws CORRUPTION when the log does not reach back that far or a record is bad.
+   * Opens the shard and replays the records after the base tree's applied index. Throws CORRUPTION
+   * if the log does not go back that far, or if a record is damaged.
    */
   static async open(options: ShardOptions): Promise<Shard> {
     const replica = options.replica ?? openReplica(options.base, options.memtableBytesMax);
@@ -202,19 +206,22 @@ export class Shard {
     return shard;
   }
 
-  /** Everything up to the newest durable record. Read it within one turn of the event loop. */
+  /** The state as of the newest durable record. Use the view within one tick of the event loop. */
   get durable(): ReadView {
     return this.#durableView;
   }
 
-  /** The same for an answer. Throws UNAVAILABLE when another node may lead by now, or CLOSED. */
+  /**
+   * The durable state, for replying to a client. Throws UNAVAILABLE if another node may be the
+   * leader by now, and CLOSED after close().
+   */
   get current(): ReadView {
     if (!this.isCurrent) throw notLeading();
     if (this.#state === "closed") this.#refuse();
     return this.#durableView;
   }
 
-  /** Whether what is here is the newest there is, as far as it is durable. */
+  /** Whether this node is certainly still the leader, so that its durable state is not stale. */
   get isCurrent(): boolean {
     return this.#leadership === undefined || this.#leadership.isHeld;
   }
@@ -223,7 +230,7 @@ export class Shard {
     return this.#durableIndex;
   }
 
-  /** Index of the record that what an operation writes now will be in. */
+  /** The index of the record that the next write will be part of. */
   get nextIndex(): LogIndex {
     return this.#commits.nextIndex;
   }
@@ -233,17 +240,20 @@ export class Shard {
     return this.#commits.lastIndex;
   }
 
-  /** How many operations have written something: tells whether one did since. */
+  /** The number of operations that have written something. Callers compare it to detect writes. */
   get written(): number {
     return this.#commits.written;
   }
 
-  /** Everything, durable or not. Who shows it to anybody must wait for tipDurable() first. */
+  /**
+   * The newest state, including writes that are not durable yet. Await tipDurable() before
+   * returning its data to a client.
+   */
   get tip(): ReadView {
     return this.#store.tip;
   }
 
-  /** Shard time now. */
+  /** The current shard time, which never goes back. */
   get now(): ShardTimeMs {
     this.#lastTime = Math.max(this.#lastTime, this.#clock.now());
     return shardTimeMs(this.#lastTime);
@@ -253,21 +263,26 @@ export class Shard {
     this.#lastTime = Math.max(this.#lastTime, time);
   }
 
-  /** Why nothing can be written now, or nothing but what frees space, if so. */
+  /**
+   * The reason why writes are being rejected, if they are. A full disk still accepts writes that
+   * free space.
+   */
   get cause(): CronosError | undefined {
     return this.#disk?.cause ?? this.#cause ?? this.#flusher.cause;
   }
 
-  /** Registers derived state that must follow when the tip rolls back. */
+  /** Registers derived state that must be rebuilt when the tip is rolled back. */
   attach(derived: DerivedState): void {
     this.#derived.push(derived);
   }
 
   /**
-   * Runs an operation against the tip, at once. Its writes join the open batch; onDurable hooks and
-   * tipDurable() tell when they are durable. A throw undoes it; hooks must not throw.
-   * Throws READ_ONLY (or DISK_FULL) while the log cannot be appended to, OVERLOADED when the log or
-   * the base tree is too far behind, CLOSED after close().
+   * Runs an operation synchronously against the tip. Its writes join the open batch, and onDurable
+   * hooks and tipDurable() signal when they are durable. If the operation throws, it is undone.
+   * Hooks must not throw.
+   *
+   * Throws READ_ONLY or DISK_FULL while the log cannot be appended to, OVERLOADED if the log or the
+   * base tree is too far behind, and CLOSED after close().
    */
   run<T>(operation: (tx: Transaction) => T, { mayRead } = mustWrite): T {
     const tx = this.#operation;
@@ -276,7 +291,7 @@ export class Shard {
     const isReadOnly = this.#state !== "open" || this.#flusher.cause !== undefined;
     const isClosed = this.#state === "closing" || this.#state === "closed";
     if (isReadOnly && (!mayRead || isClosed || this.#derivedIsStale)) this.#refuse();
-    // On a full disk memory does not get less before something is deleted.
+    // The memory limit is waived on a full disk, where only a deletion can free memory.
     const isFull = this.#disk?.cause !== undefined;
     const bytes = this.#memtableBytes;
     if (bytes > this.#memoryBytesMax && !isFull) throw memoryFull(bytes, this.#memoryBytesMax);
@@ -312,8 +327,9 @@ export class Shard {
   }
 
   /**
-   * Like run(), resolving with the result once it and everything it saw is durable. Waits for
-   * room() first. While the shard is read-only, an operation that writes nothing still succeeds.
+   * Waits for room(), runs the operation like run(), and resolves with its result once everything
+   * that it read and wrote is durable. An operation without writes succeeds even if the shard is
+   * read-only.
    */
   execute<T>(operation: (tx: Transaction) => T): Promise<T> {
     return this.#executeAfter(this.room(), operation);
@@ -337,8 +353,8 @@ export class Shard {
   }
 
   /**
-   * What to wait for before the next run(): an exclusive transaction, or the log or the base tree,
-   * when they cannot keep up.
+   * Returns a promise to await before the next run() if an exclusive transaction is open, or if the
+   * log or the base tree cannot keep up.
    */
   room(): Promise<void> | undefined {
     if (this.#operation.running) return this.#neverInside();
@@ -353,8 +369,8 @@ export class Shard {
   }
 
   /**
-   * The running operation, which cannot wait, has asked for another one and will not hear of it:
-   * it fails. The promise never settles, since its rejection would be nobody's and end the process.
+   * Fails the running operation because it tried to start another one, which it cannot await. The
+   * returned promise never settles, because an unhandled rejection would end the process.
    */
   #neverInside(): Promise<void> {
     this.refuseInside();
@@ -369,36 +385,36 @@ export class Shard {
   }
 
   async #makesRoom(): Promise<void> {
-    // Once: while the base tree fails, writing goes on until memory is used up.
+    // Wait for one attempt only. If flushes are failing, writes continue until memory is full.
     await this.#flusher.layerDone();
     await this.#commits.room();
   }
 
   /**
-   * Resolves when everything that ran until now is durable; rejects when some of it was lost.
-   * To be called in the turn of the event loop in which it ran: what was lost before is not known.
+   * Resolves when all operations so far are durable, and rejects if any of them is lost. Call it in
+   * the same tick as the operation, because earlier losses are not remembered.
    */
   tipDurable(): Promise<void> {
     return this.#commits.newest?.settled ?? alreadyDurable;
   }
 
-  /** Shows the wait for tipDurable() below the span. run() does that for the active one. */
+  /** Traces the wait for tipDurable() as a child of `span`. run() does this for the active span. */
   showWait(span: WaitingSpan | undefined): void {
     if (span !== undefined) this.#commits.showWait(span);
   }
 
   /**
-   * What must become durable before the tip may be shown to anybody; undefined when all of it is.
-   * Costs nothing: who works through many operations asks after each and waits once.
+   * The writes that must become durable before data from the tip may be returned, if there are any.
+   * This is cheap, so a caller can read it after each of many operations and wait only once.
    */
   get pending(): Pending | undefined {
     return this.#commits.newest;
   }
 
   /**
-   * The durable state, kept as it is until it is released, or until it costs too much: see
-   * held-snapshots.ts. Throws CLOSED after close(), and UNAVAILABLE as `current` does unless it
-   * may be old.
+   * Returns a snapshot of the durable state. It is valid until it is released, or aborted for
+   * pinning too much (held-snapshots.ts). Throws CLOSED after close(). Unless `mayBeOld` allows
+   * stale data, throws UNAVAILABLE if another node may be the leader.
    */
   snapshot(mayBeOld = false): Snapshot {
     if (this.#state === "closed") this.#refuse();
@@ -406,7 +422,7 @@ export class Shard {
     return this.#snapshots.hold(this.#store.snapshot(this.#durableMark));
   }
 
-  /** Starts an interactive transaction on the tip of now. */
+  /** Starts an interactive transaction on a snapshot of the tip. */
   begin(options: InteractiveOptions = {}): InteractiveTransaction {
     assert(!this.#operation.running, "A transaction must not begin inside an operation");
     if (!this.isCurrent) throw notLeading();
@@ -414,8 +430,8 @@ export class Shard {
   }
 
   /**
-   * Durable records from `from` on, without end, in order. Throws OUT_OF_RANGE when they were
-   * trimmed. End it by leaving the loop, or by return() from outside; it ends by itself when the
+   * Yields the durable records in order, starting at `from`, and waits for new ones. Throws
+   * OUT_OF_RANGE if they were trimmed. The iteration ends on `break`, on return(), or when the
    * shard closes.
    */
   observe(from: LogIndex): AsyncIterableIterator<LogRecord> {
@@ -423,8 +439,8 @@ export class Shard {
   }
 
   /**
-   * Keeps the log from the record on that `from` tells each time, for somebody who will read it
-   * from there; the result ends that. Above LOG_HELD_BYTES_MAX of log the oldest goes all the same.
+   * Retains the log from the index that `from` returns, which is called before each trim. Returns a
+   * function that releases the hold. A log larger than LOG_HELD_BYTES_MAX is trimmed regardless.
    */
   holdLog(from: () => LogIndex): () => void {
     return this.#flusher.hold(from);
@@ -443,14 +459,14 @@ export class Shard {
   }
 
   /**
-   * Writes everything in memory to the base tree and trims the log behind it. Throws what the base
-   * tree or the log threw; nothing is lost then.
+   * Writes all memtables to the base tree and trims the log. Errors of the base tree or the log are
+   * rethrown, and no data is lost.
    */
   async flush(): Promise<void> {
     assert(!this.#operation.running, "A shard must not be flushed inside an operation");
     this.#commits.seal();
     this.#store.freeze(this.#commits.tipIndex);
-    // Marked again: the mark of before would keep the rows in memory until the next record.
+    // Replace the old mark, which would keep the flushed rows in memory until the next record.
     const mark = this.#store.mark();
     const { newest } = this.#commits;
     if (newest?.seal === undefined) this.#setDurable(this.#durableIndex, mark);
@@ -459,15 +475,17 @@ export class Shard {
     await this.#flusher.flush();
   }
 
-  /** Ends interactive transactions, which may be in the way, and waits for long writes. */
+  /**
+   * Rolls back interactive transactions, which could block other writes, and waits for long writes.
+   */
   finishWrites(): Promise<void> {
     this.#transactions.end(closedError());
     return this.longWrites.close();
   }
 
   /**
-   * Ends interactive transactions and observers, waits for what is in flight. The log and the base
-   * tree stay open; their owner closes them.
+   * Ends interactive transactions and observers, and waits for records in flight. The log and the
+   * base tree stay open, and must be closed by their owner.
    */
   close(): Promise<void> {
     return (this.#closing ??= this.#close());
@@ -490,7 +508,7 @@ export class Shard {
     return this.#store.activeBytes + this.#store.frozenBytes;
   }
 
-  /** Hooks of an operation that only read wait for what it saw. */
+  /** Runs the hooks of a read-only operation once the data that it read is durable. */
   #whenTipDurable(hooks: readonly (() => void)[]): void {
     if (hooks.length === 0) return;
     const { newest } = this.#commits;
@@ -498,14 +516,17 @@ export class Shard {
     else for (const hook of hooks) hook();
   }
 
-  /** Read-only is open: the newest state can be read. */
+  /**
+   * Throws CLOSED after close(). A read-only shard counts as open, because it can still be read.
+   */
   #checkOpen(): void {
     if (this.#state === "closing" || this.#state === "closed") this.#refuse();
   }
 
   #seal(index: LogIndex, batch: Batch): Seal {
     const isDue = this.#freezeRule.isDue(this.#store, batch.arena.byteLength);
-    // On a full disk #disk decides: there may be no room for it, and deletions still make it small.
+    // On a full disk the DiskReserve decides when to flush. The memtable may not fit, and deletions
+    // can still shrink it while it is active.
     if (isDue && this.#disk?.cause === undefined) this.#store.freeze(index);
     this.#disk?.wrote(batch.arena.byteLength);
     return { index, time: this.#lastTime, mark: this.#store.mark() };
@@ -535,7 +556,8 @@ export class Shard {
     try {
       this.#rebuildDerived();
     } catch (error) {
-      // A row could not be read: recovery tries it again, and nobody can write until it is done.
+      // A row could not be read. Recovery retries the rebuild, and writes are rejected until it
+      // succeeds.
       this.#cause = toCronosError(error);
     }
     if (cause.code === "DISK_FULL") this.#disk?.failed(cause);

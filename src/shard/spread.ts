@@ -1,29 +1,36 @@
-/** What a shard needs to know when it is one of several: see sharding/. */
+/**
+ * The hooks through which a shard takes part in a sharded database. They are implemented in
+ * sharding/.
+ */
 import { CronosError } from "../base/errors.ts";
 import type { Operation } from "./operation.ts";
 import type { Transaction } from "./transaction.ts";
 
 /**
- * What runs the calls of Transaction.atFinish(), by their kind, perhaps after a restart. The
- * transaction is committed by then, so they must not refuse.
+ * The handlers for calls of Transaction.atFinish(), by kind. They may run after a restart, and must
+ * not fail, because the transaction is already committed.
  */
 export type Finishers = Record<string, (tx: Transaction, argument: Buffer) => void>;
 
 export interface Spread {
-  /** Sees each operation before it joins the tip. Throws RowsLocked to undo it. */
+  /** Checks each operation before its writes are applied. Throws RowsLocked to undo it. */
   check(operation: Operation): void;
-  /** Throws RowsLocked while any documents are held: for work that is expensive to undo. */
+  /**
+   * Throws RowsLocked while any documents are locked. Call it before work that is expensive to
+   * undo.
+   */
   requireDocuments?(): void;
   /**
-   * If other shards have copies of what the operation writes: what brings it to them. That is run
-   * when the record is in the log, and nobody is answered before it has resolved.
+   * Returns a function that updates other shards if they keep copies of rows that the operation
+   * writes. The function runs once the record is in the log, and replies wait until it has
+   * resolved.
    */
   copying(operation: Operation): (() => Promise<void>) | undefined;
 }
 
-/** A transaction over several shards holds rows that an operation writes. */
+/** Thrown when an operation writes rows that a cross-shard transaction has locked. */
 export class RowsLocked extends CronosError {
-  /** Runs the operation again when it has its turn. */
+  /** Runs the operation again once the locks are available. */
   readonly rerun: <T>(run: () => Promise<T>) => Promise<T>;
 
   constructor(rerun: RowsLocked["rerun"]) {

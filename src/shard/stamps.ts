@@ -1,11 +1,11 @@
 /**
- * The stamps of a shard's commits, 10 bytes big-endian:
+ * Generates the commit stamps of a shard. A stamp has 10 bytes, big-endian:
  *
- *   0  6  version: the index of the record, plus the shard's lead
- *   6  4  operations that wrote to the record before
+ *   0  6  version: the index of the record, plus the shard's version offset
+ *   6  4  the number of earlier operations in the same record
  *
- * The lead is 0 until data comes from a shard with higher versions, whose stamps must keep growing.
- * Its row has it as u48, big-endian.
+ * The version offset is 0 until data moves in from a shard with higher versions, because stamps for
+ * that data must keep growing. The offset is stored in a row as a big-endian u48.
  */
 import { keyU8 } from "../base/key.ts";
 import type { Key } from "../base/key.ts";
@@ -13,7 +13,7 @@ import type { ReadView } from "../store/base-tree.ts";
 import type { GroupCommit } from "./group-commit.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** Among the rows of engine/layout/rows.ts. */
+/** The key of the version offset. It shares its prefix with the rows in engine/layout/rows.ts. */
 const leadKey: Key = `X${keyU8(11)}`;
 const VERSION_BYTES = 6;
 
@@ -24,7 +24,9 @@ export function versionOfStamp(stamp: Uint8Array): number {
 export class Stamps {
   readonly #shard: { readonly tip: ReadView };
   readonly #commits: Pick<GroupCommit, "nextIndex" | "open">;
-  /** Most shards never have the row, and look for it only once. */
+  /**
+   * False once the offset row is known to be absent. Most shards have none, and read it only once.
+   */
   #mayLead = true;
   #given: Uint8Array | undefined;
 
@@ -33,7 +35,7 @@ export class Stamps {
     this.#commits = commits;
   }
 
-  /** That of the operation that is running, or that writes next. */
+  /** Returns the stamp of the running operation, or of the next operation that writes. */
   readonly next = (): Uint8Array => {
     if (this.#given !== undefined) return this.#given;
     const bytes = Buffer.allocUnsafe(10);
@@ -49,7 +51,7 @@ export class Stamps {
     return index;
   }
 
-  /** Runs operations of a transaction that has its stamp already, if it has. */
+  /** Calls `run`, whose operations use the preassigned `stamp` if it is defined. */
   as<T>(stamp: Uint8Array | undefined, run: () => T): T {
     this.#given = stamp;
     try {
@@ -59,7 +61,7 @@ export class Stamps {
     }
   }
 
-  /** Operations after this one get greater stamps than the one that is given. */
+  /** Ensures that all operations after `tx` get stamps greater than `stamp`. */
   pass(tx: Transaction, stamp: Uint8Array): void {
     const version = versionOfStamp(stamp);
     const { nextIndex } = this.#commits;

@@ -17,7 +17,7 @@ test("InteractiveTransaction commits however much others wrote since it began", 
   changed.get("c");
   assert.equal([...ranged.range("a", "d")].length, 3);
   await shard.execute(put("c"));
-  // Keys of 1.9 kB fill the history of 64 MiB soon.
+  // Keys of 1.9 kB quickly fill the 64 MiB commit history.
   const long = "x".repeat(1_800);
   for (let n = 0; n < 40_000; n += 400) {
     await shard.execute((tx) => {
@@ -31,7 +31,7 @@ test("InteractiveTransaction commits however much others wrote since it began", 
   await assert.rejects(ranged.commit(), atC);
 });
 
-test("InteractiveTransaction.assume(): only what it says is checked, and mended", async () => {
+test("InteractiveTransaction.assume(): only the assumption is checked, and the write is corrected", async () => {
   const { shard } = await openWithRows("a", "b");
   const mended: string[] = [];
   const begin = () => {
@@ -61,7 +61,7 @@ test("InteractiveTransaction.assume(): only what it says is checked, and mended"
   assert.equal(rowsOf(shard.durable), "b=0 c=1");
 });
 
-test("InteractiveTransaction.checkRow(): is checked among snapshot reads", async () => {
+test("InteractiveTransaction.checkRow() checks the row even during snapshot reads", async () => {
   const { shard } = await openWithRows("a", "b");
   const transaction = shard.begin();
   transaction.snapshotReads = true;
@@ -76,7 +76,7 @@ test("InteractiveTransaction.checkRow(): is checked among snapshot reads", async
   });
 });
 
-test("InteractiveTransaction.savepoint() keeps what was assumed, and mends nothing", async () => {
+test("InteractiveTransaction.savepoint() keeps assumptions but drops their corrections", async () => {
   const { shard } = await openWithRows("a");
   const mended: string[] = [];
   const begin = (snapshotReads: boolean) => {

@@ -1,11 +1,12 @@
 /**
- * What an interactive transaction reads: a state of the rows, which of them it has seen, and of
- * some only what matters. check() tells at commit whether all of that is still so.
+ * The snapshot and the read set of an interactive transaction, including assumptions about rows of
+ * which only a part matters. At commit, check() verifies that all reads are still valid.
  *
- * The history of commits may not go back to that state any more. catchUp() then compares what was
- * read in it and in the newest one, and goes on with that. moveOn() does so in good time, while the
- * transaction is being used, since an old state costs much (held-snapshots.ts). All that was read
- * is then as it is in the newer state, also rows of which commit() checks only a part, or nothing.
+ * If the commit history no longer goes back to the snapshot, catchUp() compares the read rows with
+ * the newest state and switches to that state. moveOn() does this in the background while the
+ * transaction is in use, because old snapshots pin disk space (held-snapshots.ts). moveOn()
+ * requires every read row to be unchanged, even rows that commit() would check only in part or not
+ * at all.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
@@ -21,23 +22,25 @@ import type { Assumption, Transaction } from "./transaction.ts";
 import { Area } from "./turns.ts";
 import type { WriteOverlay, WriteSink } from "./write-overlay.ts";
 
-/** How often a read set is compared anew before a commit gives up: each time takes less long. */
+/**
+ * The number of times that a commit compares its read set with a newer state before it gives up.
+ */
 const REFRESHES_MAX = 3;
 
-/** A state that a transaction reads. */
+/** The snapshot that a transaction reads, with access to the writes made since. */
 export interface SeenState {
-  /** The newest record that is in it as a whole. */
+  /** The newest record that the snapshot fully includes. */
   readonly version: LogIndex;
   view: ReadView;
-  /** What of it was not durable when it was taken. */
+  /** The writes in the snapshot that were not durable when it was taken. */
   readonly pending: Pending | undefined;
-  /** When it was taken: monotonic time. */
+  /** The monotonic time at which the snapshot was taken. */
   readonly takenAt: number;
-  /** The base tree was written to since: now it costs something. */
+  /** Whether a flush has happened since, so that the snapshot pins disk space and memory. */
   readonly isBehind: boolean;
-  /** What in the read set was written since. */
+  /** Returns a conflict if anything in the read set was written since the snapshot. */
   conflict(reads: ReadSet, isConflict?: WriteTest): Conflict | undefined;
-  /** To be called once: it is not read any more. */
+  /** Releases the snapshot. It must be called exactly once. */
   release(): void;
 }
 
@@ -46,21 +49,22 @@ export interface ReadsHost {
   /** The newest state. */
   readonly tip: ReadView;
   /**
-   * The newest state, kept as it is, or until `onEnd` is told why it cannot be kept. Throws CLOSED.
+   * Takes a snapshot of the newest state, or throws CLOSED. `onEnd` is called if the snapshot is
+   * aborted.
    */
   see(onEnd: (why: CronosError) => void): SeenState;
-  /** Throws CLOSED when the states that were seen can soon be read no more. */
+  /** Throws CLOSED if the shard is closing, after which snapshots cannot be read. */
   checkOpen(): void;
 }
 
 export interface ReadsOptions {
-  /** Told when the state that is read cannot be kept. */
+  /** Called when the transaction's snapshot is aborted. */
   readonly onEnd: (why: CronosError) => void;
-  /** See ComparedReads. */
+  /** The number of rows that moveOn() compares in one step. */
   readonly stepRows?: number | undefined;
 }
 
-/** A part of a scan that was seen: it grows while the scan goes on. */
+/** The part of a range that a scan has returned so far. It grows as the scan continues. */
 export interface ReadRange {
   start: Key;
   end: Key | undefined;
@@ -69,21 +73,21 @@ export interface ReadRange {
 export class TransactionReads implements ReadSet {
   readonly keys = new Set<Key>();
   readonly ranges: ReadRange[] = [];
-  /** Rows of which not every write is a conflict. */
+  /** The rows read by queries. A write to such a row conflicts only if it affects the query. */
   readonly queries = new QueryReads();
-  /** Scans that have not ended: their ranges grow. */
+  /** The number of unfinished scans, whose read ranges can still grow. */
   scans = 0;
   readonly #host: ReadsHost;
   readonly #options: ReadsOptions;
   #seen: SeenState;
-  /** `ranges` and those of the queries. */
+  /** All read ranges: the entries of `ranges` and the ranges that queries have read. */
   readonly #allRanges: ReadRange[] = [];
-  /** Rows of which only a part matters. */
+  /** The assumptions about rows on which the transaction depends only in part. */
   readonly #assumptions: (readonly [Key, Assumption])[] = [];
-  /** What was read is not the same in newer states, or that cannot be told. */
+  /** Whether the snapshot must be kept because the reads differ, or may differ, in newer states. */
   #mustStay = false;
   #isReleased = false;
-  /** moveOn() is at work. */
+  /** The comparison that moveOn() is running, if any. */
   #comparison: ReadComparison | undefined;
 
   constructor(host: ReadsHost, options: ReadsOptions) {
@@ -107,7 +111,10 @@ export class TransactionReads implements ReadSet {
     this.#allRanges.push(range);
   }
 
-  /** moveOn() changes nothing any more: what was read may not be in the read set. */
+  /**
+   * Pins the current snapshot and disables moveOn(). This is needed when a read bypasses the read
+   * set.
+   */
   stay(): void {
     this.#mustStay = true;
     this.#comparison = undefined;
@@ -118,7 +125,10 @@ export class TransactionReads implements ReadSet {
     return this.#shownKeys().next().done === true;
   }
 
-  /** Takes the newest state, and never moves on from it. False: it was read or released already. */
+  /**
+   * Switches to a snapshot of the newest state and pins it. Returns false if the transaction has
+   * already read something or has ended.
+   */
   renew(): boolean {
     if (!this.#isUnused) return false;
     const before = this.#seen;
@@ -128,12 +138,18 @@ export class TransactionReads implements ReadSet {
     return true;
   }
 
-  /** Adds committed writes of others to a renewed state, unless it was read or released already. */
+  /**
+   * Overlays committed writes of other transactions on a renewed snapshot, unless the transaction
+   * has already read something or has ended.
+   */
   extend(writes: WriteOverlay): void {
     if (this.#isUnused) this.#seen.view = writes.over(this.#seen.view);
   }
 
-  /** Adds one. The result is for when its write is taken back: only `holds` is left of it. */
+  /**
+   * Adds an assumption. Call the returned function if the write that depends on it is undone: it
+   * drops the correction and keeps only the given `holds` check.
+   */
   assume(key: Key, assumption: Assumption): (holds?: Assumption["holds"]) => void {
     const at = this.#assumptions.push([key, assumption]) - 1;
     this.#comparison?.add(key);
@@ -142,7 +158,7 @@ export class TransactionReads implements ReadSet {
     };
   }
 
-  /** Makes up for what is there instead of what was assumed. */
+  /** Runs each assumption's correction with the row's value at commit. */
   mend(tx: Transaction): void {
     for (const [key, { mend }] of this.#assumptions) mend?.(tx, tx.get(key));
   }
@@ -163,7 +179,10 @@ export class TransactionReads implements ReadSet {
     if (broken !== undefined) throw conflictAt(broken[0]);
   }
 
-  /** Whether something in the read set was written since, or that is not known. */
+  /**
+   * Whether something in the read set was written since the snapshot, or the history is too short
+   * to know.
+   */
   get hasConflict(): boolean {
     return this.#conflict() !== undefined;
   }
@@ -174,7 +193,7 @@ export class TransactionReads implements ReadSet {
     return seen.conflict(this) ?? this.queries.conflict(seen.conflict, states);
   }
 
-  /** The read set, for a turn. */
+  /** Returns the read set in the form that a retry priority needs. */
   area(): Area {
     const area = new Area();
     for (const key of this.#readKeys()) area.put(key);
@@ -182,23 +201,26 @@ export class TransactionReads implements ReadSet {
     return area;
   }
 
-  /** All that it rests on, as if it were deleted. */
+  /** Sends every key and range that the transaction depends on to `sink`, as deletions. */
   show(sink: WriteSink): void {
     for (const key of this.#shownKeys()) sink.delete(key);
     for (const { start, end } of this.#allRanges) sink.deleteRange(start, end);
   }
 
-  /** Whether check() cannot tell before catchUp(). */
+  /**
+   * Whether the snapshot is older than the commit history, so that catchUp() must run before
+   * check().
+   */
   get isTooOld(): boolean {
     return this.#seen.conflict({ keys: [], ranges: [] }) === "too-old";
   }
 
-  /** Goes on with the newest state if all that was read is there as it was; or throws CONFLICT. */
+  /** Switches to the newest state if all read rows are unchanged, and throws CONFLICT otherwise. */
   async catchUp(): Promise<void> {
     for (let n = 0; n < REFRESHES_MAX && this.isTooOld; n++) await this.#refresh();
   }
 
-  /** To be called once, at the end. */
+  /** Releases the snapshot and the read set. It must be called once, when the transaction ends. */
   release(): void {
     this.#isReleased = true;
     this.stay();
@@ -211,9 +233,9 @@ export class TransactionReads implements ReadSet {
   }
 
   /**
-   * Goes on with the newest state if the one that is read is so old, and all that was read is there
-   * as it was. The transaction can be used meanwhile. Throws when one of the states cannot be read,
-   * or was lost: then all is as before.
+   * Switches to the newest state if the snapshot is at least `leastAgeMs` old and all read rows are
+   * unchanged. The transaction stays usable in the meantime. If a snapshot cannot be read or its
+   * writes are lost, this throws and changes nothing.
    */
   async moveOn(leastAgeMs: number): Promise<void> {
     const before = this.#seen;
@@ -230,10 +252,10 @@ export class TransactionReads implements ReadSet {
       stepRows: this.#options.stepRows,
     });
     this.#comparison = comparison;
-    // Or else it was ended or committed, or has read something that must stay.
+    // Give up if the transaction ends, pins its snapshot or starts a scan in the meantime.
     const goesOn = () => this.#comparison === comparison && this.scans === 0;
     try {
-      // What may still be lost is no reason to end a transaction that did not ask for it.
+      // Switch only to durable data, so that a failed append cannot abort an unrelated transaction.
       await after.pending?.settled;
       while (goesOn() && !comparison.isDone) {
         if (comparison.step() !== undefined) this.stay();
@@ -247,7 +269,7 @@ export class TransactionReads implements ReadSet {
     }
   }
 
-  /** Every key that was read alone. A change of a row is seen even where only a part matters. */
+  /** Yields every key that was read individually, including the keys of assumptions. */
   *#shownKeys(): IterableIterator<Key> {
     yield* this.#readKeys();
     for (const [key] of this.#assumptions) yield key;
@@ -292,7 +314,7 @@ export class TransactionReads implements ReadSet {
   }
 }
 
-/** What a transaction read was never durable: nothing that follows from it may stay. */
+/** Returns the error for a transaction that has read writes which a failed append then lost. */
 export function lostReads(cause?: unknown): CronosError {
   const why = cause === undefined ? "" : `: ${toCronosError(cause).message}`;
   return new CronosError("CONFLICT", `Transaction read data that was lost${why}`, {

@@ -1,18 +1,18 @@
-/** What an interactive transaction holds in memory, and what its commit will write, in bytes. */
+/** Tracks and limits the memory of an interactive transaction and the size of its commit. */
 import { CronosError } from "../base/errors.ts";
 import { mutationOverheadMax } from "../log/mutation-arena.ts";
 import { badWrite } from "./operation.ts";
 
-/** Counted per write, beside its bytes. */
+/** The memory overhead that is counted for each write, in addition to its key and value. */
 export const WRITE_OVERHEAD_BYTES = 160;
-/** Counted per read key or range, and per query, beside its bytes. */
+/** The memory overheads that are counted for each read key or range, and for each query. */
 export const READ_OVERHEAD_BYTES = 64;
 export const QUERY_OVERHEAD_BYTES = 512;
 
 export interface SizeLimits {
-  /** Of own writes and read set together. */
+  /** The memory limit for the buffered writes and the read set together. */
   readonly bytesMax: number;
-  /** Of the operation of the commit. */
+  /** The limit on the encoded size of the commit's writes. */
   readonly writtenBytesMax: number;
   /** Called before the error for exceeding `bytesMax` is thrown. */
   readonly onTooLarge: (error: CronosError) => void;
@@ -21,7 +21,7 @@ export interface SizeLimits {
 export class TransactionSize {
   readonly #limits: SizeLimits;
   #bytes = 0;
-  /** Of these, for writes. */
+  /** The part of `#bytes` that is used by writes. */
   #writeBytes = 0;
   #writtenBytes = 0;
 
@@ -37,7 +37,10 @@ export class TransactionSize {
     return this.#bytes;
   }
 
-  /** Refuses a write with which commit() would fail; the transaction can go on without it. */
+  /**
+   * Accounts for a write. Throws if it would make the commit too large, in which case the
+   * transaction can continue without it.
+   */
   addWrite(bytes: number, heldBytes = 0): void {
     const writtenBytes = this.#writtenBytes + bytes + mutationOverheadMax;
     const { writtenBytesMax } = this.#limits;
@@ -61,7 +64,7 @@ export class TransactionSize {
     throw error;
   }
 
-  /** Returns what forgets the writes that are added from now on. */
+  /** Returns a function that subtracts all writes that are added from now on. */
   mark(): () => void {
     const writeBytes = this.#writeBytes;
     const writtenBytes = this.#writtenBytes;

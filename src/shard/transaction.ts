@@ -1,8 +1,9 @@
 /**
- * What an operation sees and can do. The contract between the shard below and the models above.
+ * The interface through which operations read and write rows. It is the contract between the shard
+ * and the models.
  *
- * An operation is a synchronous function over a Transaction: it touches nothing else, so that it is
- * atomic and serial by construction. A throw undoes it. Its own writes are visible to its reads.
+ * An operation is a synchronous function over a Transaction. It touches nothing else, so it is
+ * atomic and serial by construction. If it throws, it is undone. Its reads see its own writes.
  */
 import type { ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
@@ -10,23 +11,26 @@ import type { ReadView } from "../store/base-tree.ts";
 import type { KeyRange } from "./commit-history.ts";
 
 /**
- * Makes a row's new value of the one that is there; undefined: no row. It keeps neither. `stamp`
- * gives 10 bytes that say the transaction's place in the order of commits: they are larger than
- * those of every transaction committed before. They are not known before the commit: until then
- * `stamp` throws INVALID_ARGUMENT.
+ * Computes a row's new value from its current value, where undefined means no row. It must not
+ * retain either value. `stamp` returns the transaction's 10-byte commit stamp, which is greater
+ * than the stamps of all earlier commits. The stamp is unknown before the commit, so reading a
+ * stamped value earlier throws INVALID_ARGUMENT.
  */
 export type Merge = (
   before: Uint8Array | undefined,
   stamp: () => Uint8Array,
 ) => Uint8Array | undefined;
 
-/** What somebody who read a row rests on, if not on all of it. */
+/** The property of a row that a reader depends on, if it does not depend on the whole value. */
 export interface Assumption {
-  /** Whether it is true of the row that is there at commit; if not, that is a conflict. */
+  /**
+   * Returns whether the assumption is true for the row at commit. If not, the commit has a
+   * conflict.
+   */
   readonly holds: (row: Uint8Array | undefined) => boolean;
   /**
-   * For writes that rest on the rest of the row: makes up for what is there instead. Runs at
-   * commit, before the transaction's own writes.
+   * Corrects writes that were computed from other parts of the row, given the row's actual value.
+   * It runs at commit, before the transaction's own writes.
    */
   readonly mend?: (tx: Transaction, row: Uint8Array | undefined) => void;
 }
@@ -43,27 +47,38 @@ export interface Query {
   affects(key: Key, states: QueryStates): boolean;
   /** The rows that determine the result, whichever rows are read to find it. */
   readonly scope?: KeyRange;
-  /** Its rows decide which rows other queries read: after any write, their scopes are checked. */
+  /**
+   * Whether this query's rows decide which rows other queries read. After any write to those rows,
+   * the full scopes of the other queries are checked.
+   */
   readonly guidesPlans?: boolean;
 }
 
 /** A view whose reads may be checked at commit, as those of an interactive transaction are. */
 export interface CheckedView extends ReadView {
-  /** Of the row that get() has just shown only this matters to the reader. */
+  /**
+   * Declares that the reader depends only on `assumption` about the row that get() has just
+   * returned.
+   */
   assume?(key: Key, assumption: Assumption): void;
   /**
-   * The same rows, but a write to one that is read there conflicts only if it affects the query.
-   * get() shows the changes of modify() and leaves them to the commit. Not for stamped rows.
+   * Returns a view of the same rows whose reads conflict only with writes that affect the query.
+   * Its get() includes the changes of modify() but leaves them deferred. Do not use it for stamped
+   * rows.
    */
   readonly forQuery?: ((query: Query) => ReadView) | undefined;
-  /** Checks the row at commit even if reads are not checked now: what is written rests on it. */
+  /**
+   * Checks the row at commit even during snapshot reads. Use it when a write depends on the row.
+   */
   checkRow?(key: Key): void;
-  /** Runs a part of which all reads are checked at commit, even if others are not now. */
+  /** Calls `run` and checks all its reads at commit, even during snapshot reads. */
   checked?<T>(run: () => T): T;
 }
 
 export interface Transaction extends CheckedView {
-  /** The shard's clock: never behind the last record, the same during the whole operation. */
+  /**
+   * The shard's time. It is constant during the operation, and never earlier than the last record.
+   */
   readonly now: ShardTimeMs;
   /** Writes a row. The value is copied. */
   put(key: Key, value: Uint8Array): void;
@@ -73,40 +88,54 @@ export interface Transaction extends CheckedView {
    */
   reserve(key: Key, length: number): Buffer;
   delete(key: Key): void;
-  /** Deletes every row with start <= key < end (no end: to the last). */
+  /**
+   * Deletes every row with start <= key < end. An undefined `end` means that there is no upper
+   * bound.
+   */
   deleteRange(start: Key, end: Key | undefined): void;
   /**
-   * Does a part that is kept whole or not at all: if `run` throws, what it wrote is taken back,
-   * with its hooks, and what was written before stays. Who goes on after an error of a part needs
-   * this. A part that failed because of a bug fails the transaction, whoever catches the error.
+   * Runs part of a transaction atomically. If `run` throws, its writes and hooks are discarded, and
+   * earlier writes are kept. Code that continues after an error must use this. An internal error
+   * fails the whole transaction even if it is caught.
    */
   savepoint<T>(run: () => T): T;
   /**
-   * For changes that are made blindly, such as adding to a counter: runs at once; in an interactive
-   * transaction at commit, after the read set was checked, so that it never makes two conflict.
-   * `heldBytes` is about what it will write.
+   * Runs a blind write, such as incrementing a counter. An operation runs it at once. An
+   * interactive transaction runs it at commit, after the read set is checked, so it never causes a
+   * conflict. `heldBytes` estimates the size of the write.
    */
   atCommit(run: (tx: Transaction) => void, heldBytes?: number): void;
   /**
-   * Only present while a commit is prepared, to be applied later. Writes that depend on that later
-   * moment, such as sequence numbers, are stored as a call instead: see Finishers in spread.ts.
+   * Stores a call that runs when a prepared commit is applied. It is for writes that depend on that
+   * later moment, such as sequence numbers. The method exists only while a commit is being
+   * prepared. See `Finishers`.
    */
   atFinish?(kind: string, argument: Uint8Array): void;
   /**
-   * Changes one row by a function of its value alone. In an interactive transaction that happens at
-   * commit, so that it never makes two conflict; a read before that shows the change, and is a read
-   * like any other. `heldBytes` is what the function keeps in memory until then.
+   * Updates one row with a function of its current value. An interactive transaction defers this to
+   * the commit, so it never causes a conflict. Reading the row earlier returns the updated value
+   * and counts as an ordinary read. `heldBytes` is the memory that the function retains until the
+   * commit.
    */
   modify(key: Key, merge: Merge, heldBytes?: number): void;
   /**
-   * What it writes, or so many bytes of it, serves what frees space, as the note that an event is
-   * done does: a full disk takes it, too.
+   * Allows the operation's writes, or `bytes` of them, on a full disk. Use it for writes that lead
+   * to space being freed, such as the acknowledgement of an event.
    */
   useReserve(bytes?: number): void;
-  /** Runs after the operation succeeded and its writes are the tip; not when it is undone. */
+  /**
+   * Registers a hook that runs after the operation has succeeded and its writes are applied in
+   * memory.
+   */
   onApplied(run: () => void): void;
-  /** Runs if the operation is undone (it threw), newest first: takes derived state back. */
+  /**
+   * Registers a hook that restores derived state if the operation is undone. The newest hook runs
+   * first.
+   */
   onUndone(run: () => void): void;
-  /** Runs once the operation's record is durable; not when it is lost. */
+  /**
+   * Registers a hook that runs once the operation's record is durable. It does not run if the
+   * record is lost.
+   */
   onDurable(run: () => void): void;
 }

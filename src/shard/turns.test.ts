@@ -46,7 +46,7 @@ test("Area.overlaps() compares keys and ranges", () => {
   }
 });
 
-test("Turns let transactions over the same rows begin one after another", async () => {
+test("retries on the same rows begin one after another", async () => {
   const turns = new Turns(new SimulatedClock());
   const taken = [change("a", "b"), change("c"), change("b", "c")].map((each) => turns.take(each));
   const begun = () => taken.map((each) => each?.hasBegun);
@@ -72,7 +72,7 @@ test("Turns let transactions over the same rows begin one after another", async 
   );
 });
 
-test("Turns end after a second without a call, and after ten in all", async () => {
+test("a retry priority expires after one idle second, or after ten seconds in total", async () => {
   const clock = new SimulatedClock();
   const turns = new Turns(clock);
   const idle = turns.take(change("a"));
@@ -120,7 +120,7 @@ test("a long transaction that has failed commits before short ones", async () =>
   assert.equal(rowsOf(shard.durable), "a=3 sum=2");
 });
 
-test("a commit that waits for a turn fails if that changes what it read", async () => {
+test("a commit that waits for a retry fails if the retry changes what it read", async () => {
   const { shard } = await openTestShard();
   const taken = shard.turns.take(change("a"));
   await taken?.begun;
@@ -136,7 +136,7 @@ test("a commit that waits for a turn fails if that changes what it read", async 
   await outcome;
 });
 
-test("an exclusive turn lets all other writes wait", async () => {
+test("an exclusive priority blocks all other writes", async () => {
   const { shard } = await openTestShard();
   const taken = shard.turns.take(everything);
   await taken?.begun;

@@ -1,32 +1,35 @@
 /**
- * Turns: a transaction that failed because of others goes first when it is run again.
+ * Gives a transaction that failed with a conflict priority when it is retried.
  *
- * Optimistic transactions over the same few rows mostly undo each other's work, and a long one
- * never gets through beside short ones. So who has failed says what it read and wrote, and gets a
- * turn:
+ * Optimistic transactions on a few hot rows mostly abort each other, and short transactions starve
+ * long ones. So a failed transaction declares what it read and wrote, and its retry gets a priority
+ * on those rows:
  *
- *   waiting ── no earlier turn is in conflict with it ──▶ begun ──▶ ended: its transaction was
- *                                                            applied or ended, or it took too long
+ *   waiting ── no earlier priority conflicts with it ──▶ begun ──▶ ended: the transaction was
+ *                                                           applied, has ended or took too long
  *
- * A commit that would write what a begun turn reads waits for its end. Turns wait for earlier ones
- * only, and others have none, so nobody waits in a circle. They are advice: whatever they do, the
- * read set is checked at commit.
+ * A commit waits if it would write rows that a begun priority reads. A priority waits only for
+ * earlier priorities, and nothing waits for a transaction without one, so there are no deadlocks.
+ * Priorities are advisory: the read set is always checked at commit.
  *
- * Single operations do not wait for turns, but for one that is exclusive: then all writes do.
+ * Plain operations ignore priorities, except for an exclusive priority, which blocks all writes.
  */
 import type { Key } from "../base/key.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { KeyRange } from "./commit-history.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
-/** Turns at a time; who comes then goes without. */
+/** The maximum number of priorities at a time. Further retries run without priority. */
 const TURNS_MAX = 256;
-/** How many turns of others a commit waits for. */
+/** The maximum number of other transactions' priorities that one commit waits for. */
 export const TURNS_AWAITED_MAX = 3;
-/** A turn ends after so long without a call, and after so long in all. */
+/**
+ * A priority expires when its transaction is idle for IDLE_MS_MAX, and at the latest after
+ * TURN_MS_MAX.
+ */
 const IDLE_MS_MAX = 1_000;
 const TURN_MS_MAX = 10_000;
-/** Keys above which an area is the range that they are in. */
+/** If a set has more single keys than this, they are replaced by one range that covers them. */
 const KEYS_MAX = 1_000;
 
 export interface StoredArea {
@@ -34,7 +37,7 @@ export interface StoredArea {
   readonly ranges: readonly KeyRange[];
 }
 
-/** Rows: single ones and ranges. */
+/** A set of keys, made up of single keys and key ranges. */
 export class Area implements WriteSink {
   #keys: Set<Key>;
   readonly #ranges: KeyRange[];
@@ -73,7 +76,10 @@ export class Area implements WriteSink {
     this.#ranges.push({ start, end });
   }
 
-  /** Ranges stay. A written row conflicts with everything, so it need not be among the reads. */
+  /**
+   * Removes the single keys of `other`, and leaves ranges unchanged. This drops written keys from a
+   * read set, since a write already conflicts with everything.
+   */
   removeKeysOf(other: Area): void {
     for (const key of other.#keys) this.#keys.delete(key);
   }
@@ -84,7 +90,7 @@ export class Area implements WriteSink {
     return this.#reaches(other) || other.#reaches(this);
   }
 
-  /** One of its ranges has a row of the other, or a part of its ranges. */
+  /** Returns whether any range of this set overlaps a key or a range of `other`. */
   #reaches(other: Area): boolean {
     return this.#ranges.some(({ start, end }) => {
       for (const key of other.#keys) if (key >= start && isBefore(key, end)) return true;
@@ -93,13 +99,13 @@ export class Area implements WriteSink {
   }
 }
 
-/** What a transaction read and wrote. */
+/** The keys that a transaction has read and written. */
 export interface Footprint {
   readonly reads: Area;
   readonly writes: Area;
 }
 
-/** For a turn that is exclusive. */
+/** The footprint that covers all keys. A priority with this footprint is exclusive. */
 export const everything: Footprint = (() => {
   const area = new Area();
   area.deleteRange("", undefined);
@@ -107,13 +113,13 @@ export const everything: Footprint = (() => {
 })();
 
 export class Turn {
-  /** Resolves when its transaction may begin. */
+  /** Resolves when the transaction may begin. */
   readonly begun: Promise<void>;
-  /** Resolves when others need not wait for it any more. */
+  /** Resolves when other transactions no longer have to wait for this priority. */
   readonly ended: Promise<void>;
   readonly footprint: Footprint;
   hasBegun = false;
-  /** Called when it ends because it took too long, with the ms that it had. */
+  /** Called when the priority expires, with the time for which it was held. */
   onOverdue: ((heldMs: number) => void) | undefined;
   readonly #turns: Turns;
   #resolve!: () => void;
@@ -127,7 +133,7 @@ export class Turn {
     this.begun = Promise.all(earlier.map(({ ended }) => ended)).then(() => turns.begin(this));
   }
 
-  /** Harmless when repeated. */
+  /** Releases the priority. It is safe to call more than once. */
   end(): void {
     this.#turns.remove(this);
     this.#resolve();
@@ -142,16 +148,20 @@ interface TurnState {
 
 export class Turns {
   readonly #clock: Clock;
-  /** The exclusive turn that has begun. There is never another begun one beside it. */
+  /**
+   * The exclusive priority that has begun, if any. No other priority is active at the same time.
+   */
   exclusive: Turn | undefined;
-  /** In the order in which they were taken. */
+  /** All waiting and begun priorities, oldest first. */
   readonly #turns = new Map<Turn, TurnState>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** A turn for a transaction that will do what the failed one did; undefined: there are many. */
+  /**
+   * Returns a priority for a retry with the given footprint, or undefined if there are too many.
+   */
   take(footprint: Footprint, idleMsMax = IDLE_MS_MAX): Turn | undefined {
     if (this.#turns.size >= TURNS_MAX) return undefined;
     const earlier = [...this.#turns.keys()].filter((turn) => {
@@ -163,7 +173,10 @@ export class Turns {
     return turn;
   }
 
-  /** A turn that a commit would spoil; `own` is that of the transaction, if it has one. */
+  /**
+   * Returns an earlier priority whose transaction would conflict with these writes. `own` is the
+   * committing transaction's priority, if it has one.
+   */
   inTheWay(writes: () => Area, own: Turn | undefined): Turn | undefined {
     if (this.#turns.size === 0) return undefined;
     const area = writes();
@@ -174,13 +187,13 @@ export class Turns {
     return undefined;
   }
 
-  /** The transaction of the turn has just done something. */
+  /** Resets the idle time of a priority because its transaction has made a call. */
   used(turn: Turn): void {
     const state = this.#turns.get(turn);
     if (state !== undefined) state.usedAt = this.#clock.monotonic();
   }
 
-  /** For Turn alone. */
+  /** Activates a priority and starts its timer. Only `Turn` may call this. */
   begin(turn: Turn): void {
     turn.hasBegun = true;
     if (turn.footprint === everything) this.exclusive = turn;
@@ -188,7 +201,7 @@ export class Turns {
     this.#watch(turn, this.#clock.monotonic());
   }
 
-  /** For Turn alone. */
+  /** Removes a priority that has ended. Only `Turn` may call this. */
   remove(turn: Turn): void {
     this.#turns.get(turn)?.timer?.cancel();
     this.#turns.delete(turn);

@@ -5,7 +5,7 @@ import { WatchedRows } from "./watched-rows.ts";
 
 const row = (key: string) => ({ start: key, end: `${key}\0` });
 
-test("WatchedRows tells each watch whether something in its ranges was written", () => {
+test("WatchedRows reports for each watch whether something in its ranges was written", () => {
   const rows = new WatchedRows();
   assert.equal(rows.active, false);
   const one = rows.watch([row("b")]);

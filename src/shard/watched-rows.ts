@@ -1,28 +1,30 @@
 /**
- * Rows that somebody wants to know about if they are written: what WATCH needs. A watch is a flag
- * beside the ranges it is for, and each write looks for itself among them; so a watch that is
- * forgotten keeps nothing alive, however long it stays. Without watches writes pay nothing.
+ * Detects writes to watched key ranges, for the WATCH command. A watch is only a flag, which each
+ * write to its ranges sets. So an abandoned watch retains no data, however long it stays open.
+ * Writes cost nothing extra while there are no watches.
  *
- * Two ranges that are watched are the same one or have no row in common. Where there is nothing, a
- * deletion changes nothing.
+ * Two watched ranges must be either identical or disjoint. A deletion in a range that was empty
+ * does not count as a write.
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "../store/ordered-tree.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
-/** start <= key < end. */
+/** The keys with start <= key < end. */
 export interface WatchedRange {
   readonly start: Key;
   readonly end: Key;
-  /** It has no rows: only what is put there counts. */
+  /** Whether the range has no rows, in which case only puts trigger the watch. */
   readonly isEmpty?: boolean;
 }
 
 export interface RowsWatch {
-  /** Something in its ranges was written since it began, be it lost by now. */
+  /**
+   * Whether any watched range was written since the watch began, even if that write was later lost.
+   */
   readonly isTouched: boolean;
-  /** Forgets it. Harmless when repeated. */
+  /** Removes the watch. It is safe to call more than once. */
   close(): void;
 }
 
@@ -32,16 +34,18 @@ interface Watch {
 
 interface Entry {
   readonly end: Key;
-  /** With whether the range was empty when the watch began. */
+  /** Maps each watch to whether the range was empty when the watch began. */
   readonly watches: Map<Watch, boolean>;
 }
 
 export class WatchedRows implements WriteSink {
-  /** Sees every write before it joins the tip, and a rollback as a deletion of all rows. */
+  /**
+   * Receives every write before it is applied. A rollback is reported as a deletion of all rows.
+   */
   listener: WriteSink | undefined;
   readonly #entries = new OrderedTree<Entry>();
 
-  /** Whether writes must be shown. */
+  /** Whether there are watches or a listener, in which case writes must be sent to this sink. */
   get active(): boolean {
     return this.#entries.size > 0 || this.listener !== undefined;
   }

@@ -1,6 +1,7 @@
 /**
- * The writes of a transaction by key, with the entries and deleted ranges of a memtable. Unlike a
- * memtable it is cheap to create, keeps values that are still being filled, and can undo a write.
+ * An ordered index of a transaction's writes, with entries and deleted ranges as in a memtable.
+ * Unlike a memtable, it is cheap to create, can hold values that are still being filled, and can
+ * undo a write.
  */
 import type { Key } from "../base/key.ts";
 import type { Entry } from "../store/base-tree.ts";
@@ -21,12 +22,15 @@ export class WriteIndex {
   #gaps: Gaps | undefined;
   #writes = 0;
 
-  /** Gaps may be kept only if the rows below do not change during the transaction. */
+  /**
+   * `keepsGaps` (see gaps.ts) may be true only if the underlying rows do not change during the
+   * transaction.
+   */
   constructor(keepsGaps: boolean) {
     this.#keepsGaps = keepsGaps;
   }
 
-  /** The value; null when the key is deleted here; undefined when the rows below decide. */
+  /** Returns the written value, null if the key was deleted, or undefined if it was not written. */
   lookup(key: Key): Entry | undefined {
     const entry = this.#entries.get(key);
     if (entry !== undefined || this.#hidden.size === 0) return entry;
@@ -54,7 +58,7 @@ export class WriteIndex {
     hideRange(this.#hidden, start, end);
   }
 
-  /** The writes until now. */
+  /** Returns an immutable image of the writes so far. */
   image(): LayerImage {
     const entries = this.#entries.capture();
     const hidden = this.#hidden.size === 0 ? undefined : this.#hidden.capture();

@@ -64,7 +64,7 @@ test("WriteOverlay reads as a map does, and replays to the same rows", () => {
       const below = new MapView(new Map(Object.entries(initial)));
       const overlay = new WriteOverlay({ isBelowFixed: true });
       let model = new Map(below.rows);
-      /** Sizes that can be gone back to, with the rows of then. */
+      /** The marks that truncate() can return to, each with the rows at that point. */
       let marks: { readonly size: number; readonly rows: Rows }[] = [];
       for (const step of steps) {
         if ("put" in step) {
@@ -128,7 +128,7 @@ test("WriteOverlay.over() stays as it was when more is written", () => {
   assert.deepEqual(seen, ["a", "b"]);
 });
 
-test("WriteOverlay makes no index of many writes for a few reads beside them", (t) => {
+test("WriteOverlay does not index many writes for a few reads of other keys", (t) => {
   const indexed = t.mock.method(WriteIndex.prototype, "set");
   const overlay = new WriteOverlay();
   const below = new MapView(new Map());

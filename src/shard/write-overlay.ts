@@ -1,10 +1,10 @@
 /**
- * Own writes of a transaction, laid over the view it reads: reads see them first.
+ * Buffers a transaction's writes and overlays them on the view that it reads.
  *
- * Writes are kept in order in parallel arrays (most operations write and never read back, so a put
- * costs three array pushes). Reads look through them while the writes or the reads are few; else
- * the first read that follows a write puts them into an index, which finds keys and ranges fast.
- * A write is a put (value), a delete (undefined) or a deleteRange (`ends` holds its end).
+ * Most operations never read their own writes, so writes are simply appended to three parallel
+ * arrays. While there are few writes or few reads, a read scans the arrays. Beyond that, a read
+ * first adds the new writes to an ordered index. A put has a value, a delete has the value
+ * undefined, and a range deletion also has its end in `ends`.
  */
 import type { Key } from "../base/key.ts";
 import type { Entry, ReadView } from "../store/base-tree.ts";
@@ -16,13 +16,16 @@ import { WriteIndex } from "./write-index.ts";
 const single = Symbol("single key");
 type End = Key | undefined | typeof single;
 
-/** Up to so many writes a key is looked for among all of them. */
+/** Up to this many writes are always searched by a linear scan. */
 const scannedWritesMax = 32;
 
-/** So many reads look through more writes: an index of them costs as much as dozens of looks. */
+/**
+ * The number of reads that may scan a longer list of writes before it is indexed. Building the
+ * index costs as much as dozens of scans.
+ */
 const longScansMax = 8;
 
-/** Arrays longer than this are given back instead of being kept for the next transaction. */
+/** Arrays longer than this are freed instead of being reused for the next transaction. */
 const keptWritesMax = 1024;
 
 const noLayers: readonly Layer[] = [];
@@ -39,21 +42,21 @@ export class WriteOverlay {
   #keys: Key[] = [];
   #values: (Uint8Array | undefined)[] = [];
   #ends: End[] = [];
-  /** The first `#indexedCount` writes, for reading. */
+  /** The index of the first `#indexedCount` writes. */
   #index: WriteIndex | undefined;
   #indexedCount = 0;
   #longScans = 0;
-  /** Writes may be taken back one by one. */
+  /** Whether a savepoint is set, so that writes may have to be undone individually. */
   #isMarked = false;
-  /** What the index had for the key of each write that came into it since; newest last. */
+  /** The index entry that each write has replaced since the first savepoint, newest last. */
   #replaced: (Entry | undefined)[] = [];
 
-  /** `isBelowFixed`: until clear(), it is always laid over the same rows. */
+  /** Set `isBelowFixed` if the underlying rows never change between calls of clear(). */
   constructor({ isBelowFixed = false } = {}) {
     this.#isBelowFixed = isBelowFixed;
   }
 
-  /** How many writes there are. */
+  /** The number of writes. */
   get size(): number {
     return this.#keys.length;
   }
@@ -64,7 +67,7 @@ export class WriteOverlay {
       this.#values = [];
       this.#ends = [];
     } else {
-      // Setting their length to 0 would free the arrays' memory, in a call out of JavaScript.
+      // Setting the length to 0 would make a slow runtime call and free the arrays' memory.
       while (this.#keys.pop() !== undefined) {
         this.#values.pop();
         this.#ends.pop();
@@ -75,14 +78,14 @@ export class WriteOverlay {
     this.#longScans = 0;
   }
 
-  /** A size that truncate() can go back to. Costs nothing for the first writes. */
+  /** Returns a savepoint for truncate(). A savepoint before the first write costs nothing. */
   mark(): number {
     const { size } = this;
     if (size > 0) this.#isMarked = true;
     return size;
   }
 
-  /** Forgets what was written since `size` was the mark. */
+  /** Discards the writes made since mark() returned `size`. */
   truncate(size: number): void {
     if (size === 0) return this.clear();
     while (this.#indexedCount > size) this.#takeFromIndex();
@@ -104,7 +107,7 @@ export class WriteOverlay {
     this.#push(start, undefined, end);
   }
 
-  /** Hands every write to `sink`, in order. */
+  /** Sends every write to `sink`, in order. */
   replayInto(sink: WriteSink): void {
     for (let at = 0; at < this.#keys.length; at++) {
       const key = this.#keys[at] as Key;
@@ -116,7 +119,7 @@ export class WriteOverlay {
     }
   }
 
-  /** What own writes say about a key: its value, null (deleted), or undefined (nothing). */
+  /** Returns the written value, null if the key was deleted, or undefined if it was not written. */
   lookup(key: Key): Entry | undefined {
     const count = this.#keys.length;
     if (!this.#takesScan()) return this.#indexed().lookup(key);
@@ -132,13 +135,15 @@ export class WriteOverlay {
     return undefined;
   }
 
-  /** The own writes of now over `below`. */
+  /** Returns a view of `below` with the writes so far applied. */
   over(below: ReadView): ReadView {
     if (this.#keys.length === 0) return below;
     return new LayeredView(this.#indexed().image(), noLayers, below);
   }
 
-  /** The same for keys in a range: often no write is in it, and then none has to be indexed. */
+  /**
+   * Works like over() for one key range, but avoids building the index if no write is in the range.
+   */
   overRange(below: ReadView, start: Key, end: Key | undefined): ReadView {
     if (this.#keys.length === 0) return below;
     const isAffected = (key: Key, at: number): boolean => {
@@ -149,7 +154,7 @@ export class WriteOverlay {
     return this.#takesScan() && !this.#keys.some(isAffected) ? below : this.over(below);
   }
 
-  /** Whether the next read looks through all writes, and not into their index. */
+  /** Returns whether the next read should scan the writes instead of using the index. */
   #takesScan(): boolean {
     if (this.#indexedCount > 0) return false;
     return this.#keys.length <= scannedWritesMax || ++this.#longScans <= longScansMax;
@@ -175,9 +180,9 @@ export class WriteOverlay {
   }
 
   /**
-   * Takes the newest write out of the index. Writes that are taken back again and again, at the end
-   * of a long transaction, must not make it anew each time; what a deleted range removed is not
-   * known any more, so that it is.
+   * Removes the newest write from the index, so that repeated rollbacks late in a long transaction
+   * do not rebuild it each time. A range deletion cannot be reversed, so it discards the whole
+   * index.
    */
   #takeFromIndex(): void {
     const at = this.#indexedCount - 1;

@@ -1,19 +1,18 @@
 /**
- * The base tree: the on-disk ordered tree under the memtable. Backends: lmdb/, runs/ and memory/;
- * routed-tree.ts makes one of two. test/contracts/base-tree-contract.ts holds all to what is said
- * here.
+ * The interface of the base tree, the ordered tree on disk under the memtable. It is implemented in
+ * lmdb/, runs/ and memory/, and routed-tree.ts combines two trees into one.
+ * test/contracts/base-tree-contract.ts tests every implementation against this contract.
  *
- * Keys of rows are binary strings of 1 to keyBytesMax bytes (write() asserts it); bounds of ranges
- * and keys that are only looked for may have any length. Values are bytes. Values returned stay
- * valid for as long as the caller keeps them (they are copies or immutable), and must not be
- * written to.
- * Every value is stored with a checksum that is verified on each read: a mismatch throws CORRUPTION
- * naming the file and the row; in a scan, it may do so only when the row's value is looked at.
+ * Row keys are binary strings of 1 to keyBytesMax bytes, which write() asserts. Range bounds and
+ * lookup keys may have any length. Returned values are copies or immutable, so they stay valid for
+ * as long as the caller keeps them, and must not be modified. Every value has a checksum that is
+ * verified on each read. A mismatch throws CORRUPTION with the file and the row. A scan may defer
+ * that error until the row's value is accessed.
  */
 import type { LogIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 
-/** Longest key of a row, in bytes: LMDB's limit with 4 KiB pages is 1978. */
+/** The maximum length of a row's key, in bytes. LMDB's limit with 4 KiB pages is 1978. */
 export const keyBytesMax = 1900;
 
 /** A key and its value. */
@@ -23,36 +22,38 @@ export type Row = readonly [key: Key, value: Uint8Array];
 export type Entry = Uint8Array | null;
 
 export interface RangeOptions {
-  /** From the end of the range to its start. */
+  /** Whether to scan from the end of the range to its start. */
   readonly reverse?: boolean;
-  /** At most so many rows. */
+  /** The maximum number of rows to return. */
   readonly limit?: number;
   /**
-   * A view may call this for each row in turn, and leave out those that fail, which saves copying
-   * them. The value is valid only during the call, which must not read from the store.
+   * A filter that a view may apply to skip rows without copying them. The value is valid only
+   * during the call, and the filter must not read from the store.
    */
   readonly where?: ((value: Uint8Array) => boolean) | undefined;
-  /** For base trees: rows may be borrowed (borrowed-row.ts). */
+  /** Allows a base tree to return rows in a buffer that it reuses (see borrowed-row.ts). */
   readonly borrows?: boolean;
 }
 
-/** Something that can be read: a tree, a snapshot, a transaction. Reads are synchronous. */
+/** Synchronous read access to a tree, a snapshot or a transaction. */
 export interface ReadView {
   get(key: Key): Uint8Array | undefined;
-  /** Rows with start <= key < end (no end: to the last). Leaving the loop frees the cursor. */
+  /**
+   * Returns the rows with start <= key < end, without an upper bound if `end` is undefined. Leaving
+   * the loop frees the cursor.
+   */
   range(start: Key, end: Key | undefined, options?: RangeOptions): Iterable<Row>;
 }
 
-/** A view that stays as it is until it is released. Reading after release() is an assertion. */
+/** A view that does not change. Reading it after release() fails an assertion. */
 export interface Snapshot extends ReadView {
   release(): void;
 }
 
-/** A snapshot of a tree. */
 export interface TreeSnapshot extends Snapshot {
   /**
-   * Bytes of the tree's files that were replaced since, and that stay as they are until release().
-   * What several snapshots hold each of them counts.
+   * The bytes on disk that were replaced since the snapshot and cannot be reused until its release.
+   * Bytes that several snapshots pin are counted by each of them.
    */
   readonly pinnedBytes: number;
 }
@@ -63,19 +64,19 @@ export type Mutation =
   | { readonly kind: "delete"; readonly key: Key }
   | { readonly kind: "deleteRange"; readonly start: Key; readonly end: Key | undefined };
 
-/** How many rows the next slice of a write should have to keep up with new writes. */
+/** Returns the number of rows that the next slice of a flush needs to keep up with new writes. */
 export type Pace = () => number;
 
 export interface BaseTreeStats {
-  /** Bytes of the files on disk, and of them those that rows occupy, as far as is known. */
+  /** The size of the files on disk. `bytesUsed` estimates the part that rows occupy. */
   readonly bytesOnDisk: number;
   readonly bytesUsed: number;
-  /**
-   * Bytes of the files that new rows can take: so much the files do not grow by. What snapshots
-   * pin is not among them.
-   */
+  /** The free space inside the files that new rows can use, excluding space that snapshots pin. */
   readonly bytesReusable: number;
-  /** In run files, rows written over count more than once until the next merge. */
+  /**
+   * The number of rows. In run files, overwritten rows are counted more than once until the next
+   * merge.
+   */
   readonly rows: number;
 }
 
@@ -83,11 +84,13 @@ export interface BaseTree extends ReadView {
   /** Index of the last record whose mutations are all in the tree; 0 for a new tree. */
   readonly appliedIndex: LogIndex;
   /**
-   * Applies the mutations in order: all deleteRange first, then puts and deletes sorted by key,
-   * each key once. They may be iterated more than once, one time after the other.
-   * May commit in slices, so that neither the event loop nor memory suffers; `appliedIndex` moves
-   * in the last slice only. A crash between slices leaves rows of records after appliedIndex in the
-   * tree; replaying those records makes it right. Durable when it resolves. One call at a time.
+   * Applies the mutations and resolves when they are durable. Range deletions must come first,
+   * followed by puts and deletes in key order, with each key once. The mutations may be iterated
+   * several times in sequence. Calls must not overlap.
+   *
+   * The tree may commit in slices, to limit memory use and blocking of the event loop. Only the
+   * last slice advances `appliedIndex`. A crash between slices leaves rows of later records in the
+   * tree, which replaying those records corrects.
    */
   write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: Pace): Promise<void>;
   snapshot(): TreeSnapshot;

@@ -1,12 +1,12 @@
-/** Scans that are made of several, one behind the other: each is begun when its turn comes. */
+/** Concatenates several scans. Each scan is opened only when the previous one is exhausted. */
 import type { RangeOptions, Row } from "./base-tree.ts";
 
-/** Begins a part of a scan, of at most `limit` rows. */
+/** Opens one part of a chained scan, which returns at most `limit` rows. */
 export type RowsPart = (limit: number) => Iterable<Row>;
 
 const finished: IteratorResult<Row, undefined> = { done: true, value: undefined };
 
-/** The rows of a scan; iterable once. */
+/** The rows of a chained scan. They can be iterated only once. */
 export class ChainedRows implements IterableIterator<Row> {
   readonly #parts: Iterator<RowsPart>;
   #rows: Iterator<Row> | undefined = undefined;
@@ -28,7 +28,7 @@ export class ChainedRows implements IterableIterator<Row> {
       for (;;) {
         const step = this.#rows?.next();
         if (step !== undefined && step.done !== true) {
-          // The last row ends the scan, so that who asks for no more leaves nothing open.
+          // Close the scan at the last row, in case the caller never calls next() again.
           if (--this.#left <= 0) this.return();
           return step;
         }
@@ -42,7 +42,7 @@ export class ChainedRows implements IterableIterator<Row> {
     }
   }
 
-  /** Closes what is open; for...of calls it when the loop is left early. */
+  /** Closes the open cursors. A for...of loop calls this when it exits early. */
   return(): IteratorResult<Row, undefined> {
     this.#left = 0;
     this.#rows?.return?.();

@@ -48,7 +48,7 @@ for (const isFlushed of [false, true]) {
     }
   }
 
-  test(`deleted rows ${where} are passed once, and rows written later are found`, async (t) => {
+  test(`deleted rows ${where} are scanned only once, and rows written later are found`, async (t) => {
     const { store, steps } = await filled(t, isFlushed);
     for (let n = 0; n < COUNT; n++) if (n !== 700) store.delete(keyOf(n));
     const before = store.view(store.mark());
@@ -62,7 +62,7 @@ for (const isFlushed of [false, true]) {
   });
 }
 
-test("ever longer deleted ranges do not pass the same rows again", async (t) => {
+test("growing range deletions do not scan the same rows again", async (t) => {
   const { store, steps } = await filled(t, false);
   for (let n = 0; n < COUNT; n++) store.deleteRange("q", keyOf(n));
   assert.deepEqual(keysOf(store.tip), [keyOf(COUNT - 1)]);

@@ -1,21 +1,21 @@
 /**
- * Gaps: ranges in which a layer and all layers below it have no rows, only deleted ones.
+ * A gap is a key range in which a layer and the layers below it contain only deleted rows.
  *
- * Until the next flush, a deleted row is a tombstone above the old row, and a scan has to pass
- * both. At the head of a queue, each read would pass everything that was ever taken from it. So a
- * scan that has passed a run of tombstones notes it as a gap, and later scans jump over it. A put
- * splits the gap that it falls into.
+ * Until the next flush, a deleted row is a tombstone above the old row, and a scan has to step over
+ * both. Each read of a queue's head would step over everything that was ever removed from the
+ * queue. So a scan records a long sequence of tombstones as a gap, and later scans seek past it. A
+ * put splits the gap that it falls into.
  *
- * Gaps are only hints: they are not flushed, and may be forgotten.
+ * Gaps are only hints. They are not flushed, and may be discarded.
  */
 import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "./ordered-tree.ts";
 import { firstVisible, hideRange, hides, lastVisible } from "./range-tombstones.ts";
 import type { HiddenRanges, Span } from "./range-tombstones.ts";
 
-/** Passing fewer tombstones costs less than a jump. */
+/** The minimum number of tombstones in a gap. Stepping over fewer is cheaper than a seek. */
 export const GAP_ROWS_MIN = 8;
-/** Beyond this all gaps are forgotten: most of them are then fragments that puts have left. */
+/** At this number all gaps are discarded, since most of them are then fragments left by puts. */
 const GAPS_MAX = 16_384;
 
 export class Gaps {
@@ -25,7 +25,7 @@ export class Gaps {
     this.#ranges = ranges;
   }
 
-  /** Valid until the next change. */
+  /** The ranges of the gaps. The result is valid until the gaps change. */
   get current(): HiddenRanges {
     return this.#ranges.current;
   }
@@ -43,7 +43,7 @@ export class Gaps {
     return this.#ranges.size > 0 && hides(this.#ranges.floor(key), key);
   }
 
-  /** A row was written. */
+  /** Removes a newly written key from the gap that contains it, if any. */
   exclude(key: Key): void {
     if (!this.has(key)) return;
     const after = `${key}\0`;
@@ -57,7 +57,10 @@ export class Gaps {
     if (this.#ranges.size > GAPS_MAX) this.#ranges = new OrderedTree();
   }
 
-  /** The span without the gap in which a scan of it would begin; undefined if nothing is left. */
+  /**
+   * Trims the gap, if any, at which a scan of `span` would start. Returns undefined if nothing is
+   * left.
+   */
   skip(span: Span, reverse: boolean): Span | undefined {
     if (reverse) {
       const last = lastVisible([this.current], span);

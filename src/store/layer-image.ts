@@ -1,4 +1,4 @@
-/** What a layer above the base tree shows to readers: see layered-view.ts. */
+/** The read interface of an in-memory layer above the base tree. See layered-view.ts. */
 import type { Key } from "../base/key.ts";
 import type { Entry } from "./base-tree.ts";
 import type { Gaps } from "./gaps.ts";
@@ -6,14 +6,17 @@ import type { EntrySource } from "./merged-rows.ts";
 import type { HiddenRanges, Span } from "./range-tombstones.ts";
 
 export interface LayerImage {
-  /** 0: a scan need not open a cursor. */
+  /** The number of entries. If it is 0, a scan does not need a cursor for this layer. */
   readonly entryCount: number;
   /** The deleted ranges; undefined when there are none, the usual case. */
   readonly hidden: HiddenRanges | undefined;
   readonly gaps: Gaps | undefined;
-  /** The value; null when the key is deleted here; undefined when lower layers decide. */
+  /**
+   * Returns the value, null if this layer deletes the key, or undefined if lower layers must be
+   * checked.
+   */
   lookup(key: Key): Entry | undefined;
   openCursor(reverse: boolean): EntrySource;
-  /** A scan with this layer on top has found only so many tombstones in the span. */
+  /** Records that a scan with this layer on top found nothing but tombstones in `gap`. */
   addGap(gap: Span, tombstones: number): void;
 }

@@ -7,7 +7,7 @@ import { Memtable } from "./memtable.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
-/** A base with the keys 000 ... 999 that counts what is asked of it. */
+/** A base tree with the keys 000 to 999 that counts its reads. */
 class CountingBase implements ReadView {
   rangesOpened = 0;
   rangesClosed = 0;
@@ -46,7 +46,7 @@ function keysOf(rows: Iterable<Row>): string {
   return Array.from(rows, ([key]) => key).join(" ");
 }
 
-test("LayeredView: the newest layer that knows a key decides", () => {
+test("LayeredView: the newest layer that has a key wins", () => {
   const newest = new Memtable();
   const older = new Memtable();
   older.set("001", bytes("older"));
@@ -94,7 +94,7 @@ test("LayeredView: leaving a scan early closes the base tree's cursor", () => {
   assert.equal(base.rangesClosed, 2);
 });
 
-test("Layer: after drop() readers go on in the layers below", () => {
+test("Layer: after drop(), reads fall through to the layers below", () => {
   const memtable = new Memtable();
   memtable.set("001", bytes("layer"));
   const layer = new Layer(memtable.image());

@@ -1,13 +1,13 @@
 /**
- * Reading through the layers of a store, newest first:
+ * Combines the layers of a store into one view. The layers are, newest first:
  *
  *   top     the active memtable, or an image of it
  *   layers  frozen memtables, newest first
  *   base    the base tree, or a snapshot of it
  *
- * The newest layer that knows a key decides. A scan merges one cursor per layer; each cursor jumps
- * over the deleted ranges of newer layers, so a long hidden stretch costs one seek. So does a run
- * of tombstones, once a scan has passed it (gaps.ts).
+ * The newest layer that has a key wins. A scan merges one cursor per layer. Each cursor skips the
+ * ranges that newer layers have deleted, so a long deleted range costs one seek. So does a sequence
+ * of tombstones after the first scan over it (gaps.ts).
  */
 import type { Key } from "../base/key.ts";
 import type { Entry, RangeOptions, ReadView, Row } from "./base-tree.ts";
@@ -20,7 +20,9 @@ import { emptyImage } from "./memtable.ts";
 import type { MemtableImage } from "./memtable.ts";
 import type { HiddenRanges, Span } from "./range-tombstones.ts";
 
-/** A frozen memtable's place in the stack. Empty once the base tree has its rows. */
+/**
+ * Holds a frozen memtable in the stack of layers. It becomes empty once the memtable is flushed.
+ */
 export class Layer {
   #image: MemtableImage;
 
@@ -32,7 +34,7 @@ export class Layer {
     return this.#image;
   }
 
-  /** The base tree has everything: readers go on there, and the memory is given back. */
+  /** Frees the memtable after its flush. Reads then fall through to the base tree. */
   drop(): void {
     this.#image = emptyImage;
   }
@@ -51,7 +53,9 @@ export function getBelow(
   return base.get(key);
 }
 
-/** Layers that do not change, or only in ways that leave what is read as it is. */
+/**
+ * A stable view of a stack of layers. The layers may change only in ways that do not affect reads.
+ */
 export class LayeredView<Top extends LayerImage = LayerImage> implements ReadView {
   readonly top: Top;
   readonly layers: readonly Layer[];
@@ -120,13 +124,16 @@ class BaseSource implements EntrySource {
   }
 }
 
-/** The cursors of one scan, and the run of tombstones that it is in. */
+/** Opens the cursors of one scan, and tracks consecutive tombstones in order to record gaps. */
 class LayeredScan implements Tombstones {
   readonly #view: LayeredView;
   readonly #span: Span;
   readonly #options: RangeOptions;
   readonly #reverse: boolean;
-  /** Newest first. The last source, the base, has no image. */
+  /**
+   * The cursors, newest layer first. The last one reads the base tree and has no entry in
+   * `#images`.
+   */
   readonly #sources: EntrySource[] = [];
   readonly #images: LayerImage[] = [];
   #lastRow: Key | undefined = undefined;
@@ -167,7 +174,7 @@ class LayeredScan implements Tombstones {
       if (gaps?.has(key) !== true) continue;
       const { start, end } = this.#span;
       const rest = this.#reverse ? { start, end: `${key}\0` } : { start: key, end };
-      // Two jumps in a row are worth joining.
+      // Count a skipped gap as half of the threshold, so that two consecutive gaps are merged.
       this.#tombstones += GAP_ROWS_MIN / 2;
       return this.#jump(this.#sources.slice(upper), gaps.skip(rest, this.#reverse));
     }

@@ -13,7 +13,7 @@ export async function copyLmdbTree(directory: string, to: string): Promise<LogIn
     mkdirSync(to, { recursive: true, mode: 0o700 });
     const file = join(to, "base.mdb");
     await source.root.backup(file, false);
-    // LMDB makes it for everybody.
+    // LMDB creates the file readable by all users.
     chmodSync(file, 0o600);
   } catch (error) {
     throw lmdbError(error, "copy", source.file);

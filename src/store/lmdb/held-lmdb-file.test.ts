@@ -18,7 +18,7 @@ function rows(fill: number): Mutation[] {
   });
 }
 
-test("HeldLmdbFile reads one commit while others follow", async (t) => {
+test("HeldLmdbFile reads one commit while later commits are made", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-held-"));
   t.after(() => rm(parent, { recursive: true }));
   await assert.rejects(HeldLmdbFile.open(new RealDisk(), parent), hasCode("NOT_FOUND"));

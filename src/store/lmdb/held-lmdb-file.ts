@@ -1,10 +1,10 @@
 /**
- * Reads LMDB's file as it was at one commit, while another process, or this one, writes to it.
+ * Reads LMDB's file as of one commit, while this process or another one writes to it.
  *
- * LMDB writes a page anew wherever it likes but where a reader may still look. So with a reader
- * that began at or before a commit, all pages of that commit stay as they are; others may change
- * while they are read, which does no harm. The commit is what the newer of the two meta pages
- * describes: in the copy both are that page, since the other one may be of a later commit.
+ * LMDB never overwrites a page that an open reader can reach. So a reader that began at or before a
+ * commit keeps all pages of that commit unchanged. Other pages may change while they are copied,
+ * which is harmless. The commit is described by the newer of the two meta pages. The copy has that
+ * page in both positions, because the other meta page may belong to a later commit by then.
  */
 import { join } from "node:path";
 import type { Transaction } from "lmdb";
@@ -16,7 +16,9 @@ import { lmdbError } from "./lmdb-errors.ts";
 import { decodeMeta, metaBytes } from "./lmdb-file.ts";
 import type { LmdbMeta } from "./lmdb-file.ts";
 
-/** A meta page is written within microseconds. */
+/**
+ * The maximum number of attempts to read a stable meta page. Writing one takes only microseconds.
+ */
 const READS_MAX = 1000;
 
 interface Commit {
@@ -26,7 +28,7 @@ interface Commit {
 }
 
 export class HeldLmdbFile {
-  /** The tree has at least the records up to the first and at most those up to the second. */
+  /** The bounds of the copy's applied index, which lies between `appliedMin` and `appliedMax`. */
   readonly appliedMin: number;
   readonly appliedMax: number;
   readonly #environment: LmdbEnvironment;
@@ -72,7 +74,10 @@ export class HeldLmdbFile {
     return pageBytes * (lastPage + 1);
   }
 
-  /** The bytes of the copy, in one buffer of `pieceBytes`, a multiple of all page sizes. */
+  /**
+   * Yields the copy in pieces that reuse one buffer. `pieceBytes` must be a multiple of the page
+   * size.
+   */
   async *bytes(pieceBytes: number): AsyncGenerator<Buffer, void> {
     const { meta, bytes } = this.#commit;
     const buffer = Buffer.allocUnsafeSlow(pieceBytes);
@@ -84,7 +89,8 @@ export class HeldLmdbFile {
         piece.writeBigUInt64LE(BigInt(page), page * meta.pageBytes);
       }
       yield piece.subarray(0, count);
-      // Pages at the end that were taken and given back are never written.
+      // The file can be shorter, because LMDB never writes final pages that it allocated and freed
+      // again.
       if (count < piece.length) return;
     }
   }
@@ -101,7 +107,9 @@ function newestApplied(environment: LmdbEnvironment): number {
   return readMeta(environment, "applied") ?? 0;
 }
 
-/** What the newer meta page says, read twice alike: it may be written at this moment. */
+/**
+ * Reads the newer meta page. It may be written concurrently, so it is read until two reads agree.
+ */
 async function newestCommit(file: DiskFile): Promise<Commit> {
   let before: Buffer | undefined;
   for (let reads = 0; reads < READS_MAX; reads++) {

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
 import { openEnvironment, putMeta, readMeta } from "./lmdb-environment.ts";
 
-test("openEnvironment() keeps numbers and refuses a format it does not know", async (context) => {
+test("openEnvironment() persists metadata and rejects an unknown format", async (context) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-environment-"));
   context.after(() => rm(directory, { recursive: true }));
   let environment = openEnvironment(directory);

@@ -1,20 +1,21 @@
 /**
- * The LMDB environment of a base tree: one file, `base.mdb` (and LMDB's lock file beside it), with
- * two databases. docs/design/formats/base-tree.md has the bytes.
+ * Opens the LMDB environment of a base tree. It consists of the file `base.mdb` and LMDB's lock
+ * file, and has two databases. docs/design/formats/base-tree.md describes the bytes.
  *
  *   rows   the rows
- *   meta   "format": the version of this format; "applied": the applied index; both as decimal text
+ *   meta   "format" (the format version) and "applied" (the applied index), as decimal text
  *
- * Settings and why:
- * - overlappingSync off: LMDB's own order (pages, sync, meta page, sync), so that the newest meta
- *   page never names pages that a power cut lost. The log has its own sync; this one is in the
- *   background.
- * - eventTurnBatching off: only an explicit batch is a transaction, so its promise tells all
- *   failures.
- * - txnStartThreshold: the writing thread starts when a batch is complete. Following it row by row
- *   costs a wake-up and a cache miss for each.
- * - no noMemInit (it would write uninitialized memory to disk), no cache (rows would stay in the
- *   heap).
+ * The reasons for the settings:
+ *
+ *   - overlappingSync is off. LMDB's standard order (pages, sync, meta page, sync) ensures that the
+ *     newest meta page never refers to pages that a power failure has lost. These syncs run in the
+ *     background, since writers wait only for the log.
+ *   - eventTurnBatching is off, so that only an explicit batch is a transaction and its promise
+ *     reports every failure.
+ *   - txnStartThreshold delays the writer thread until a batch is complete. Feeding it row by row
+ *     would cost a wake-up and a cache miss per row.
+ *   - noMemInit is off because it writes uninitialized memory to disk, and the cache is off because
+ *     it keeps rows on the heap.
  */
 import { join } from "node:path";
 import { open } from "lmdb";
@@ -28,23 +29,33 @@ import { checkFile, syncDirectory } from "./lmdb-file.ts";
 import { mapBytesFor } from "./map-size.ts";
 import { latin1Keys, RowCodec } from "./row-codec.ts";
 
-/** A database whose values are read through the codec: what it returns is their stored size. */
+/**
+ * An LMDB database whose reads return only a value's stored size. The value is then taken from the
+ * codec.
+ */
 export type RowDatabase = Database<Buffer | number, Key>;
 
-/** Places for readers, 64 bytes each. Without a free one nothing can be read or written. */
+/**
+ * The number of reader slots, at 64 bytes each. Without a free slot, nothing can be read or
+ * written.
+ */
 const readersMax = 4096;
-/** Commits that snapshots may hold, each with a reader; the rest is for other reads, and writes. */
+/**
+ * The maximum number of commits that snapshots may pin, each of which takes a reader slot. The
+ * remaining slots are for other reads and for writes.
+ */
 export const pinsMax = readersMax - 64;
 
 /**
- * LMDB opens three files, and lmdb-js ends the process with a segmentation fault if that fails. The
- * rest is for other threads, which may open files between the check and LMDB's calls.
+ * The number of free file descriptors required for opening. LMDB opens three files, and lmdb-js
+ * crashes with a segmentation fault if that fails. The rest is a margin for other threads, which
+ * may open files after the check.
  */
 const descriptorsMin = 32;
 
 /**
- * 2 has the same bytes as 1. It keeps versions away that would look for the log under its old name,
- * find none, and open the database without what is in it.
+ * Format 2 has the same layout as format 1. The new number locks out older versions, which would
+ * not find the renamed log and would open the database without its records.
  */
 const formatVersion = 2;
 const formatBefore = 1;
@@ -60,7 +71,7 @@ export interface LmdbEnvironment {
 export interface EnvironmentOptions {
   readonly readOnly?: boolean;
   readonly nameDamage?: NameDamage | undefined;
-  /** Size of the first memory map; by default in proportion to the file. */
+  /** The initial size of the memory map. The default is proportional to the file's size. */
   readonly mapBytes?: number;
 }
 
@@ -84,7 +95,8 @@ export function openEnvironment(
       overlappingSync: false,
       eventTurnBatching: false,
       txnStartThreshold: Number.MAX_SAFE_INTEGER,
-      // Not in the types of lmdb-js: it counts the pages that are written; and mode of new files.
+      // These two options are missing from the types of lmdb-js. They enable the count of written
+      // pages and set the mode of new files.
       trackMetrics: true,
       permissionsMode: 0o600,
       maxDbs: 2,
@@ -105,14 +117,14 @@ export function openEnvironment(
   }
 }
 
-/** The number under `name` in the meta database. */
+/** Returns the number that is stored under `name` in the meta database. */
 export function readMeta({ meta, codec }: LmdbEnvironment, name: string): number | undefined {
   const size = meta.get(name);
   if (typeof size !== "number") return undefined;
   return Number(codec.take(name, size).toString("latin1"));
 }
 
-/** Puts the number under `name` into the batch that is being made. */
+/** Writes a number to the meta database as part of the current batch. */
 export function putMeta({ meta, codec }: LmdbEnvironment, name: string, value: number): void {
   void meta.put(name, codec.store(name, Buffer.from(String(value), "latin1")));
 }
@@ -129,7 +141,7 @@ function checkFormat(environment: LmdbEnvironment, readOnly: boolean): void {
       { details: { file, format: found } },
     );
   }
-  // On a full disk it has time until the next start.
+  // On a full disk, the format upgrade is postponed until the next start.
   if (readOnly || (found === formatBefore && isAlmostFull(file))) return;
   root.transactionSync(() => putMeta(environment, "format", formatVersion));
 }

@@ -7,7 +7,7 @@ import { commitFailure, lmdbError } from "./lmdb-errors.ts";
 
 const file = join(tmpdir(), "base.mdb");
 
-test("lmdbError() tells apart corruption, a full disk and other faults", () => {
+test("lmdbError() distinguishes corruption, a full disk and other faults", () => {
   const cases: readonly (readonly [number | undefined, string])[] = [
     [-30796, "CORRUPTION"],
     [-30797, "CORRUPTION"],
@@ -26,7 +26,7 @@ test("lmdbError() tells apart corruption, a full disk and other faults", () => {
   }
 });
 
-test("lmdbError() keeps an error that is ours", () => {
+test("lmdbError() returns a CronosError unchanged", () => {
   const error = new CronosError("CORRUPTION", "Bad row");
   assert.equal(lmdbError(error, "read", file), error);
 });

@@ -1,7 +1,7 @@
 /**
- * What LMDB and lmdb-js throw, as the errors of this project. LMDB's own codes are negative, those
- * of the system positive. lmdb-js rejects a write with a general error whose `commitError` is a
- * promise that rejects with the reason.
+ * Converts the errors of LMDB and lmdb-js to CronosError. LMDB's own codes are negative, and system
+ * error codes are positive. lmdb-js rejects a write with a generic error whose `commitError` is a
+ * promise that rejects with the real cause.
  */
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
@@ -9,11 +9,11 @@ import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 
-/** From lmdb.h and errno.h. */
+/** Maps the numeric codes of lmdb.h and errno.h to error codes. */
 const codes: ReadonlyMap<number, ErrorCode> = new Map([
   [-30797, "CORRUPTION"], // MDB_PAGE_NOTFOUND
   [-30796, "CORRUPTION"], // MDB_CORRUPTED
-  [-30793, "CORRUPTION"], // MDB_INVALID: not a file of LMDB
+  [-30793, "CORRUPTION"], // MDB_INVALID: not an LMDB file
   [-30794, "CORRUPTION"], // MDB_VERSION_MISMATCH
   [-30792, "DISK_FULL"], // MDB_MAP_FULL: no address space left to grow the map into
   [28, "DISK_FULL"], // ENOSPC
@@ -21,13 +21,13 @@ const codes: ReadonlyMap<number, ErrorCode> = new Map([
 ]);
 
 /**
- * LMDB reports a page that could be written in part only as EIO, which is what a full disk gives.
- * With less than this left on the disk, EIO is taken for a full disk.
+ * LMDB reports a partially written page, the usual result of a full disk, as EIO. So EIO is treated
+ * as DISK_FULL if the disk has less free space than this.
  */
 const freeBytesAlmostFull = 4 * 1024 * 1024;
 const ioErrorCode = 5;
 
-/** The error to throw for one that LMDB threw while doing `what` with `file`. */
+/** Converts an error that LMDB threw. `what` names the failed action in the message. */
 export function lmdbError(thrown: unknown, what: string, file: string): CronosError {
   if (thrown instanceof CronosError) return thrown;
   const code = numericCode(thrown);
@@ -40,7 +40,7 @@ export function lmdbError(thrown: unknown, what: string, file: string): CronosEr
   );
 }
 
-/** The reason why a commit failed, as said by the promise that the rejection carries. */
+/** Returns the cause of a failed commit, which lmdb-js provides in the `commitError` promise. */
 export async function commitFailure(rejection: unknown): Promise<unknown> {
   if (!isError(rejection) || !("commitError" in rejection)) return rejection;
   try {
@@ -56,7 +56,7 @@ function numericCode(thrown: unknown): number {
   return typeof thrown.code === "number" ? thrown.code : 0;
 }
 
-/** Whether the disk that `file` is on has next to nothing left. */
+/** Returns whether the disk that holds `file` has almost no free space. */
 export function isAlmostFull(file: string): boolean {
   return freeBytesBeside(file) < freeBytesAlmostFull;
 }

@@ -9,7 +9,7 @@ import { logIndex } from "../../base/ids.ts";
 import { checkFile } from "./lmdb-file.ts";
 import { openLmdbTree } from "./lmdb-tree.ts";
 
-/** A closed tree with 200 rows in it, some of them in pages of their own. */
+/** Creates and closes a tree with 200 rows, some of them large enough for overflow pages. */
 async function treeFile(context: TestContext): Promise<{ directory: string; file: string }> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-file-"));
   context.after(() => rm(directory, { recursive: true }));
@@ -25,7 +25,7 @@ async function treeFile(context: TestContext): Promise<{ directory: string; file
   return { directory, file: join(directory, "base.mdb") };
 }
 
-test("checkFile() finds what LMDB wrote present, and nothing missing", async (context) => {
+test("checkFile() distinguishes a file that LMDB wrote from a missing file", async (context) => {
   const { directory, file } = await treeFile(context);
   assert.equal(checkFile(file, false), "present");
   assert.equal(checkFile(file, true), "present");
@@ -57,7 +57,7 @@ test("checkFile() removes a file that was never finished", async (context) => {
   }
 });
 
-test("a file that was cut is refused, or has all of its rows", async (context) => {
+test("a truncated file is either rejected or has all of its rows", async (context) => {
   const { directory, file } = await treeFile(context);
   const sound = await readFile(file);
   const rowsBefore = await readRows(directory);
@@ -75,7 +75,7 @@ test("a file that was cut is refused, or has all of its rows", async (context) =
   assert.ok(refused > 50, `${refused} cuts were refused`);
 });
 
-test("pages that LMDB counts and never wrote are no damage", async (context) => {
+test("pages that LMDB counts but never wrote are not reported as damage", async (context) => {
   const { directory, file } = await treeFile(context);
   const rowsBefore = await readRows(directory);
   const bytes = await readFile(file);
@@ -91,7 +91,9 @@ test("pages that LMDB counts and never wrote are no damage", async (context) => 
 
 const pageBytes = 4096;
 
-/** Whether the file is refused, for reading and for writing with the same words. */
+/**
+ * Returns whether the file is rejected, and checks that read and write mode give the same message.
+ */
 function isRefused(file: string, size: number, whole: number): boolean {
   const errors = [true, false].map((readOnly) => {
     try {
