@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { ApplyGate } from "./apply-gate.ts";
 
-/** A follower that is held at record 0, while it has the records up to `last` to apply. */
+/** Creates a follower that is paused at record 0 and has the records up to `last` left to apply. */
 function held(last: number) {
   const clock = new SimulatedClock();
   const state = { index: 0 };
@@ -20,7 +20,7 @@ function held(last: number) {
 }
 
 for (const index of [0, 3, 5]) {
-  test(`a held follower is read at record ${index}, and then goes on`, async () => {
+  test(`a paused follower is read at record ${index}, and then resumes`, async () => {
     const { clock, state, gate, followed } = held(5);
     await clock.advance(500);
     assert.equal(state.index, 0);

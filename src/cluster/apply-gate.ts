@@ -1,9 +1,9 @@
 /**
- * Stops a follower at a record for a moment, so that its rows can be compared with the leader's.
+ * Briefly pauses a follower at a given record, so that its rows can be compared with the leader's.
  *
- *   open ── hold() ──> held where it is ── readAt(index) ──> runs up to there, is read ──> open
+ *   open ── hold() ──> paused ── readAt(index) ──> applies up to `index`, is read ──> open
  *
- * It opens by itself after a time: the leader may be gone.
+ * The gate opens by itself after a timeout, in case the leader has failed.
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -16,7 +16,10 @@ export class ApplyGate {
   #limit = Infinity;
   #timer: Timer | undefined;
   #wakeFollower: (() => void) | undefined;
-  /** Called at the limit, or with false when the gate opens before. */
+  /**
+   * Called with true when the follower reaches the limit, or with false if the gate opens before
+   * that.
+   */
   #reader: ((isThere: boolean) => void) | undefined;
 
   /** `index` gives the newest record that the follower has applied. */
@@ -26,7 +29,7 @@ export class ApplyGate {
     this.#index = index;
   }
 
-  /** Returns the record at which the follower stays. */
+  /** Pauses the follower and returns the index of its newest record. */
   hold(): number {
     this.open();
     this.#limit = this.#index();
@@ -34,7 +37,10 @@ export class ApplyGate {
     return this.#limit;
   }
 
-  /** Runs `read` when the follower is exactly at this record. Throws UNAVAILABLE. */
+  /**
+   * Runs `read` when the follower is exactly at record `index`. Throws UNAVAILABLE if it is past
+   * that record or does not reach it in time.
+   */
   readAt<T>(index: number, read: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       const reader = (isThere: boolean): void => {
@@ -53,14 +59,17 @@ export class ApplyGate {
     });
   }
 
-  /** The follower must not apply this record while it gets a promise. */
+  /**
+   * Returns a promise if the follower must wait before applying this record. Call it again after
+   * waiting.
+   */
   before(index: number): Promise<void> | undefined {
     if (index <= this.#limit) return undefined;
     assert(this.#timer !== undefined, "A gate that holds a follower must have a time limit");
     return new Promise((resolve) => (this.#wakeFollower = resolve));
   }
 
-  /** To be called after each record. */
+  /** The follower must call this after applying each record. */
   applied(): void {
     if (this.#reader !== undefined && this.#index() >= this.#limit) this.open();
   }

@@ -1,6 +1,6 @@
 /**
- * Which nodes store each shard. It is a part of the plan, and the leader of the meta shard
- * announces it on the roster. Every node stores the meta shard.
+ * Records which nodes store each shard. The assignment is part of the shard plan, and the leader of
+ * the meta shard announces it to all processes (roster.ts). Every node stores the meta shard.
  */
 import { firstShards, META } from "./slot-map.ts";
 
@@ -10,17 +10,20 @@ export const REPLICAS_MAX = 5;
 
 export type ReplicaCount = number | "all";
 
-/** Names of nodes, by shard. Empty for the meta shard, and for a shard that is not assigned yet. */
+/**
+ * The names of the nodes that store each shard. The list is empty for the meta shard and for
+ * unassigned shards.
+ */
 export type Holders = readonly (readonly string[])[];
 
 export interface Assignment {
-  /** Absent: every node stores every shard. */
+  /** The number of nodes that store each shard. If omitted, every node stores every shard. */
   readonly replicas?: number | undefined;
   /** A shard has more than `replicas` holders while one of its replicas moves. */
   readonly holders?: Holders | undefined;
 }
 
-/** Undefined: every node stores the shard. */
+/** Returns the nodes that store the shard, or undefined if every node does. */
 export function holdersOf(assignment: Assignment, shard: number): readonly string[] | undefined {
   if (assignment.replicas === undefined || shard === META) return undefined;
   return assignment.holders?.[shard] ?? [];
@@ -30,7 +33,7 @@ export function isHolder(assignment: Assignment, shard: number, node: string): b
   return holdersOf(assignment, shard)?.includes(node) ?? true;
 }
 
-/** Which of the first `count` shards the node must run. */
+/** Returns the shards among the first `count` that the node must run. */
 export function shardsHeldBy(assignment: Assignment, node: string, count: number): number[] {
   return firstShards(count).filter((shard) => isHolder(assignment, shard, node));
 }

@@ -60,7 +60,7 @@ test("brokerFindings() names effect and remedy of each weakness", () => {
   }
 });
 
-test("versionProblem() accepts 2.9 and newer, and versions that somebody built", () => {
+test("versionProblem() accepts 2.9 and newer, and custom builds", () => {
   for (const version of ["2.9.0", "2.9.10", "2.10.1", "3.0.0", "2.12.0-beta.1", "dev"]) {
     assert.equal(versionProblem(version), undefined, version);
   }

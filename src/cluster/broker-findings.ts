@@ -1,53 +1,64 @@
-/** What is wrong or weak about the NATS servers of a cluster, each with its effect and remedy. */
+/**
+ * Diagnoses faults and risky settings of a cluster's NATS servers. Each finding states its effect
+ * and its remedy.
+ */
 import { missingStreamsText } from "../log/jetstream/ensure-stream.ts";
 import { LOG_HELD_BYTES_MAX } from "../shard/flusher.ts";
 
-/** What a node sees of the NATS servers. */
+/** The state of the NATS servers as one node observes it. */
 export interface BrokerFacts {
-  /** In the order of --cluster. */
+  /** The servers, in the order of --cluster. */
   readonly servers: readonly BrokerServer[];
-  /** For each shard the log, then the lease. */
+  /** The streams of each shard, starting with its log and its lease. */
   readonly streams: readonly StreamCopies[];
 }
 
 export interface BrokerServer {
-  /** As in --cluster, without user and password. */
+  /** The address from --cluster, without user and password. */
   readonly address: string;
-  /** What it says of itself; undefined when it cannot be reached. */
+  /** The information that the server reports about itself, or undefined if it is unreachable. */
   readonly says: BrokerSays | undefined;
-  /** Why it cannot be reached. */
+  /** The reason why the server is unreachable. */
   readonly problem?: string;
-  /** It answers, but does not reach the streams that the other servers do. */
+  /** Whether the server responds but cannot reach the streams that the other servers can. */
   readonly isCutOff?: boolean;
-  /** Whether it has `sync_interval: always`; undefined: that could not be read. */
+  /**
+   * Whether the server has `sync_interval: always`, or undefined if the setting could not be read.
+   */
   readonly syncsAlways?: boolean | undefined;
 }
 
 export interface BrokerSays {
   readonly name: string;
-  /** "2.9.10" */
+  /** The server's version, such as "2.9.10". */
   readonly version: string;
-  /** Largest message that it takes, in bytes. */
+  /** The size of the largest message that the server accepts, in bytes. */
   readonly payloadBytesMax: number;
 }
 
 export interface StreamCopies {
   readonly stream: string;
-  /** How many copies it should have. */
+  /** The number of copies that the stream should have. */
   readonly wanted: number;
-  /** Its max_bytes; undefined: it has no limit. */
+  /** The stream's max_bytes, or undefined if it has no limit. */
   readonly bytesMax?: number | undefined;
-  /** Most servers say that it does not exist. */
+  /** Whether a majority of the servers report that the stream does not exist. */
   readonly isMissing?: boolean;
-  /** The first one is the leader's. Empty without a leader, because only that knows them. */
+  /**
+   * The copies, starting with the stream leader's. Only that leader knows them, so the list is
+   * empty without one.
+   */
   readonly copies: readonly StreamCopy[];
 }
 
 export interface StreamCopy {
-  /** Name of the server. */
+  /** The name of the server that stores the copy. */
   readonly server: string;
   readonly state: "current" | "behind" | "offline";
-  /** Known for the leader's copy, and for servers whose monitoring port is named. */
+  /**
+   * The copy's last sequence number. It is known only for the leader's copy and for servers in
+   * --cluster-monitor.
+   */
   readonly lastSequence?: number;
 }
 
@@ -66,18 +77,18 @@ export interface BrokerFinding {
     | "stranded copies"
     | "late sync"
     | "sync not verified";
-  /** One or two sentences: what is so, what follows, which setting changes it. */
+  /** One or two sentences that state the problem, its effect and the setting that fixes it. */
   readonly text: string;
 }
 
-/** Oldest version with all that the log uses. */
+/** The oldest NATS version that has all features that the log uses. */
 const VERSION_MIN = [2, 9];
 /** On 2.9.10, tests with network partitions lost an acknowledged write and stopped elections. */
 const VERSION_AFTER_UNSAFE = [2, 10];
-/** Oldest one that can have a record on disk before it acknowledges it. */
+/** The oldest NATS version that can sync a record to disk before acknowledging it. */
 const VERSION_SYNCS = [2, 15];
 const COPIES_WANTED = 3;
-/** The most that is used. An operation writes half of it at most. */
+/** The recommended max_payload. The log does not use larger messages. */
 const PAYLOAD_WANTED = 8_000_000;
 
 export const natsDownloads = "https://github.com/nats-io/nats-server/releases";
@@ -108,14 +119,14 @@ export function replicasOn(servers: readonly unknown[]): number {
   return Math.min(servers.length, COPIES_WANTED);
 }
 
-/** Why a server of this version cannot keep the log; undefined: it can. */
+/** Returns the reason why this NATS version cannot store the log, or undefined if it can. */
 export function versionProblem(version: string): string | undefined {
   if (!isOlder(version, VERSION_MIN)) return undefined;
   const wanted = VERSION_MIN.join(".");
   return `nats-server ${version} is too old for the log: install ${wanted} or newer everywhere`;
 }
 
-/** The risk of a version that works, but must not keep real data; undefined for other versions. */
+/** Returns a warning if this NATS version works but is unsafe for production data. */
 export function versionRisk(version: string): string | undefined {
   if (isOlder(version, VERSION_MIN) || !isOlder(version, VERSION_AFTER_UNSAFE)) return undefined;
   return (
@@ -156,8 +167,9 @@ function fewCopies({ streams }: BrokerFacts): BrokerFinding | undefined {
 }
 
 /**
- * The servers whose copy is not current and that are none of those in --cluster, which all answer.
- * NATS calls the copy of a killed server behind at first, not offline.
+ * Returns the servers that have an outdated copy and are not in --cluster. That can be determined
+ * only if all listed servers respond. Copies that are behind count too, because NATS does not
+ * report a killed server as offline at first.
  */
 function formerServers({ servers, streams }: BrokerFacts): string[] {
   const names = servers.map(({ says }) => says?.name);
@@ -188,7 +200,8 @@ function serversAway(facts: BrokerFacts): BrokerFinding | undefined {
     return state === "offline" && !explained.includes(server);
   });
   const names = away.map(({ address, problem }) => `${address} (${problem ?? ""})`);
-  // What is offline has no address here, so it is said only if it may not be one of those.
+  // Offline copies have a server name but no address. Report them only if all addresses are
+  // reachable, so that no server is listed twice.
   if (names.length === 0) names.push(...new Set(offline.map(({ server }) => server)));
   if (names.length === 0) return undefined;
   const advice =
@@ -230,13 +243,13 @@ function noLeader({ streams }: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-/** The servers whose outdated copies have a finding that names the cause. */
+/** Returns the servers whose outdated copies are already explained by another finding. */
 function explainedServers(facts: BrokerFacts): string[] {
   const cutOff = facts.servers.flatMap(({ says, isCutOff }) => (says && isCutOff ? says.name : []));
   return [...formerServers(facts), ...cutOff];
 }
 
-/** Only servers that work: one that is stopped or cut off has a finding with the cause. */
+/** Reports working servers that lag behind. Stopped and cut-off servers have their own findings. */
 function lateCopies({ servers, streams }: BrokerFacts): BrokerFinding | undefined {
   const working = servers.flatMap(({ says, isCutOff }) => (says && !isCutOff ? says.name : []));
   const copies = streams.flatMap((stream) => stream.copies);
@@ -317,7 +330,10 @@ function syncNotVerified({ servers }: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-/** The addresses of the servers of a version that can sync, and of which this is known. */
+/**
+ * Returns the addresses of the servers whose version supports syncing and whose `syncsAlways`
+ * equals `known`.
+ */
 function ableToSync(servers: readonly BrokerServer[], known: false | undefined): string {
   const able = servers.filter(({ says }) => says && !isOlder(says.version, VERSION_SYNCS));
   const chosen = able.filter(({ syncsAlways }) => syncsAlways === known);
@@ -328,7 +344,7 @@ function isOlder(version: string, than: readonly number[]): boolean {
   const parts = version.split(/[.-]/).map(Number);
   for (const [at, wanted] of than.entries()) {
     const part = parts[at] ?? 0;
-    // A version that is not a number is one that somebody built.
+    // A non-numeric part, as in a custom build, is NaN and never counts as older.
     if (part !== wanted) return part < wanted;
   }
   return false;

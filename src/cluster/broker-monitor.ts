@@ -1,15 +1,15 @@
 /**
- * What only the monitoring port of a NATS server shows (`http` in its configuration). No client can
- * ask for it, except one of the system account.
+ * Reads settings and state from the monitoring port of a NATS server (`http` in its configuration).
+ * Ordinary clients cannot request this information; only the system account can.
  */
 import { RealClock } from "../ports/real-clock.ts";
 
 export interface MonitoredServer {
-  /** Its server_name. */
+  /** The server's server_name. */
   readonly name: string;
-  /** Whether it has `sync_interval: always`. */
+  /** Whether the server has `sync_interval: always`. */
   readonly syncsAlways: boolean;
-  /** Its own copies of the streams of all accounts. */
+  /** The server's local copies of the streams of all accounts. */
   readonly streams: readonly MonitoredStream[];
 }
 
@@ -29,7 +29,7 @@ interface Varz {
   readonly jetstream?: { readonly config?: { readonly sync_always?: unknown } };
 }
 
-/** Undefined if no NATS server answers at the URL. */
+/** Returns undefined if no NATS server responds at the URL. */
 export async function readMonitor(
   url: string,
   timeoutMs: number,
@@ -39,13 +39,13 @@ export async function readMonitor(
     readJson(`${url}/jsz?accounts=true&streams=true`, timeoutMs),
   ])) as [Varz | undefined, Jsz | undefined];
   const { server_name: name, jetstream } = varz ?? {};
-  // The report then says that the setting is not verified.
+  // Without this data, the report says that the sync setting is not verified.
   if (typeof name !== "string" || !jetstream?.config) return undefined;
   const streams = jsz?.account_details?.flatMap((account) => account.stream_detail ?? []) ?? [];
   return { name, syncsAlways: jetstream.config.sync_always === true, streams };
 }
 
-/** What is left of the server's `max_file_store`; Infinity if it does not answer. */
+/** Returns the unused part of the server's `max_file_store`, or Infinity if that is unknown. */
 export async function readFreeBytes(url: string, timeoutMs: number): Promise<number> {
   const jsz = (await readJson(`${url}/jsz`, timeoutMs)) as Jsz | undefined;
   const limit = jsz?.config?.max_storage;
@@ -54,13 +54,16 @@ export async function readFreeBytes(url: string, timeoutMs: number): Promise<num
   return isKnown ? limit - used : Infinity;
 }
 
-/** Undefined if the server has no copy, or several accounts have a stream of this name. */
+/**
+ * Returns the last sequence of the server's copy of a stream. Returns undefined if it has no copy,
+ * or if several accounts have a stream of this name.
+ */
 export function lastSequenceAt(server: MonitoredServer, stream: string): number | undefined {
   const copies = server.streams.filter(({ name }) => name === stream);
   return copies.length === 1 ? copies[0]?.state?.last_seq : undefined;
 }
 
-/** Undefined without an answer. */
+/** Returns undefined if the request fails or times out. */
 async function readJson(url: string, timeoutMs: number): Promise<unknown> {
   const abort = new AbortController();
   const timer = new RealClock().after(timeoutMs, () => abort.abort());

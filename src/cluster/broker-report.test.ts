@@ -8,7 +8,7 @@ import { until, untilEqual } from "../../test/support/until.ts";
 import { connectNode } from "./connect-node.ts";
 import type { NodeConnection } from "./connect-node.ts";
 
-test("brokerReport() has each server and each copy, while a server is replaced", async (t) => {
+test("brokerReport() lists each server and each copy while a server is replaced", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const cluster = await NatsCluster.start(program);
@@ -43,7 +43,7 @@ test("brokerReport() has each server and each copy, while a server is replaced",
     assert.equal(wanted, 3);
     assert.deepEqual(copies.map(({ server }) => server).toSorted(), serverNames);
   }
-  // Copies of a new stream may need a moment.
+  // The copies of a new stream may need a moment to become current.
   const others = findings.filter(({ kind }) => kind !== "late sync" && kind !== "late copies");
   const ofVersion = syncs.includes(false) ? ["unsafe version"] : [];
   assert.deepEqual(
@@ -51,7 +51,8 @@ test("brokerReport() has each server and each copy, while a server is replaced",
     ofVersion,
   );
 
-  // The other servers learn of a new stream's subject a moment later; until then, nobody answers.
+  // The other servers learn of a new stream's subject with a delay, and requests have no responder
+  // until then.
   const append = ({ log }: NodeConnection, sequence: number) => {
     return until(async () => {
       await log.publish(sequence, 0, Buffer.from("more"));
@@ -63,7 +64,7 @@ test("brokerReport() has each server and each copy, while a server is replaced",
   await cluster.kill("n2");
   const again = await connectNode(place);
   t.after(() => again.close());
-  // Whoever answers: it is the same stream.
+  // Every server must report the same stream.
   assert.equal(again.logMadeAt, madeAt);
   const after = await again.report();
   assert.equal(after.servers[1]?.says, undefined);

@@ -1,10 +1,10 @@
 /**
- * What a node sees of the NATS servers that keep its log: their versions and limits, the copies of
- * the streams, and what is wrong or weak about them (broker-findings.ts). For the log at the start
- * of a node, and for whoever shows the state of a cluster.
+ * Collects a report on the NATS servers that store the log: their versions and limits, the copies
+ * of the streams, and any problems (broker-findings.ts). The report is logged when a node starts,
+ * and shown in the cluster's status.
  *
- * Each server is asked for itself, since limits may differ. Whether it syncs each write
- * (`sync_interval`) is known only if its monitoring port is named.
+ * Each server is queried separately, since their limits may differ. Whether a server syncs each
+ * write (`sync_interval`) is known only if its monitoring port is configured.
  */
 import type { NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../base/any-realm.ts";
@@ -25,23 +25,28 @@ import { lastSequenceAt, readMonitor } from "./broker-monitor.ts";
 import { agreedView, haveSameLeader, readStreamView } from "./stream-views.ts";
 import type { StreamView } from "./stream-views.ts";
 
-/** Nothing is asked again here, so a request has this many times the timeout. */
+/**
+ * The factor by which the request timeout is extended, because requests for the report are not
+ * retried.
+ */
 const REPORT_TIMEOUTS = 5;
 
-/** All that is known of the servers, and what follows from it. */
+/** The observed state of the NATS servers, and the problems found in it. */
 export interface BrokerReport extends BrokerFacts {
-  /** The worst first; empty when all is as it should be. */
+  /** The problems, most serious first. The list is empty if there are none. */
   readonly findings: readonly BrokerFinding[];
 }
 
 export interface BrokerPlace extends NatsOptions {
-  /** As in --cluster. */
+  /** The server addresses from --cluster. */
   readonly servers: readonly string[];
-  /** Name of the log. */
+  /** The name of this shard's log. */
   readonly shard: string;
   /** URLs of the servers' monitoring ports, in any order. */
   readonly monitors?: readonly string[] | undefined;
-  /** How many shards the cluster has now; absent: only the streams of `shard` are known. */
+  /**
+   * Returns the current number of shards. If omitted, only the streams of `shard` are considered.
+   */
   readonly shardCount?: (() => number) | undefined;
 }
 
@@ -51,7 +56,10 @@ export function shardsOf({ shard, shardCount }: BrokerPlace): string[] {
   return [...new Set([...numbers, shard])];
 }
 
-/** Asks each server over a connection of its own; `connection` only if none accepts one. */
+/**
+ * Queries each server over a separate connection. `connection` is used only if no server accepts a
+ * new one.
+ */
 export async function brokerReport(
   connection: NatsConnection,
   place: BrokerPlace,
@@ -78,9 +86,10 @@ export async function brokerReport(
     const isCutOff = agrees === false && led.some((view) => view !== undefined);
     return { ...server, isCutOff, syncsAlways: seen?.syncsAlways };
   });
-  // A stream's leader knows only its own sequence, and may call a copy current that stands still.
+  // Use the sequences from the monitoring ports. A stream's leader knows only its own sequence, and
+  // may report a stalled copy as current.
   const streams = names.flatMap((stream, at): StreamCopies | [] => {
-    // It exists only after the first large record.
+    // The "-parts" stream exists only after the first large record.
     if (stream.endsWith("-parts") && led[at] === undefined) return [];
     const view = led[at] ?? { ...agreed[at], stream, wanted: replicasOn(addresses), copies: [] };
     const copies = view.copies.map((copy): StreamCopy => {
@@ -95,7 +104,7 @@ export async function brokerReport(
 
 type ReadViews = (connection: NatsConnection) => Promise<StreamView[]>;
 
-/** The first of the addresses; user and password may be in another one. */
+/** Queries the first server in `servers`. The other addresses may supply the user and password. */
 async function askServer(
   servers: readonly [string, ...string[]],
   options: NatsOptions,

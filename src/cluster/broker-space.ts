@@ -1,13 +1,14 @@
 /**
- * How much room the NATS servers have for a shard's log, for log-room.ts. Three limits can be read:
+ * Determines how much space the NATS servers have left for a shard's log, for log-room.ts. Three
+ * limits can be read:
  *
  *   max_bytes of the stream          always
- *   storage of the account           if the NATS user may ask for it
+ *   storage of the account           if the NATS user may request it
  *   max_file_store of each server    from the ports of --cluster-monitor, or by probe-storage.ts
  *
- * The last two are shared with the other shards and with foreign streams, and the servers report
- * what all of them use. A limit that cannot be read shows only as a refusal, to whichever shard
- * writes next. That shard reports it to the others on `cronosdb.nodes.full`.
+ * The last two limits are shared with other shards and unrelated streams, and the servers report
+ * the combined usage. A limit that cannot be read is noticed only when some shard's write is
+ * rejected. That shard notifies the others on `cronosdb.nodes.full`.
  */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
@@ -23,7 +24,10 @@ import type { BrokerPlace } from "./broker-report.ts";
 import { NatsPeers } from "./nats-peers.ts";
 import { probeFreeBytes } from "./probe-storage.ts";
 
-/** Servers that are short of room log a warning for each probe. */
+/**
+ * The interval between probes. It is long because a server that is low on space logs a warning for
+ * each probe.
+ */
 const PROBE_MS = 600_000;
 
 const unknownLimit =
@@ -31,9 +35,9 @@ const unknownLimit =
   "until it is raised. Name the monitoring port of each server in --cluster-monitor";
 
 interface Probed {
-  /** What the logs of all shards may have together. */
+  /** The maximum combined size of the logs of all shards. */
   readonly limitBytes: number;
-  /** It is probed again at this time (monotonic), or when the logs have this size. */
+  /** The probe is repeated at the monotonic time `untilMs`, or when the logs reach `untilBytes`. */
   readonly untilMs: number;
   readonly untilBytes: number;
 }
@@ -43,7 +47,10 @@ export interface BrokerSpace {
   freeBytes(): Promise<number>;
   /** The size of the logs of all other shards. */
   otherLogsBytes(): Promise<number>;
-  /** Tells the processes of all shards the size of all logs at which a message was refused. */
+  /**
+   * Notifies all shards that a message was rejected when the logs had a combined size of
+   * `logsBytes`.
+   */
   reportFull(logsBytes: number): void;
   onFull(listener: (logsBytes: number) => void): void;
 }
@@ -53,7 +60,10 @@ export class NatsBrokerSpace implements BrokerSpace {
   readonly #place: BrokerPlace;
   readonly #timeoutMs: number;
   readonly #everyShard: NatsPeers;
-  /** The servers log each denied request, so there is only one. */
+  /**
+   * Whether access to the account's limits was denied. The request is not repeated, because the
+   * servers log each denial.
+   */
   #isAccountDenied = false;
   readonly #clock: Clock = new RealClock();
   readonly #warn: ((message: string) => void) | undefined;
@@ -79,7 +89,8 @@ export class NatsBrokerSpace implements BrokerSpace {
       ...monitors.map((url) => readFreeBytes(url, this.#timeoutMs)),
     ]);
     const known = Math.min(inAccount, ...monitored);
-    // The servers reserve max_bytes, and a single one recovers from being full.
+    // No probe is needed with max_bytes, which the servers reserve, or with a single server, which
+    // recovers from being full.
     if (config.max_bytes > 0) return Math.min(known, config.max_bytes - state.bytes);
     if (config.num_replicas === 1 || monitored.some(Number.isFinite)) return known;
     return Math.min(known, await this.#freeOnServers(inAccount < Infinity));
@@ -102,19 +113,24 @@ export class NatsBrokerSpace implements BrokerSpace {
 
   async #logsBytes(shards: readonly string[]): Promise<number> {
     const names = shards.flatMap((shard) => [shard, `${shard}-parts`]);
-    // A stream without a leader must not keep this one from being trimmed.
+    // Ignore failures, so that another shard's leaderless stream does not prevent trimming this
+    // log.
     const streams = await Promise.allSettled(names.map((name) => this.#streamOf(name)));
     return streams.reduce((sum, each) => {
       return sum + (each.status === "fulfilled" ? each.value.state.bytes : 0);
     }, 0);
   }
 
-  /** The servers report their usage to each other every 10 s, so a probe is not current. */
+  /**
+   * Estimates the free space from the last probe and the current size of the logs. Probes lag,
+   * because the servers exchange their usage only every 10 s.
+   */
   async #freeOnServers(hasAccountLimit: boolean): Promise<number> {
     const logsBytes = await this.#logsBytes(shardsOf(this.#place));
     const { untilMs, untilBytes } = this.#probed;
     if (this.#clock.monotonic() >= untilMs || logsBytes >= untilBytes) {
-      // During an election the earlier figure stays, and the next call asks again.
+      // If the probe fails, for example during an election, keep the old result and retry on the
+      // next call.
       this.#probed = await this.#probe(logsBytes, hasAccountLimit).catch(() => this.#probed);
     }
     return this.#probed.limitBytes - logsBytes;
@@ -141,7 +157,7 @@ export class NatsBrokerSpace implements BrokerSpace {
       const account = await (await this.#manager()).getAccountInfo();
       const tier = replicas === 1 ? account.tiers?.R1 : account.tiers?.R3;
       const { limits, storage } = tier ?? account;
-      // Each copy of a message counts.
+      // The account's limit counts each copy of a message.
       return limits.max_storage > 0 ? (limits.max_storage - storage) / replicas : Infinity;
     } catch (error) {
       this.#isAccountDenied = isDenied(error);

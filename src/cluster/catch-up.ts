@@ -1,4 +1,4 @@
-/** Lets a follower wait until it has what the leader has now. */
+/** Lets a follower wait until it has applied all records that the leader has now. */
 import type { Clock } from "../ports/clock.ts";
 import { sleep, within } from "../ports/sleep.ts";
 import { askNode } from "./node-request.ts";
@@ -9,13 +9,14 @@ const LOOK_MS = 2;
 export interface CatchUpParts {
   readonly peers: Peers;
   readonly clock: Clock;
-  /** After twice this time the node goes on with what it has: the leader may be gone. */
+  /** The node stops waiting after twice this time, because the leader may have failed. */
   readonly timeoutMs: number;
 }
 
 /**
- * False: the leader is there, and this node still lacks some of its records. The last known leader
- * is asked even if its lease seems to be over: a follower that stalled has missed the renewals.
+ * Returns false if the leader responded but this node did not catch up in time. The last known
+ * leader is asked even if its lease seems to have expired, because a stalled follower may have
+ * missed the renewals.
  */
 export async function catchUp(
   node: { readonly lastLeader: string | undefined; readonly index: number },

@@ -12,7 +12,7 @@ import { connectNode } from "./connect-node.ts";
 
 const all = documentedPermissions();
 
-/** The documented list with one entry replaced by one that allows nothing. */
+/** Returns the documented permissions with one entry disabled. */
 function lacking(entry: RegExpExecArray): string {
   return `${all.slice(0, entry.index)}"other"${all.slice(entry.index + entry[0].length)}`;
 }
@@ -37,13 +37,14 @@ test("connectNode() names a documented permission that is missing", async (t) =>
   assert.equal(await problemsOf("all"), "");
   const isOld = (await natsVersion(program)).startsWith("2.9.");
   for (const [at, { 1: subject = "", index }] of entries.entries()) {
-    // These cannot be tried without a risk; a violation is logged when they are used.
+    // These permissions cannot be tested safely. A violation is logged when they are first used.
     if (subject.includes("PURGE") || (isOld && subject.startsWith("cronosdb.log"))) continue;
     const isPublish = index < all.indexOf("subscribe");
     const isOptional = isPublish && /DIRECT|CONSUMER|INBOX/.test(subject);
     const said = await problemsOf(`u${at}`);
     if (subject === accountInfoSubject) {
-      // Lists written for earlier releases lack it, and the limit is then found in another way.
+      // Permission lists for earlier releases lack this entry, and the limit is then found in
+      // another way.
       assert.equal(said, "");
       continue;
     }
@@ -71,7 +72,7 @@ test("checkPermissions() leaves the streams as they are", async (t) => {
   }
 });
 
-test("a node logs a withdrawn permission or user, and goes on when it is back", async (t) => {
+test("a node logs a revoked permission or user, and resumes when it is restored", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const broker = await startBroker(t, { program, settings: usersWith({ all }) });

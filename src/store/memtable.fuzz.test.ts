@@ -1,4 +1,4 @@
-/** Memtables with enough keys for a tree of several levels, against a plain map. */
+/** Compares a memtable with a plain map, using enough keys for a tree of several levels. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -16,7 +16,7 @@ const letters = "\0\x01a\x7f\x80\xff";
 
 const shown = ([key, value]: Row) => [key, Buffer.from(value).toString()];
 
-test("Memtable: images and open scans agree with a map while writes go on", () => {
+test("Memtable: images and open scans agree with a map while writes continue", () => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const random = new SeededRandom(seed);

@@ -6,7 +6,7 @@ import { rowOverheadBytes } from "./memtable/versioned-rows.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
-test("Memtable: an entry decides, then the deleted ranges, then the layers below", () => {
+test("Memtable: an entry takes precedence over deleted ranges, and those over lower layers", () => {
   const memtable = new Memtable();
   memtable.set("a", bytes("1"));
   memtable.set("c", null);
@@ -92,7 +92,7 @@ test("ImageMutations.within() cuts ranges to the spans and leaves out what is be
   );
 });
 
-test("Memtable: a deleted range with many entries is as one with few", () => {
+test("Memtable: a range deletion behaves the same with many entries as with few", () => {
   const memtable = new Memtable();
   const keys = Array.from({ length: 5_000 }, (_, at) => `k${String(at).padStart(4, "0")}`);
   memtable.set("j", bytes("0"));

@@ -1,13 +1,13 @@
 /**
- * The memtable: the rows, deletions and deleted ranges that are not in the base tree yet.
+ * The memtable holds the rows, deletions and deleted ranges that are not in the base tree yet.
  *
- * An entry is a value or null, a tombstone: "deleted here, whatever lower layers say". A deleted
- * range removes the memtable's own entries in it and hides the rows of lower layers; an entry
- * written later stands on its own. So a key is decided by its entry, else by the deleted ranges,
- * else by the layers below.
+ * An entry is a value or null. Null is a tombstone, which hides the key in lower layers. A range
+ * deletion removes the memtable's entries in the range and hides the rows of lower layers, but does
+ * not affect later writes. So a lookup checks the key's entry first, then the deleted ranges, and
+ * then the layers below.
  *
- * Rows are kept with their old versions in a few typed arrays (memtable/), so `image()` costs one
- * small object, and memory is only given back with the whole memtable.
+ * Rows and their old versions are kept in a few typed arrays (memtable/). `image()` therefore costs
+ * one small object, and memory is freed only with the whole memtable.
  */
 import type { Key } from "../base/key.ts";
 import type { Entry } from "./base-tree.ts";
@@ -28,11 +28,17 @@ import { packed, PackedKey } from "./packed-key.ts";
 import { firstVisible, hideRange, hides } from "./range-tombstones.ts";
 import type { HiddenRanges, Span } from "./range-tombstones.ts";
 
-/** Memory of a deleted range: two short strings on the heap, and their slots. */
+/** The estimated memory of a deleted range: two short strings on the heap and their tree slots. */
 const RANGE_BYTES = 480;
-/** Checking so many writes against a gap costs as much as passing one of its tombstones again. */
+/**
+ * Checking this many writes against a gap costs as much as stepping over one of its tombstones
+ * again.
+ */
 const WRITES_PER_TOMBSTONE = 128;
-/** Every put searches the gaps, so a small hash leaves none. A scan that passes it still does. */
+/**
+ * The minimum number of entries for which a range deletion records a gap (gaps.ts). Every put
+ * searches the gaps, so deleting a small hash should not add one. A later scan can still add it.
+ */
 const SWEPT_ROWS_MIN = 32;
 
 const gapStart = new PackedKey();
@@ -93,7 +99,7 @@ export class Memtable {
   #gaps: Gaps | undefined;
   #image: MemtableImage | undefined;
 
-  /** An empty memtable, or one that goes on from an image. */
+  /** Creates an empty memtable, or a copy of the state in `image`. */
   constructor(image?: MemtableImage) {
     this.rows = image?.rows.copyFor(image) ?? new VersionedRows();
     this.#hidden = new OrderedTree(image?.hidden, image?.hiddenCount);
@@ -110,7 +116,10 @@ export class Memtable {
     return this.rows.rowBytes + this.#hidden.size * rowOverheadBytes;
   }
 
-  /** The value; null when the key is deleted here; undefined when lower layers decide. */
+  /**
+   * Returns the value, null if this memtable deletes the key, or undefined if lower layers must be
+   * checked.
+   */
   lookup(key: Key): Entry | undefined {
     const entry = entryOf(this.rows, key);
     if (entry !== undefined || this.#hidden.size === 0) return entry;
@@ -134,7 +143,7 @@ export class Memtable {
     hideRange(this.#hidden, start, end);
   }
 
-  /** Notes a gap that a reader has found at an earlier version. */
+  /** Records a gap that a reader found at `version`, excluding the keys that were put since. */
   addGap(gap: Span, version: number): void {
     const { rows } = this;
     const gaps = (this.#gaps ??= new Gaps());
@@ -149,12 +158,15 @@ export class Memtable {
     });
   }
 
-  /** The memtable as it is now. */
+  /** Returns an immutable image of the current state. */
   image(): MemtableImage {
     return (this.#image ??= new MemtableImage(this, this.#hidden, this.#gaps));
   }
 
-  /** Skips gaps, because models delete ever longer ranges from the same start. */
+  /**
+   * Marks the entries in a range as removed. It skips known gaps, because models repeatedly delete
+   * growing ranges with the same start.
+   */
   #sweep({ start, end }: Span): void {
     const { rows } = this;
     const gaps = this.#gaps === undefined ? [] : [this.#gaps.current];

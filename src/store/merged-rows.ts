@@ -1,6 +1,6 @@
 /**
- * Scans that merge sorted sources, newest first: of several entries with one key the newest counts,
- * and a tombstone hides what is below it. Deleted ranges of newer sources are jumped over.
+ * Merges sorted sources into one scan. If several sources have the same key, the newest wins, and a
+ * tombstone hides the older entries. Ranges that newer sources have deleted are skipped.
  */
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, Row } from "./base-tree.ts";
@@ -8,23 +8,29 @@ import { firstVisible, lastVisible } from "./range-tombstones.ts";
 import type { HiddenRanges, Span } from "./range-tombstones.ts";
 import { unreadableRow } from "./unreadable-row.ts";
 
-/** One layer's part of a scan: its current entry (key undefined at the end) and the way on. */
+/** A cursor over the entries of one layer. `key` is undefined at the end. */
 export interface EntrySource {
   readonly key: Key | undefined;
   readonly value: Uint8Array | null | undefined;
   /** Goes to the first entry of the span in the scan's direction; advance() stays inside it. */
   seek(span: Span): void;
   advance(): void;
-  /** Makes the current value outlast further reads; absent: it always does. */
+  /**
+   * Keeps the current value valid across further reads. Sources whose values stay valid omit this
+   * method.
+   */
   keep?(): void;
   close(): void;
 }
 
-/** Follows the runs of tombstones in a scan. */
+/** Observes the sequences of consecutive tombstones in a scan. */
 export interface Tombstones {
-  /** The scan is at a tombstone of this source. It may move sources past further deleted rows. */
+  /**
+   * Called when the scan reaches a tombstone in `source`. It may move sources past further deleted
+   * rows.
+   */
   pass(key: Key, source: EntrySource): void;
-  /** The scan has reached a row, or its end. */
+  /** Called when the scan reaches a live row, and with undefined at the end of the scan. */
   endAt(row: Key | undefined): void;
 }
 
@@ -71,7 +77,10 @@ export class VisibleSource implements EntrySource {
     this.#source.close();
   }
 
-  /** Each turn jumps over a hidden range to the next entry, so empty gaps cost nothing. */
+  /**
+   * Each iteration seeks past a hidden range to the next entry, so visible ranges without entries
+   * cost nothing.
+   */
   #skipHidden(): void {
     for (;;) {
       const { key } = this.#source;
@@ -92,7 +101,7 @@ export function isWithin(span: Span, key: Key): boolean {
   return key >= span.start && (span.end === undefined || key < span.end);
 }
 
-/** The rows of a scan; iterable once. */
+/** The rows of a merged scan. They can be iterated only once. */
 export class MergedRows implements IterableIterator<Row> {
   readonly #open: () => EntrySource[];
   readonly #reverse: boolean;
@@ -134,18 +143,18 @@ export class MergedRows implements IterableIterator<Row> {
       if (value === null) this.#tombstones?.pass(key, source);
       else this.#tombstones?.endAt(key);
       if (value && this.#where !== undefined) value = this.#ifWanted(source, value);
-      // The limit counts rows, so the last row needs no look ahead.
+      // When the limit is reached, close the cursors instead of reading ahead.
       if (value !== null && --this.#left <= 0) this.return();
       else this.#advancePast(this.#sources, key);
       if (value === null) continue;
-      // Others may read before the next call.
+      // Copy borrowed values, because other code may read from the tree before the next call.
       if (this.#where !== undefined) for (const each of this.#sources) each.keep?.();
       if (value) return { done: false, value: [key, value] };
       if (damage !== undefined) return { done: false, value: unreadableRow(key, () => damage) };
     }
   }
 
-  /** The value to keep, or null if `where` rejects it. */
+  /** Returns a value that the caller may keep, or null if `where` rejects the row. */
   #ifWanted(source: EntrySource, value: Uint8Array): Uint8Array | null | undefined {
     try {
       if (this.#where?.(value) === false) return null;
@@ -158,7 +167,7 @@ export class MergedRows implements IterableIterator<Row> {
     return source.value;
   }
 
-  /** Closes the cursors; for...of calls it when the loop is left early. */
+  /** Closes the cursors. A for...of loop calls this when it exits early. */
   return(): IteratorResult<Row, undefined> {
     this.#left = 0;
     if (this.#sources !== undefined) for (const source of this.#sources) source.close();
@@ -166,7 +175,7 @@ export class MergedRows implements IterableIterator<Row> {
     return { done: true, value: undefined };
   }
 
-  /** The source with the nearest key; of several with the same key the newest. */
+  /** Returns the source whose key comes next in the scan. The newest source wins a tie. */
   #nearest(sources: readonly EntrySource[]): EntrySource | undefined {
     let nearest: EntrySource | undefined;
     for (const source of sources) {

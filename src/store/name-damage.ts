@@ -1,16 +1,16 @@
 /**
- * What a base tree asks when stored bytes fail their check: the name that the row has for people,
- * to say in the error. Who answers also gets to know of the damage, at the first sight of it.
+ * The callback that a base tree invokes when stored bytes fail verification. It supplies a readable
+ * name of the row for the error message, and notifies the tree's owner as soon as damage is found.
  */
 import type { Key } from "../base/key.ts";
 
 export interface Damage {
   readonly file: string;
-  /** The row that was read, if one was looked for. */
+  /** The key that was being read, if it is known. */
   readonly key: Key | undefined;
-  /** What is wrong: "its checksum does not match". */
+  /** A description of the damage, such as "its checksum does not match". */
   readonly problem: string;
 }
 
-/** Undefined: no name is known. */
+/** Returns a readable name of the damaged row, or undefined if none is known. */
 export type NameDamage = (damage: Damage) => string | undefined;

@@ -1,28 +1,32 @@
 /**
- * An ordered map from keys to values in memory: a B+ tree whose nodes are copied on write, so that
- * the tree as it is now can be kept for the price of one pointer.
+ * An ordered in-memory map. It is a copy-on-write B+ tree, so a snapshot costs one pointer.
  *
- * - `capture()` returns the root; that root and everything below it never changes again. Writes
- *   after it copy the nodes on their path (once per capture), so a capture costs nothing by itself.
- * - A node is changed in place only by the tree whose edit token it carries; capture() gives the
- *   token up. Tokens are objects, so two trees that share nodes can never hold the same one.
- * - Branch keys are lower bounds: keys[i] <= every key in children[i] (keys[0] is never looked at).
- * - Keys written in ascending order fill nodes completely: a full node is split at its end then.
- * - Removing a range drops empty nodes but does not rebalance: rows are removed by whole ranges
- *   here (single deletes are stored as tombstones), which leaves at most two thin leaves each.
+ *   - `capture()` returns the root, which is immutable from then on. Later writes copy the nodes on
+ *     their path, once per capture.
+ *   - A tree changes a node in place only if the node carries its edit token, and capture() drops
+ *     the token. Tokens are objects, so two trees that share nodes never have the same token.
+ *   - Branch keys are lower bounds: keys[i] <= every key in children[i]. keys[0] is never read.
+ *   - Appending to a full node splits it at its end, so ascending keys fill nodes completely.
+ *   - Removing a range drops empty nodes but does not rebalance. Most callers remove whole ranges
+ *     and store single deletions as tombstones, and each range leaves at most two underfull leaves.
  *
- * Not here: what values mean (memtable.ts). Why our own and not a library: docs/design/store.md.
+ * docs/design/store.md explains where this tree is used.
  */
 import { must } from "../base/assert.ts";
 import type { Key } from "../base/key.ts";
 
-/** Keys per node. 32 makes a copied path cheap and a search short; 64 measured the same. */
+/**
+ * The maximum number of keys per node. 32 keeps path copies cheap and searches short, and 64 was no
+ * faster.
+ */
 const nodeKeysMax = 32;
 
-/** Compared by identity. */
+/** Identifies the tree that may change a node in place. Tokens are compared by identity. */
 type EditToken = object;
 
-/** A node: a leaf when `children` is undefined. Opaque to users of captured roots. */
+/**
+ * A node of the tree, which is a leaf if `children` is undefined. Other modules treat it as opaque.
+ */
 export class TreeNode<V> {
   readonly edit: EditToken;
   readonly keys: Key[];
@@ -41,7 +45,7 @@ function emptyLeaf<V>(): TreeNode<V> {
   return new TreeNode<V>({}, { keys: [], values: [], children: undefined });
 }
 
-/** First position whose key is >= `key`. */
+/** Returns the first position whose key is >= `key`. */
 export function lowerBound(keys: readonly Key[], key: Key): number {
   let low = 0;
   let high = keys.length;
@@ -53,7 +57,7 @@ export function lowerBound(keys: readonly Key[], key: Key): number {
   return low;
 }
 
-/** The child that holds `key`, if any child does. */
+/** Returns the position of the child in which `key` belongs. */
 function childPosition(keys: readonly Key[], key: Key): number {
   let low = 1;
   let high = keys.length;
@@ -65,7 +69,7 @@ function childPosition(keys: readonly Key[], key: Key): number {
   return low - 1;
 }
 
-/** Shifts the tail by one; faster than splice for arrays of this size. */
+/** Inserts an item by shifting the tail, which is faster than splice() for small arrays. */
 function insertAt<T>(array: T[], position: number, item: T): void {
   array.push(item);
   for (let i = array.length - 1; i > position; i--) array[i] = array[i - 1] as T;
@@ -94,7 +98,8 @@ export function treeFloor<V>(root: TreeNode<V>, key: Key): V | undefined {
   const at = lowerBound(node.keys, key);
   if (node.keys[at] === key) return node.values[at];
   if (at > 0) return node.values[at - 1];
-  // The separators may be lower than what is left below them, so the floor may be one leaf before.
+  // After deletions a separator can be lower than its leaf's first key, so the floor may be in the
+  // previous leaf.
   while (left?.children !== undefined) left = left.children[left.children.length - 1];
   return left?.values[left.values.length - 1];
 }
@@ -105,7 +110,7 @@ export class OrderedTree<V> {
   #size: number;
   #replaced: V | undefined = undefined;
 
-  /** An empty tree, or one that goes on from a captured root that has `size` keys. */
+  /** Creates an empty tree, or a tree that starts from a captured root with `size` keys. */
   constructor(root: TreeNode<V> = emptyLeaf<V>(), size = 0) {
     this.#root = root;
     this.#size = size;
@@ -115,12 +120,15 @@ export class OrderedTree<V> {
     return this.#size;
   }
 
-  /** The tree until its next change. Unlike capture(), it does not make that change copy nodes. */
+  /**
+   * The root, which is valid until the next write. Unlike capture(), it does not force that write
+   * to copy nodes.
+   */
   get current(): TreeNode<V> {
     return this.#root;
   }
 
-  /** The tree as it is now; it stays so. */
+  /** Returns an immutable snapshot of the tree. */
   capture(): TreeNode<V> {
     this.#edit = undefined;
     return this.#root;
@@ -151,7 +159,10 @@ export class OrderedTree<V> {
     return replaced;
   }
 
-  /** Removes the keys with start <= key < end (no end: to the last), telling each one's value. */
+  /**
+   * Removes the keys with start <= key < end, and calls `onRemoved` for each. An undefined `end`
+   * means that there is no upper bound.
+   */
   deleteRange(start: Key, end: Key | undefined, onRemoved: (key: Key, value: V) => void): void {
     if (end !== undefined && end <= start) return;
     this.#edit ??= {};
@@ -173,7 +184,9 @@ export class OrderedTree<V> {
     });
   }
 
-  /** Sets below an owned node; returns the node's new right sibling if it had to be split. */
+  /**
+   * Sets a key under a mutable node. Returns the node's new right sibling if it had to be split.
+   */
   #setIn(node: TreeNode<V>, key: Key, value: V): TreeNode<V> | undefined {
     if (node.children === undefined) return this.#setInLeaf(node, key, value);
     const position = childPosition(node.keys, key);
@@ -209,7 +222,10 @@ export class OrderedTree<V> {
     return sibling;
   }
 
-  /** Moves the right half of a full owned node, or nothing when `at` is its end, to a new node. */
+  /**
+   * Moves the right half of a full, mutable node to a new node. If the insertion point `at` is the
+   * node's end, the new node starts empty.
+   */
   #split(node: TreeNode<V>, at: number): TreeNode<V> {
     const from = at === node.keys.length ? at : nodeKeysMax >>> 1;
     return new TreeNode(this.#edit as EditToken, {
@@ -278,8 +294,8 @@ interface RemovedSlots<V> {
 }
 
 /**
- * A position in a captured tree. `key` and `value` are those of the position, undefined when it has
- * gone past the end. Moves in both directions; allocates nothing per step.
+ * A bidirectional cursor over a captured tree that allocates nothing per step. `key` and `value`
+ * are undefined once it has moved past either end.
  */
 export class TreeCursor<V> {
   key: Key | undefined = undefined;
@@ -302,7 +318,7 @@ export class TreeCursor<V> {
     this.next();
   }
 
-  /** Goes to the last key < `end`, or to the last key. */
+  /** Goes to the last key < `end`, or to the tree's last key if `end` is undefined. */
   seekBefore(end: Key | undefined): void {
     this.#descend(end);
     const keys = this.#leaf.keys;
@@ -331,7 +347,7 @@ export class TreeCursor<V> {
     this.value = this.#leaf.values[this.#at];
   }
 
-  /** Goes down to the leaf where `key` belongs (undefined: the last leaf). */
+  /** Descends to the leaf in which `key` belongs, or to the last leaf if `key` is undefined. */
   #descend(key: Key | undefined): void {
     this.#branches.length = 0;
     this.#positions.length = 0;
@@ -345,7 +361,7 @@ export class TreeCursor<V> {
     this.#leaf = node;
   }
 
-  /** Goes to the neighbouring leaf; false, with the position unset, when there is none. */
+  /** Moves to the adjacent leaf. If there is none, it clears the position and returns false. */
   #nextLeaf(step: 1 | -1): boolean {
     for (let level = this.#branches.length - 1; level >= 0; level--) {
       const position = (this.#positions[level] as number) + step;
@@ -360,7 +376,9 @@ export class TreeCursor<V> {
     return false;
   }
 
-  /** Goes down from `child`, which hangs under the branch above `level`, along its near edge. */
+  /**
+   * Descends from `child`, which is at depth `level`, to its first leaf in the direction of `step`.
+   */
   #enter(child: TreeNode<V>, way: { readonly level: number; readonly step: 1 | -1 }): void {
     let node = child;
     for (let level = way.level; node.children !== undefined; level++) {

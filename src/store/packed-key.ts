@@ -9,16 +9,19 @@ import { latin1Of } from "../base/buffer-view.ts";
 import type { Key } from "../base/key.ts";
 import { keyBytesMax } from "./base-tree.ts";
 
-/** A longer bound is cut to this. It then lies between the same rows, and still equals none. */
+/**
+ * Longer range bounds are truncated to this length. They still sort between the same rows, and
+ * equal no row's key.
+ */
 const PACKED_BYTES_MAX = keyBytesMax + 1;
 const SIGN = -0x80000000;
 
-/** Words of a key with so many bytes, including its length. */
+/** Returns the number of words in a packed key of `length` bytes, including the length word. */
 export function packedWords(length: number): number {
   return (length + 7) >> 2;
 }
 
-/** A key that is being searched for. */
+/** A reusable buffer that holds one packed key and its hash, for lookups. */
 export class PackedKey {
   readonly words = new Int32Array(packedWords(PACKED_BYTES_MAX));
   wordCount = 1;
@@ -56,7 +59,10 @@ export class PackedKey {
     return true;
   }
 
-  /** Negative if this key comes first. Both are known to begin with `sharedBytes` equal bytes. */
+  /**
+   * Returns a negative number if this key sorts first. The first `sharedBytes` bytes are assumed to
+   * be equal.
+   */
   compare(other: Int32Array, at: number, sharedBytes = 0): number {
     const { words } = this;
     const otherLength = other[at] as number;
@@ -84,8 +90,8 @@ function mix(hash: number, word: number): number {
 const current = new PackedKey();
 
 /**
- * Valid until the next call. A key that is looked up in several layers and then written is packed
- * only once.
+ * Packs a key into a shared buffer, which is valid until the next call. Consecutive calls with the
+ * same key, such as lookups in several layers and a write, pack it only once.
  */
 export function packed(key: Key): PackedKey {
   return current.pack(key);
@@ -102,7 +108,7 @@ export function unpackKey(words: Int32Array, at: number): Key {
   return latin1Of(unpackedBytes, 0, length);
 }
 
-/** Four bytes of a key from `offset` on, as a signed number that sorts as they do. */
+/** Returns the four bytes of a key at `offset`, as a signed number with the same sort order. */
 export function keyHead(words: Int32Array, at: number, offset: number): number {
   const end = at + packedWords(words[at] as number);
   const first = at + 1 + (offset >> 2);

@@ -6,5 +6,7 @@
 
 export const PREFETCH_ROWS = 64;
 
-/** Takes what such a loop has read, so that the compiler does not remove the loop. */
+/**
+ * Prefetch loops store their result here, so that the compiler does not remove them as dead code.
+ */
 export const prefetched = { sum: 0 };

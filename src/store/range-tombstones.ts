@@ -1,24 +1,25 @@
 /**
- * Deleted ranges of a memtable: disjoint, non-touching [start, end) ranges, each of which hides the
- * rows of all lower layers. Kept in an ordered tree start -> end (null: to the last key), because a
- * model may delete tens of thousands of small ranges between two flushes.
+ * The deleted ranges of a memtable. They are [start, end) ranges that neither overlap nor touch,
+ * and they hide the rows of all lower layers. A model may delete tens of thousands of small ranges
+ * between two flushes, so the ranges are kept in an ordered tree that maps start to end. An end of
+ * null means that there is no upper bound.
  *
- * Scans ask for the visible gap around or next to a key and jump there (layered-view.ts).
+ * Scans look up the visible range at or next to a key, and seek to it (layered-view.ts).
  */
 import type { Key } from "../base/key.ts";
 import { TreeCursor, treeFloor } from "./ordered-tree.ts";
 import type { OrderedTree, TreeNode } from "./ordered-tree.ts";
 
-/** A captured set of ranges. */
+/** An immutable set of deleted ranges. */
 export type HiddenRanges = TreeNode<Key | null>;
 
-/** What a scan asks for; `end` undefined means to the last key. */
+/** The keys with start <= key < end. An undefined `end` means that there is no upper bound. */
 export interface Span {
   readonly start: Key;
   readonly end: Key | undefined;
 }
 
-/** Tells whether `key` is hidden, given the end of the last range that starts at or before it. */
+/** Returns whether `key` is hidden, given the end of the last range that starts at or before it. */
 export function hides(floorEnd: Key | null | undefined, key: Key): boolean {
   return floorEnd === null || (floorEnd !== undefined && key < floorEnd);
 }
@@ -36,7 +37,8 @@ export function hideRange(ranges: OrderedTree<Key | null>, start: Key, end: Key 
     to = later(to, cursor.value ?? null);
     isMerged = true;
   }
-  // "\0" is the smallest suffix: the range that starts exactly at `to` was merged and goes too.
+  // Appending "\0" makes the bound inclusive, because a range that starts exactly at `to` was
+  // merged too.
   if (isMerged) ranges.deleteRange(from, to === null ? undefined : to + "\0", ignore);
   ranges.set(from, to);
 }
@@ -52,7 +54,7 @@ function later(a: Key | null, b: Key | null): Key | null {
 
 function ignore(): void {}
 
-/** The first part of `span` at or after its start that none of the sets hides. */
+/** Returns the first part of `span` that none of the sets hides. */
 export function firstVisible(sets: readonly HiddenRanges[], span: Span): Span | undefined {
   let start = span.start;
   for (let moved = true; moved;) {
@@ -75,7 +77,7 @@ export function firstVisible(sets: readonly HiddenRanges[], span: Span): Span | 
   return { start, end };
 }
 
-/** The last part of `span` that none of the sets hides. */
+/** Returns the last part of `span` that none of the sets hides. */
 export function lastVisible(sets: readonly HiddenRanges[], span: Span): Span | undefined {
   let end = span.end;
   for (let moved = true; moved;) {

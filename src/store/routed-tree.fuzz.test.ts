@@ -1,4 +1,7 @@
-/** A store over a routed tree whose disk loses power in a flush: a replay makes it whole again. */
+/**
+ * Checks that replaying the log restores a store on a routed tree after a power loss during a
+ * flush.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -70,7 +73,7 @@ function check(view: ReadView, model: Model): void {
   for (const [key, length] of expected) assert.equal(view.get(key)?.length, length);
 }
 
-test("Store over a RoutedTree is whole again after a power loss in a flush", async () => {
+test("Store over a RoutedTree recovers from a power loss during a flush", async () => {
   const steps = fc.array(aStep, { maxLength: 15, size: "max" });
   await fc.assert(
     fc.asyncProperty(fc.nat(), steps, async (seed, all) => {

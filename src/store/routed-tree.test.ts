@@ -27,7 +27,7 @@ function keys(rows: Iterable<readonly [Key, Uint8Array]>): string {
 
 const all = ["E1", "Sa9", "Sb1", "Sb2", "Sc1", "Si1", "Sj1", "Z"];
 
-test("RoutedTree puts each row where its prefix says, and scans across", async () => {
+test("RoutedTree routes each row by its prefix, and scans across both trees", async () => {
   const { main, routed, open } = parts();
   const tree = open();
   await tree.write(all.map(put), logIndex(5));
@@ -64,7 +64,7 @@ test("RoutedTree.write() that fails in main is not applied, and can be repeated"
   assert.equal(tree.appliedIndex, 3);
 });
 
-test("RoutedTree under a store: flushed ranges are cut to each tree", async () => {
+test("RoutedTree under a store: flushed range deletions are clipped to each tree", async () => {
   const { open } = parts();
   const tree = open();
   await tree.write(all.map(put), logIndex(1));

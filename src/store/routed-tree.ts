@@ -1,13 +1,14 @@
 /**
- * One base tree of two: keys with certain prefixes are in `routed`, all others in `main`.
+ * Combines two base trees into one. Keys with certain prefixes are stored in `routed`, and all
+ * other keys in `main`.
  *
  *   keys     ... "Sb" ......... "Sc" ... "Si" .......... "Sj" ...
  *   trees    main | routed     | main   | routed         | main
  *
- * write() writes the routed rows first and the main ones behind them, so main's applied index is
- * that of the whole: what it says is in both. After a crash in between the records behind it are
- * replayed, which the routed tree may have seen already; they are absolute, so they make it right.
- * A write without routed rows does not touch the routed tree, whose own index says nothing.
+ * write() updates `routed` first and `main` second, so the applied index of `main` is valid for
+ * both. After a crash in between, the later records are replayed. The routed tree may already
+ * contain them, which is harmless because mutations set absolute values. A write without routed
+ * rows skips the routed tree, so that tree's own applied index is meaningless.
  */
 import { keyAfterPrefix } from "../base/key.ts";
 import type { LogIndex } from "../base/ids.ts";
@@ -30,11 +31,11 @@ import type { Span } from "./range-tombstones.ts";
 export interface RoutedTreeParts {
   readonly main: BaseTree;
   readonly routed: BaseTree;
-  /** Prefixes of the keys in `routed`; none begins with another. */
+  /** The prefixes of the keys in `routed`. No prefix may start with another one. */
   readonly prefixes: readonly Key[];
 }
 
-/** A part of all keys, and the tree that has them. */
+/** A key range and the tree that stores it. */
 interface Route extends Span {
   readonly isRouted: boolean;
 }
@@ -100,7 +101,7 @@ export class RoutedTree implements BaseTree {
   readonly #routes: readonly Route[];
   readonly #view: ReadView;
 
-  /** Takes both trees over: close() closes them. */
+  /** Takes ownership of both trees, so close() closes them. */
   constructor({ main, routed, prefixes }: RoutedTreeParts) {
     this.#main = main;
     this.#routed = routed;
@@ -166,7 +167,7 @@ function isRouted(routes: readonly Route[], key: Key): boolean {
   return false;
 }
 
-/** The routes that the span has keys of, cut to it. */
+/** Returns the routes that overlap the span, clipped to the span. */
 function partsWithin(routes: readonly Route[], { start, end }: Span): Route[] {
   const parts: Route[] = [];
   for (const route of routes) {
@@ -180,14 +181,14 @@ function partsWithin(routes: readonly Route[], { start, end }: Span): Route[] {
   return parts;
 }
 
-/** What of the mutations is for one of the trees, in the same order. */
+/** Returns the mutations that belong to one of the two trees, in their original order. */
 function mutationsOf(
   mutations: Iterable<Mutation>,
   routes: readonly Route[],
   forRouted: boolean,
 ): Iterable<Mutation> {
   const own = routes.filter((route) => route.isRouted === forRouted);
-  // A memtable finds them at once; walking over all others would hold the event loop.
+  // A memtable can seek to the ranges. Filtering all of its entries would block the event loop.
   if (mutations instanceof ImageMutations) return mutations.within(own);
   return { [Symbol.iterator]: () => filtered(mutations, own) };
 }

@@ -1,7 +1,8 @@
 /**
- * Store against a plain sorted map. The harness below behaves as a shard does: batches become
- * records, records become durable later, the tip may be rolled back to the newest durable record,
- * and a crash loses everything but the base tree's storage and the durable part of the log.
+ * Compares a Store with a plain sorted map. The harness behaves like a shard: batches become
+ * records, records become durable later, and the newest state may be rolled back to the last
+ * durable record. A crash loses everything except the base tree's storage and the durable part of
+ * the log.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -127,13 +128,13 @@ function checkView(view: ReadView, model: Model, query: Query): void {
 
 const everything: Query = { start: "", end: undefined, options: {} };
 
-/** A shard's use of a store, with the model of what every state must hold. */
+/** Uses a store as a shard would, and keeps the expected contents of every state. */
 class Harness {
   readonly #storage = new MemoryTreeStorage();
   #store: Store;
   #tip = new Map<Key, string>();
   #batch: Mutation[] = [];
-  /** #log[i] is record i + 1; the state before the first record stands at -1. */
+  /** #log[i] is record i + 1. Index -1 stands for the state before the first record. */
   #log: Sealed[] = [];
   #origin: Sealed;
   #durable = 0;
@@ -258,7 +259,7 @@ class Harness {
     if (this.#snapshots.length > 3) this.#snapshots.shift()?.snapshot.release();
   }
 
-  /** The flush in progress never goes on; the durable records that the base lacks are replayed. */
+  /** Abandons the running flush, and replays the durable records that the base tree lacks. */
   #crash(): void {
     this.#nextSlice = undefined;
     this.#flushing = undefined;

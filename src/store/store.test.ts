@@ -127,7 +127,7 @@ test("Store: a key over keyBytesMax is TOO_LARGE to write and absent to everythi
   assert.equal(store.tip.get(key.slice(1))?.length, 0);
 });
 
-test("Store: a flush tells a routed tree every row, and the row cache what changed", async () => {
+test("Store: a flush sends every row to a routed tree, and updates the row cache", async () => {
   const main = openMemoryTree();
   const routed = openMemoryTree();
   const store = new Store(new RoutedTree({ main, routed, prefixes: ["r"] }));

@@ -1,36 +1,36 @@
 /**
- * The store: what a shard reads and writes. A stack of layers over a base tree:
+ * The ordered key-value store of a shard. It is a stack of layers:
  *
- *   active memtable    takes every write; its newest state is the tip
- *   frozen memtables   wait for their flush, oldest first
+ *   active memtable    receives every write; its current state is the tip (the newest state)
+ *   frozen memtables   wait to be flushed, oldest first
  *   base tree          on disk
  *
- * A mark is the tip at a record boundary, kept as it was. The shard takes one per record: the
- * newest durable one is what other connections read, and what the tip rolls back to when an append
- * fails.
+ * A mark captures the tip at a record boundary, and the shard takes one per record. Readers use the
+ * newest durable mark, and the tip is rolled back to that mark when an append fails.
  *
- *   put, delete, deleteRange ──► tip ──mark()──► mark ──view()────► reads, in the same turn
+ *   put, delete, deleteRange ──► tip ──mark()──► mark ──view()────► reads, in the same tick
  *                                 │                  ──snapshot()─► reads, until release()
- *                                 │                  ──rollback()─► the tip is the mark again
+ *                                 │                  ──rollback()─► resets the tip to the mark
  *                             freeze(index) ──► frozen ──flush(durable)──► base tree
  *
- * Rules
- * - freeze(index) is called at a record boundary: the active memtable holds nothing of records
- *   after `index`. That record need not be durable yet; flush() leaves the layer alone until it is.
- * - A view of a mark is read in the turn of the event loop in which view() was called. A flush may
- *   write rows of newer records under an older mark, so a mark older than a layer whose flush has
- *   begun cannot be viewed or rolled back to (asserted). The newest durable mark is never that old.
- * - Whatever must be read later is read from a snapshot(): it pins the base tree.
- * - A mark holds the memtable it was taken of. Freeze first, then mark: then a mark that stays for
- *   long holds no rows that were flushed in the meantime.
+ * Rules for callers:
  *
- * Versions: each write at the tip gets the next number. A mark carries that of the newest write in
- * it, a frozen layer likewise; "mark older than layer" compares the two, and equal means that the
- * mark is the boundary at which the layer was frozen.
+ *   - Call freeze(index) at a record boundary, when the active memtable has no writes of records
+ *     after `index`. That record need not be durable yet: flush() skips the layer until it is.
+ *   - Read a view only in the tick of the event loop in which view() was called. For later reads use
+ *     snapshot(), which pins the base tree.
+ *   - A flush puts newer rows underneath older marks. So a mark that is older than a layer whose
+ *     flush has begun cannot be viewed or rolled back to. The newest durable mark is never that old.
+ *   - A mark keeps its memtable in memory. Freeze before marking, so that a long-lived mark does not
+ *     retain flushed rows.
  *
- * Invariant: layers hold writes of records after appliedIndex only. Otherwise a crash in the middle
- * of a flush could leave a deleted range of an old record in the base tree and its rows nowhere,
- * since replay begins after appliedIndex.
+ * Each write gets the next version number. Marks and frozen layers carry the version of their
+ * newest write, which defines "older" above. Equal versions mean that the layer was frozen at the
+ * mark.
+ *
+ * Invariant: layers contain only writes of records after appliedIndex. Otherwise a crash during a
+ * flush could apply an old record's range deletion without the rows written after it, and replay,
+ * which starts after appliedIndex, would not restore them.
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -43,7 +43,7 @@ import { Memtable } from "./memtable.ts";
 import type { MemtableImage } from "./memtable.ts";
 import { imageMutations } from "./memtable/image-mutations.ts";
 
-/** The tip at some moment. Opaque: read it through view() or snapshot(). */
+/** An opaque handle on the store's state at one moment. Read it through view() or snapshot(). */
 export interface TipMark {
   readonly version: number;
 }
@@ -116,7 +116,9 @@ export class Store {
   readonly tip: ReadView;
   readonly #base: BaseTree;
   #active = new Memtable();
-  /** Newest first. The array is replaced, never changed: marks share it. */
+  /**
+   * The frozen layers, newest first. Marks share this array, so it is replaced instead of modified.
+   */
   #frozen: readonly FrozenLayer[] = [];
   #version = 0;
   /** Version of the newest layer whose flush has begun. */
@@ -124,7 +126,7 @@ export class Store {
   #flushing: Promise<void> | undefined = undefined;
   #snapshotCount = 0;
 
-  /** Takes the base tree over: close() closes it. */
+  /** Takes ownership of the base tree, so close() closes it. */
   constructor(base: BaseTree) {
     this.#base = base;
     this.tip = {
@@ -138,7 +140,7 @@ export class Store {
     return this.#base.appliedIndex;
   }
 
-  /** Estimated memory of the memtable that takes the writes, in bytes. */
+  /** The estimated memory use of the active memtable, in bytes. */
   get activeBytes(): number {
     return this.#active.bytes;
   }
@@ -147,7 +149,7 @@ export class Store {
     return this.#active.rows.keys.count;
   }
 
-  /** How many of these keys were not added near the key before. */
+  /** The number of keys in the active memtable that were not inserted near the previous key. */
   get activeJumps(): number {
     return this.#active.rows.order.jumps;
   }
@@ -164,7 +166,7 @@ export class Store {
     return this.#active.rowBytes;
   }
 
-  /** The same for the frozen memtables. */
+  /** Estimated size of what a flush of the frozen memtables would write. */
   get frozenRowBytes(): number {
     return this.#frozen.reduce((bytes, layer) => bytes + layer.image.rowBytes, 0);
   }
@@ -191,34 +193,41 @@ export class Store {
     this.#active.set(key, value);
   }
 
-  /** Deletes a row at the tip; fine if there is none. */
+  /** Deletes a row at the tip. The row does not have to exist. */
   delete(key: Key): void {
     if (key.length > keyBytesMax || key.length === 0) return;
     this.#version++;
     this.#active.set(key, null);
   }
 
-  /** Deletes the rows with start <= key < end (no end: to the last) at the tip. */
+  /**
+   * Deletes the rows with start <= key < end. An undefined `end` means that there is no upper
+   * bound.
+   */
   deleteRange(start: Key, end: Key | undefined): void {
     this.#version++;
     this.#active.deleteRange(start, end);
   }
 
-  /** The tip as it is now. Costs one small object. */
+  /** Captures the current state, at the cost of one small object. */
   mark(): TipMark {
     return new Mark(this.#version, this.#tipLayers());
   }
 
-  /** Reads a mark, in this turn of the event loop only. */
+  /** Returns a view of a mark that is valid only in the current tick of the event loop. */
   view(mark: TipMark): ReadView {
     return this.#checked(mark);
   }
 
-  /** Reads a mark until release(). Long-lived ones keep freed pages of the base tree from reuse. */
+  /**
+   * Returns a view of a mark that is valid until release(). Until then, the base tree cannot reuse
+   * freed pages.
+   */
   snapshot(mark: TipMark): TreeSnapshot {
     const { top, layers } = this.#checked(mark);
     const base = this.#base.snapshot();
-    // Own layers: those of the mark are emptied by flushes that the pinned base tree does not see.
+    // The snapshot needs its own layer objects. A flush empties the mark's layers, and the pinned
+    // base tree would not have their rows.
     const held = layers.map((layer) => new Layer(layer.image));
     this.#snapshotCount++;
     return new StoreSnapshot(new LayeredView(top, held, base), base, () => {
@@ -227,11 +236,11 @@ export class Store {
     });
   }
 
-  /** Makes the tip what it was at the mark. Marks taken since then mean nothing any more. */
+  /** Resets the tip to the mark. Marks that were taken after it become invalid. */
   rollback(mark: TipMark): void {
     const { top, layers, version } = this.#checked(mark);
     if (version === this.#flushedVersion) {
-      // The mark's rows are in the base tree, or in the layer that is on its way there.
+      // The mark's rows are in the base tree, or in the layer that is being flushed.
       this.#active = new Memtable();
       this.#frozen = this.#frozen.filter((layer) => layer.version <= version);
     } else {
@@ -242,9 +251,8 @@ export class Store {
   }
 
   /**
-   * Puts the active memtable aside for flush() and an empty one on top; does nothing when it is
-   * empty. To be called at a record boundary: everything in it belongs to records up to `index`,
-   * and all of those are in it or below.
+   * Freezes the active memtable for flush() and starts a new one, unless it is empty. Call this at
+   * a record boundary, when the store contains exactly the records up to `index`.
    */
   freeze(index: LogIndex): void {
     const newest = this.#frozen[0] ?? { index: this.#base.appliedIndex, version: 0 };
@@ -256,10 +264,12 @@ export class Store {
   }
 
   /**
-   * Writes the oldest frozen memtable to the base tree if its records are durable, and forgets it.
-   * Returns the base tree's applied index. After a rejection the layer is still there: call again.
-   * One call at a time. `onRow` is called for each row on its way; `isUrgent` says that the end of
-   * the flush matters more than short turns of the event loop.
+   * Writes the oldest frozen memtable to the base tree if its records are durable, and frees it.
+   * Returns the base tree's applied index. A failed flush keeps the memtable and can be retried.
+   * Calls must not overlap.
+   *
+   * `onRow` is called for each row. If `isUrgent` returns true, the flush uses larger slices, which
+   * finish sooner but block the event loop for longer.
    */
   async flush(durable: LogIndex, onRow?: () => void, isUrgent?: () => boolean): Promise<LogIndex> {
     assert(this.#flushing === undefined, "Only one flush may run at a time");
@@ -278,13 +288,16 @@ export class Store {
     return this.#base.appliedIndex;
   }
 
-  /** Waits for a running flush and closes the base tree. The log has what was not flushed. */
+  /** Waits for a running flush and closes the base tree. Unflushed rows remain in the log. */
   async close(): Promise<void> {
     await this.#flushing?.catch(() => undefined);
     await this.#base.close();
   }
 
-  /** Twice the rate of new writes: a flush then ends before the next memtable is full. */
+  /**
+   * Paces a flush at twice the rate of new writes, so that it ends before the next memtable is
+   * full.
+   */
   #pace(isUrgent: (() => boolean) | undefined): Pace {
     let before = this.#version;
     return () => {

@@ -1,13 +1,13 @@
 /**
- * A row of a scan whose value is damaged. It is an error only to who looks at the value: there may
- * be a newer one in a layer above, and a scan goes on behind it.
+ * Represents a damaged row in a scan. It throws only when its value is accessed, because a newer
+ * layer may override the row and the scan should be able to continue.
  */
 import type { Key } from "../base/key.ts";
 import type { Row } from "./base-tree.ts";
 
 const noBytes = new Uint8Array(0);
 
-/** `error` makes what reading the value throws. */
+/** Returns a row whose value throws the result of `error()` when it is accessed. */
 export function unreadableRow(key: Key, error: () => unknown): Row {
   const row: [Key, Uint8Array] = [key, noBytes];
   return Object.defineProperty(row, 1, {

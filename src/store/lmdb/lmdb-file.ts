@@ -1,16 +1,16 @@
 /**
- * What must be true of LMDB's file before LMDB opens it. LMDB trusts its file: a damaged head ends
- * the process with a segmentation fault, a missing tail with a bus error as soon as it is read. So
- * the two meta pages, one of which describes the newest commit, are checked here first:
+ * Validates LMDB's file before LMDB opens it. LMDB trusts its file: a damaged header crashes the
+ * process with a segmentation fault, and reading a truncated tail causes a bus error. So the two
+ * meta pages, one of which describes the newest commit, are checked here first. They are pages 0
+ * and 1, and have these little-endian fields (offset, size):
  *
- *   page 0, page 1, each at its number times the page size; little-endian
- *   24   4  magic beefc0de
+ *   24   4  magic number beefc0de
  *   28   4  version of LMDB's format: 2
  *   48   4  page size
  *   88   8  root of the tree of free pages
  *   136  8  root of the tree of databases
  *   144  8  number of the last page in use
- *   152  8  transaction id; the newer commit is in the page with the greater one
+ *   152  8  transaction id; the page with the greater id has the newer commit
  */
 import {
   closeSync,
@@ -33,17 +33,18 @@ const dataVersion = 2;
 export const metaBytes = 160;
 /** A file of up to two pages of 4 KiB, LMDB's two meta pages, holds no rows. */
 const emptyFileBytesMax = 8192;
-/** Page sizes that LMDB takes. */
+/** The range of page sizes that LMDB accepts. */
 const pageBytesMin = 256;
 const pageBytesMax = 65_536;
 
-/** What checkFile() found: no file (or one without a commit, removed), or one to be opened. */
+/** The result of checkFile(). A file whose creation was never completed counts as "missing". */
 export type FileState = "missing" | "present";
 
 /**
- * Checks the file. Throws CORRUPTION if it is damaged. A file too short to hold rows with a damaged
- * head comes from a power cut while it was made; it is removed. A file without its last pages is
- * damaged if one of them is in use; else it gets them (unless `readOnly`).
+ * Throws CORRUPTION if the file is damaged, or lacks pages that are in use. Unless `readOnly` is
+ * set, it also repairs two harmless cases. A file with a bad header that is too short to hold rows
+ * was being created during a power failure, and is removed. A file that lacks only unused pages is
+ * extended.
  */
 export function checkFile(file: string, readOnly: boolean): FileState {
   if (!existsSync(file)) return "missing";
@@ -70,7 +71,7 @@ export function checkFile(file: string, readOnly: boolean): FileState {
   return "missing";
 }
 
-/** Makes the name of a new file survive a power cut; LMDB does not. */
+/** Syncs a directory so that a new file's entry survives a power failure. LMDB does not do this. */
 export function syncDirectory(directory: string): void {
   if (!currentPlatform().canSyncDirectories) return;
   const descriptor = openSync(directory, "r");
@@ -94,7 +95,7 @@ function isCut(descriptor: number, size: number, { pageBytes, roots }: LmdbMeta)
   return roots.some((root) => namesMissingPage(file, root));
 }
 
-/** What describes the newest commit; undefined if a meta page is damaged. */
+/** Returns the meta page of the newest commit, or undefined if either meta page is damaged. */
 function newestMeta(descriptor: number): LmdbMeta | undefined {
   const first = readMeta(descriptor, 0);
   const second = first === undefined ? undefined : readMeta(descriptor, first.pageBytes);
@@ -102,7 +103,7 @@ function newestMeta(descriptor: number): LmdbMeta | undefined {
   return second.transaction > first.transaction ? second : first;
 }
 
-/** What a meta page says. */
+/** The decoded fields of a meta page. */
 export interface LmdbMeta {
   readonly pageBytes: number;
   readonly lastPage: number;
@@ -116,7 +117,7 @@ function readMeta(descriptor: number, position: number): LmdbMeta | undefined {
   return decodeMeta(bytes);
 }
 
-/** Undefined if the bytes are no meta page. */
+/** Returns undefined if the bytes are not a valid meta page. */
 export function decodeMeta(bytes: Buffer): LmdbMeta | undefined {
   if (bytes.readUInt32LE(24) !== magic || bytes.readUInt32LE(28) !== dataVersion) return undefined;
   const pageBytes = bytes.readUInt32LE(48);

@@ -9,14 +9,14 @@ const pageBytes = 256;
 const branch = 1;
 const leaf = 2;
 
-/** A node of a branch: the page below it. */
+/** Builds a branch node that points to a child page. */
 function child(page: number): Buffer {
   const node = Buffer.alloc(8);
   node.writeUIntLE(page, 0, 6);
   return node;
 }
 
-/** A node of a leaf whose value has so many pages of its own, or is a database with that root. */
+/** Builds a leaf node whose value is either in overflow pages or a database with the given root. */
 function valueAt(kind: "pages" | "database", page: bigint, count = 1n): Buffer {
   const node = Buffer.alloc(8 + 48);
   node.writeUInt16LE(kind === "pages" ? 1 : 2, 4);

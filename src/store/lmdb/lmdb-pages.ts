@@ -1,13 +1,16 @@
 /**
- * Which pages of LMDB's file its newest commit uses. A sound file can end before the last page that
- * LMDB counts: a page that one transaction took and gave back is never written. So a file that is
- * too short was cut only if something in it names a page behind its end.
+ * Walks LMDB's pages to find out whether its file was truncated. An intact file can end before the
+ * last page that LMDB counts, because a page that one transaction allocates and frees is never
+ * written. So a short file is truncated only if it refers to a page beyond its end.
  *
- *   page   16+2 flags (1 branch, 2 leaf), 20 u16 twice the number of nodes, 24 u16 for each node:
- *          where it begins, from 24 on
- *   node   0 u16, 2 u16, 4 u16: page number in a branch; in a leaf, 4: 1 the value is in pages of
- *          its own, 2 it is a database; 6 u16 size of the key; 8 key, then value
- *   value  in own pages: 0 u64 the first of them, 16 u64 how many; a database: 40 u64 its root
+ * The fields that are read, by offset:
+ *
+ *   page         18 u16 flags (1: branch, 2: leaf), 20 u16 twice the number of nodes,
+ *                24 one u16 per node: the node's offset, counted from byte 24
+ *   branch node  0 u48 child page
+ *   leaf node    4 u16 flags (1: overflow value, 2: database), 6 u16 key size, 8 key, then value
+ *   overflow     0 u64 first page, 16 u64 number of pages
+ *   database     40 u64 root page
  */
 import { readSync } from "node:fs";
 
@@ -17,17 +20,17 @@ const branchPage = 1;
 const leafPage = 2;
 const valueInPages = 1;
 const valueIsDatabase = 2;
-/** Deeper than any tree of LMDB; a damaged one may lead back to itself. */
+/** A depth that no valid LMDB tree reaches. It stops the walk if a damaged tree has a cycle. */
 const depthMax = 32;
 
 export interface PageFile {
   readonly descriptor: number;
   readonly pageBytes: number;
-  /** Whole pages that the file has. */
+  /** The number of complete pages in the file. */
   readonly pages: number;
 }
 
-/** Whether the tree below `root` names a page that the file does not have. */
+/** Returns whether the tree under `root` refers to a page beyond the end of the file. */
 export function namesMissingPage(file: PageFile, root: bigint, depth = 0): boolean {
   // An empty tree has no root: all bits are set.
   if (root === 0xffff_ffff_ffff_ffffn) return false;
@@ -56,7 +59,10 @@ function valueNamesMissingPage(file: PageFile, node: Buffer, depth: number): boo
   return namesMissingPage(file, value.readBigUInt64LE(40), depth + 1);
 }
 
-/** From each node to the end of the page. What is damaged is left for LMDB to find. */
+/**
+ * Yields each node as a view that extends to the end of the page. Malformed nodes are skipped and
+ * left for LMDB to report.
+ */
 function* nodesOf(page: Buffer): Generator<Buffer, void> {
   const end = Math.min(headBytes + page.readUInt16LE(20), page.length - 1);
   for (let at = headBytes; at < end; at += 2) {

@@ -50,7 +50,7 @@ test("LmdbRows: bounds of any kind give the same rows in both directions", async
   });
 });
 
-test("LmdbRows: nextStored() tells the size and leaves the value to be taken", async () => {
+test("LmdbRows: nextStored() returns the size and leaves the value in the codec", async () => {
   await withRows((environment) => {
     const rows = new LmdbRows(environment, { start: "", end: undefined }, { limit: 1 });
     const row = rows.nextStored();

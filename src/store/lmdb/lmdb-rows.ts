@@ -1,7 +1,7 @@
 /**
- * Scans of the rows in LMDB: an iterator over lmdb-js's own that checks each value. Bounds are
- * turned into what lmdb-js understands: it wants the side to begin at as "start"; a bound of "" is
- * none.
+ * Scans rows in LMDB by wrapping the iterator of lmdb-js and verifying each value. Bounds are
+ * converted to the conventions of lmdb-js, where "start" is the side at which the scan begins and
+ * "" means unbounded.
  */
 import type { RangeOptions as LmdbRange } from "lmdb";
 import type { Key } from "../../base/key.ts";
@@ -19,14 +19,14 @@ interface Span {
   readonly end: Key | undefined;
 }
 
-/** `pin`: the commit to read; without it, the newest one. */
+/** `pin` selects the commit to read. The default is the newest commit. */
 type ScanOptions = RangeOptions & { readonly pin?: Pin };
 
 const finished: IteratorResult<Row, undefined> = { done: true, value: undefined };
 
 export const noRows: readonly Row[] = [];
 
-/** The rows of a scan; iterable once. */
+/** The rows of a scan. They can be iterated only once. */
 export class LmdbRows implements IterableIterator<Row> {
   readonly #entries: Iterator<{ readonly key: Key; readonly value: Buffer | number }>;
   readonly #codec: RowCodec;
@@ -44,7 +44,7 @@ export class LmdbRows implements IterableIterator<Row> {
     this.#entries = rows.getRange(lmdbRange(span, options))[Symbol.iterator]();
   }
 
-  /** The keys of a span, values unread. */
+  /** Returns the keys in a span without reading their values. */
   static keys({ rows }: LmdbEnvironment, span: Span): Iterable<Key> {
     return rows.getKeys(lmdbRange(span, {}));
   }
@@ -65,9 +65,7 @@ export class LmdbRows implements IterableIterator<Row> {
     return { done: false, value: unreadableRow(key, () => codec.corruption(key)) };
   }
 
-  /**
-   * The next row's key and stored size; its value can be taken from the codec, until the next read.
-   */
+  /** Returns the next row's key and stored size. The codec holds the value until the next read. */
   nextStored(): { readonly key: Key; readonly size: number } | undefined {
     this.#pin?.check();
     try {
@@ -83,7 +81,7 @@ export class LmdbRows implements IterableIterator<Row> {
     }
   }
 
-  /** Gives the cursor back; for...of calls it when the loop is left early. */
+  /** Frees the cursor. A for...of loop calls this when it exits early. */
   return(): IteratorResult<Row, undefined> {
     if (this.#pin?.scans.delete(this) !== false) this.#entries.return?.();
     return finished;
@@ -100,7 +98,7 @@ function lmdbRange(span: Span, options: ScanOptions): LmdbRange {
   return pin === undefined ? bounds : { ...bounds, transaction: pin.transaction };
 }
 
-/** A bound that LMDB takes and that lies between the same rows. */
+/** Shortens a bound to a length that LMDB accepts, without changing which rows it selects. */
 function cutBound(bound: Key): Key {
   return bound.length <= keyBytesMax ? bound : `${bound.slice(0, keyBytesMax)}\0`;
 }

@@ -1,4 +1,4 @@
-/** What LMDB tells about its file. lmdb-js has no types for it, so it is checked here. */
+/** Reads LMDB's statistics. lmdb-js has no types for them, so each field is checked at run time. */
 import { assert } from "../../base/assert.ts";
 import type { BaseTreeStats } from "../base-tree.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
@@ -8,7 +8,8 @@ export function readStats({ rows }: LmdbEnvironment): BaseTreeStats {
   const stats: object = rows.getStats();
   const pageSize = numberOf(stats, "pageSize");
   const pagesUsed = pagesOf(stats);
-  // The file never shrinks: pages up to the last one ever used, free ones among them.
+  // The file never shrinks, so it contains all pages up to the last one ever used, including free
+  // pages.
   const pages = numberOf(stats, "lastPageNumber") + 1;
   return {
     bytesOnDisk: pages * pageSize,
@@ -24,12 +25,15 @@ export function readMapUse({ rows }: LmdbEnvironment): MapUse {
   return { mapBytes: numberOf(stats, "mapSize"), usedBytes };
 }
 
-/** Bytes of pages that commits have replaced since the environment was opened. */
+/**
+ * Returns a running total of the bytes of pages that commits have replaced. Only differences
+ * between two results are meaningful.
+ */
 export function pagesReplaced({ rows }: LmdbEnvironment): number {
   const stats: object = rows.getStats();
   const free: unknown = Reflect.get(stats, "free");
   assert(typeof free === "object" && free !== null, "LMDB must tell about its free pages");
-  // What was written is in use, or was replaced: no page is written over.
+  // LMDB never updates a page in place, so every written page is either in use or was replaced.
   const pages = numberOf(stats, "pagesWritten") - pagesOf(stats) - pagesOf(free);
   return pages * numberOf(stats, "pageSize");
 }

@@ -40,7 +40,7 @@ async function damage(file: string, text: string): Promise<void> {
   await handle.close();
 }
 
-test("LmdbTree: a scan of a snapshot that goes on after close() throws CLOSED", async (context) => {
+test("LmdbTree: continuing a snapshot's scan after close() throws CLOSED", async (context) => {
   const tree = openLmdbTree(await freshDirectory(context));
   await tree.write(puts(5_000, "v"), logIndex(1));
   const rows = tree.snapshot().range("", undefined)[Symbol.iterator]();
@@ -78,7 +78,7 @@ test("LmdbTree: a byte changed on disk is CORRUPTION that names file and key", a
   await tree.close();
 });
 
-test("LmdbTree: a file that is not of LMDB is CORRUPTION", async (context) => {
+test("LmdbTree: a file that is not an LMDB file is CORRUPTION", async (context) => {
   const directory = await freshDirectory(context);
   await writeFile(join(directory, "base.mdb"), Buffer.alloc(65_536, "not lmdb"));
   assert.throws(
@@ -120,7 +120,7 @@ test("LmdbTree: a reader between slices sees whole slices, a snapshot none", asy
   await tree.close();
 });
 
-test("LmdbTree: released snapshots give their pages back", async (context) => {
+test("LmdbTree: released snapshots free their pages", async (context) => {
   const tree = openLmdbTree(await freshDirectory(context));
   for (let round = 0; round < 30; round++) {
     const snapshots = [tree.snapshot(), tree.snapshot()];
@@ -147,7 +147,7 @@ test("LmdbTree: nothing can be read or written after close()", async (context) =
   await assert.rejects(tree.write([], logIndex(1)), /after close/);
 });
 
-test("LmdbTree: a full disk is DISK_FULL, reads go on, and it passes", async (context) => {
+test("LmdbTree: on a full disk writes are DISK_FULL, reads continue, and the tree recovers", async (context) => {
   const directory = await freshDirectory(context);
   const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", directory]);
   if (mounted.status !== 0) {
@@ -191,7 +191,7 @@ test("LmdbTree reads its last commit after a failed write, and writes again", as
     snapshot.release();
     assert.ok(tree.stats().rows >= 0);
   }
-  // Those of before the file was opened again are told, instead of ending early.
+  // Readers from before the file was reopened get an error instead of ending early.
   const isLost = (error: unknown) => isCronosError(error, "UNAVAILABLE");
   assert.throws(() => begun.next(), isLost);
   assert.throws(() => held.get("k00001"), isLost);
@@ -202,7 +202,7 @@ test("LmdbTree reads its last commit after a failed write, and writes again", as
   await tree.close();
 });
 
-test("LmdbTree refuses the one snapshot too many, and nothing else", async (context) => {
+test("LmdbTree rejects only the snapshot that exceeds the limit", async (context) => {
   const tree = openLmdbTree(await freshDirectory(context), { pinsMax: 3 });
   const write = (n: number) => tree.write(puts(1, `${n}`), logIndex(n));
   const held = [];
@@ -255,7 +255,7 @@ test("`where` tests each row once, and the rows of its scan outlast other reads"
   await tree.close();
 });
 
-test("LmdbTree: a deleted range takes only its own rows from the cache", async (context) => {
+test("LmdbTree: a range deletion invalidates only its own rows in the cache", async (context) => {
   const tree = openLmdbTree(await freshDirectory(context));
   await tree.write(puts(100, "one"), logIndex(1));
   const keys = keysOf(tree);
@@ -280,7 +280,7 @@ test("LmdbTree does not cache a row that a running commit replaces", async (cont
   await tree.close();
 });
 
-test("LmdbTree makes its slices as large as the pace asks, within limits", async (context) => {
+test("LmdbTree sizes its slices according to the pace, within limits", async (context) => {
   const tree = openLmdbTree(await freshDirectory(context));
   const wanted = [0, 3_000, 1e9, 0];
   const committed: number[] = [];

@@ -1,22 +1,23 @@
 /**
- * The base tree on LMDB. Reads are synchronous and read the newest commit; every value is checked.
+ * The base tree on LMDB. Reads are synchronous, see the newest commit and verify every value.
  *
- * write() commits in slices: a slice is made on the event loop (about 1.5 µs a row), then applied
- * and synced by lmdb-js in another thread. One slice at a time, so the loop and the disk are free
- * in between, and memory holds one slice. `applied` is in the last slice's commit.
+ * write() commits in slices. A slice is built on the event loop (about 1.5 µs per row), and lmdb-js
+ * applies and syncs it in another thread. Only one slice exists at a time, which bounds memory and
+ * leaves the event loop and the disk free in between. The last slice also commits the applied
+ * index.
  *
- * Reads by key outside of snapshots go through a cache (row-cache.ts), which follows each commit.
+ * Point reads outside of snapshots go through a cache (row-cache.ts), which each commit updates.
  *
- * Snapshots are LMDB read transactions, one per commit that is in use, counted. A pinned commit
- * keeps LMDB from using the pages again that were freed after it: the file grows while one is held
- * long. A snapshot tells by how much (pinnedBytes).
+ * Snapshots share one reference-counted LMDB read transaction per commit. While a commit is pinned,
+ * LMDB cannot reuse pages that were freed after it, so the file grows. A snapshot reports that
+ * growth as `pinnedBytes`.
  *
- * After a failed commit LMDB may refuse everything, and never answer a write at all. So the
- * environment is not written to again:
+ * After a failed commit, LMDB may reject every call or never complete another write. So the
+ * environment is reopened before the next write:
  *
- *   good ── a commit fails ──> spent, reads the last commit ── next write() ──> good: a new one
+ *   healthy ── a commit fails ──> failed, reads the last commit ── next write() ──> reopened
  *
- * Snapshots cannot follow into the new one; reading them throws UNAVAILABLE then.
+ * Snapshots do not survive the reopening. Reading them afterwards throws UNAVAILABLE.
  */
 import { assert } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
@@ -48,16 +49,22 @@ import type { HeldPages } from "./replaced-pages.ts";
 import { RowCache } from "./row-cache.ts";
 import { SliceWriter } from "./slice-writer.ts";
 
-/** Rows of a slice: about 2 ms of the event loop, and more only under as many new writes. */
+/**
+ * The bounds on the rows per slice. The minimum blocks the event loop for about 2 ms. Slices grow
+ * only to keep up with new writes.
+ */
 const sliceRowsMin = 1000;
 const sliceRowsMax = 8000;
-/** Each row of a slice may need a copy of a page. They may take a sixteenth of the free disk. */
+/**
+ * The free disk space required per row of a larger slice. Each row may copy one page, and these
+ * copies may use a sixteenth of the free space.
+ */
 const freeBytesPerRow = 16 * 4096;
 const cacheBytesMax = 128 * 1024 * 1024;
 
 /**
- * Opens the tree in `directory`, which must exist and be locked by the caller. With `readOnly` it
- * must be there (NOT_FOUND), and is not written to.
+ * Opens the tree in `directory`, which must exist and be locked by the caller. With `readOnly`, it
+ * throws NOT_FOUND instead of creating a missing tree.
  */
 export function openLmdbTree(
   directory: string,
@@ -78,9 +85,12 @@ export class LmdbTree implements BaseTree {
   #newestPin: Pin | undefined = undefined;
   readonly #pins = new Set<Pin>();
   readonly #replaced: ReplacedPages;
-  /** The last commit of an environment that is spent. */
+  /** The last successful commit, which serves reads after a commit has failed. */
   #lastCommit: Pin | undefined = undefined;
-  /** Why there is no environment: it could not be opened anew, or is just being. */
+  /**
+   * The error that reads throw while the environment is being reopened, or after reopening has
+   * failed.
+   */
   #away: CronosError | undefined = undefined;
   #stats: BaseTreeStats;
   #isClosed = false;
@@ -144,7 +154,7 @@ export class LmdbTree implements BaseTree {
     return { ...this.#stats, bytesReusable: reusable };
   }
 
-  /** Snapshots that are still held must not be read any more. */
+  /** Closes the tree. Reading a snapshot that is still open then throws CLOSED. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     await this.#writing?.catch(() => undefined);
@@ -182,7 +192,8 @@ export class LmdbTree implements BaseTree {
 
   async #write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: Pace): Promise<void> {
     if (this.#lastCommit !== undefined || this.#away !== undefined) await this.#openAnew();
-    // A backup that was killed would keep freed pages from being used again.
+    // Clear stale reader slots, such as those of a killed backup, which would prevent the reuse of
+    // pages.
     this.#environment.root.readerCheck();
     const { file } = this.#environment;
     const writer = new SliceWriter(this.#environment, this.#cache, mutations);
@@ -225,7 +236,7 @@ export class LmdbTree implements BaseTree {
   async #commit(batch: () => void): Promise<void> {
     const { rows, file } = this.#environment;
     checkMapRoom(file, readMapUse(this.#environment));
-    // If this commit fails, only a transaction that was begun before can be read.
+    // Pin the current state, because after a failed commit only an existing read transaction works.
     const before = this.#hold();
     try {
       await withTrueTimers(() => rows.batch(batch));
@@ -235,7 +246,7 @@ export class LmdbTree implements BaseTree {
       this.#newestPin = before;
       throw lmdbError(await commitFailure(error), "write to", file);
     }
-    // Otherwise the rest of this turn would go on reading the commit before.
+    // Without a reset, reads in the rest of this tick would still see the previous commit.
     rows.resetReadTxn();
     this.#newestPin = undefined;
     this.#unpin(before);
@@ -271,7 +282,7 @@ function sliceRows(file: string, wanted: number): number {
   return Math.max(sliceRowsMin, Math.min(wanted, fitting, sliceRowsMax));
 }
 
-/** What a snapshot asks of its tree. */
+/** The functions through which a snapshot uses its tree. */
 interface SnapshotReader {
   get(key: Key, pin: Pin): Uint8Array | undefined;
   range(span: Span, options: RangeOptions, pin: Pin): Iterable<Row>;

@@ -13,7 +13,7 @@ import { checkMapRoom, mapBytesFor } from "./map-size.ts";
 const GIB = 2 ** 30;
 const raspberryPi = { limit: 512 * GIB, isAdjustable: false, used: 20 * GIB };
 
-test("mapBytesFor() is in proportion to the file, and refuses what has no room", async (t) => {
+test("mapBytesFor() is proportional to the file, and throws if the address space is too small", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-map-"));
   t.after(() => rm(directory, { recursive: true }));
   const file = join(directory, "base.mdb");
@@ -28,7 +28,7 @@ test("mapBytesFor() is in proportion to the file, and refuses what has no room",
   });
 });
 
-test("checkMapRoom() lets a map grow only if a larger one has room", () => {
+test("checkMapRoom() lets a map grow only if the larger map fits", () => {
   const full = { mapBytes: 100 * GIB, usedBytes: 100 * GIB };
   checkMapRoom("f", full, () => raspberryPi);
   const crowded = () => ({ ...raspberryPi, used: 200 * GIB });
@@ -63,7 +63,7 @@ test("200 trees are open at once", async (t) => {
   await Promise.all(trees.map((tree) => tree.close()));
 });
 
-test("a tree in a limited address space works until it is full, and says so", async (context) => {
+test("a tree in a limited address space works until it is full, and then reports the limit", async (context) => {
   if (process.platform !== "linux") return context.skip("limits are enforced on Linux");
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-map-"));
   context.after(() => rm(directory, { recursive: true }));

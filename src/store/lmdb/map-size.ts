@@ -1,31 +1,34 @@
 /**
- * How much address space LMDB's memory map takes. It starts in proportion to the file, so that many
- * databases fit into one process and one fits on any machine. When the file reaches its end, LMDB
- * adds a map of twice the size, and keeps the old one for its readers until the file is closed.
+ * Chooses the size of LMDB's memory map. The initial size is proportional to the file, so that many
+ * databases fit into one process and one fits on any machine. When the file outgrows the map, LMDB
+ * adds a map of twice the size, and keeps the old map for its readers until the file is closed.
  *
- * If a map cannot be created, LMDB ends the process with a segmentation fault. So the room for it
- * is checked first. A map takes at most half of the free address space.
+ * If a map cannot be created, LMDB crashes with a segmentation fault, so the address space is
+ * checked first. A map may take at most half of the free address space.
  */
 import { existsSync, statSync } from "node:fs";
 import { CronosError } from "../../base/errors.ts";
 import { addressSpace } from "../../ports/address-space.ts";
 import type { AddressSpace } from "../../ports/address-space.ts";
 
-/** Pages of an old map count as resident beside those of the new one, so growth should be rare. */
+/**
+ * The minimum size is generous to make growth rare, because pages of the old and the new map both
+ * count as resident memory.
+ */
 const mapBytesMin = 2 ** 30;
 const roomFactor = 4;
-/** What one commit may need behind the end of the file: rows have up to 32 MB. */
+/** The amount by which one commit may extend the file, given that a row can have 32 MB. */
 const growthBytesMin = 64 * 1024 * 1024;
-/** What LMDB wants map sizes to be multiples of: more than any page. */
+/** Map sizes are rounded up to this unit, because LMDB needs a multiple of the page size. */
 const unitBytes = 1024 * 1024;
 
 export interface MapUse {
   readonly mapBytes: number;
-  /** Up to the last page that was ever used. */
+  /** The size of the file up to the last page that was ever used. */
   readonly usedBytes: number;
 }
 
-/** The size of the first map for `file`. Throws OVERLOADED if there is no room for it. */
+/** Returns the initial map size for `file`. Throws OVERLOADED if the address space is too small. */
 export function mapBytesFor(file: string, space = addressSpace()): number {
   const size = existsSync(file) ? statSync(file).size : 0;
   const bytes = Math.min(Math.max(mapBytesMin, roomFactor * size), largestMap(space));
@@ -34,7 +37,10 @@ export function mapBytesFor(file: string, space = addressSpace()): number {
   return Math.ceil(bytes / unitBytes) * unitBytes;
 }
 
-/** Throws OVERLOADED if one more commit to `file` may need a map for which there is no room. */
+/**
+ * Throws OVERLOADED if the next commit to `file` may need a map that does not fit into the address
+ * space.
+ */
 export function checkMapRoom(file: string, use: MapUse, readSpace = addressSpace): void {
   const next = use.usedBytes + growthBytesMin;
   if (next <= use.mapBytes) return;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { mendRow } from "./mend-row.ts";
 import { RowCodec } from "./row-codec.ts";
 
-test("mendRow() gives any row back that has one wrong byte", () => {
+test("mendRow() restores any row that has one wrong byte", () => {
   const key = "K\x01\0\0\0\0balance";
   const value = Buffer.from("a value of some length");
   const sound = new RowCodec("file").store(key, value);

@@ -1,4 +1,7 @@
-/** Gives a damaged row back if a single byte of it is wrong; row-codec.ts has the layout. */
+/**
+ * Uses the checksum to repair a row in which a single byte is wrong. row-codec.ts describes the
+ * layout.
+ */
 import type { Key } from "../../base/key.ts";
 import { findWrongByte } from "../../base/wrong-byte.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
@@ -9,7 +12,10 @@ export interface DamagedRow {
   readonly stored: Buffer;
 }
 
-/** The row as it was written; its key may be another one. Undefined: more is wrong. */
+/**
+ * Returns the original row, whose key may differ from the damaged one, or undefined if more than
+ * one byte is wrong.
+ */
 export function mendRow({ key, stored }: DamagedRow): { key: Key; value: Buffer } | undefined {
   const length = stored.length - rowChecksumBytes;
   if (length < 0) return undefined;

@@ -1,11 +1,11 @@
-/** A commit of LMDB that is held: by snapshots, or because it may be the last that can be read. */
+/** Keeps an LMDB commit readable, for snapshots or as a fallback in case the next commit fails. */
 import type { Transaction } from "lmdb";
 import type { CronosError } from "../../base/errors.ts";
 
 export class Pin {
   readonly transaction: Transaction;
   holders = 0;
-  /** What reads it over several turns, and must let go of it before LMDB's file is closed. */
+  /** The open scans of this commit, which must be closed before LMDB's file is closed. */
   readonly scans = new Set<{ return(): unknown }>();
   #lost: CronosError | undefined;
 
@@ -18,7 +18,10 @@ export class Pin {
     if (this.#lost !== undefined) throw this.#lost;
   }
 
-  /** Gives the commit up: who reads on gets the error. Reading a closed file would be a crash. */
+  /**
+   * Closes the scans and the read transaction, and makes further reads throw `error`. Reading a
+   * closed file would crash the process.
+   */
   lose(error: CronosError): void {
     for (const scan of this.scans) scan.return();
     this.transaction.done();

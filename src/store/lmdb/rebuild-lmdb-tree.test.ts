@@ -9,7 +9,10 @@ import { openLmdbTree } from "./lmdb-tree.ts";
 import { rebuildLmdbTree } from "./rebuild-lmdb-tree.ts";
 import { verifyLmdbTree } from "./verify-lmdb-tree.ts";
 
-/** A tree of rows "row-0000" and so on, over several pages, in which each text became another. */
+/**
+ * Creates a tree of several pages with the rows "row-0000" and so on, then replaces the given
+ * strings in its file.
+ */
 async function changedTree(
   context: TestContext,
   changes: Readonly<Record<string, string>>,
@@ -41,7 +44,7 @@ test("rebuildLmdbTree() puts rows where lookups find them, damaged ones too", as
     "row-1500": "aow-1500",
   });
   assert.ok(((await verifyLmdbTree(directory)).misplaced ?? 0) > 0);
-  // As a process that was killed leaves it.
+  // Simulate the leftovers of a rebuild that was killed.
   await mkdir(join(directory, "rebuilt"));
   await writeFile(join(directory, "rebuilt", "base.mdb"), "unfinished");
   await rebuildLmdbTree(directory);
@@ -59,7 +62,7 @@ test("rebuildLmdbTree() puts rows where lookups find them, damaged ones too", as
   await tree.close();
 });
 
-test("rebuildLmdbTree() keeps the sound one of two rows with one key", async (context) => {
+test("rebuildLmdbTree() keeps the intact row if two rows have the same key", async (context) => {
   const directory = await changedTree(context, { "row-0500": "row-0700", "row-1500": "row-1622" });
   await rebuildLmdbTree(directory);
   const report = await verifyLmdbTree(directory);
@@ -70,13 +73,13 @@ test("rebuildLmdbTree() keeps the sound one of two rows with one key", async (co
   await tree.close();
 });
 
-test("rebuildLmdbTree() makes up for a wrong key in an inner page", async (context) => {
+test("rebuildLmdbTree() repairs a wrong key in an inner page", async (context) => {
   const directory = await changedTree(context, {});
   const file = join(directory, "base.mdb");
   const bytes = await readFile(file);
   let changed = 0;
   for (let at = bytes.indexOf("row-"); at >= 0; at = bytes.indexOf("row-", at + 1)) {
-    // In a leaf the value is behind the key.
+    // In a leaf, the value follows the key.
     if (bytes.toString("latin1", at + 8, at + 13) === "value") continue;
     bytes.write("z", at);
     changed++;

@@ -1,14 +1,13 @@
 /**
- * Puts the rows of a base tree in order again. A key that changed on disk is out of the order of
- * its neighbours, so that lookups miss it, and may miss them, too. All rows are copied, as they
- * stand in the file, into a new one, which then takes the place of the old: whatever ends this, one
- * of them is there, and whole.
+ * Restores the key order of a damaged base tree. A corrupted key is out of order, so lookups miss
+ * it and may also miss its neighbours. All rows are copied as stored into a new file, which then
+ * atomically replaces the old file. An interrupted rebuild therefore always leaves a complete tree.
  *
  *   base.mdb           the tree
- *   rebuilt/base.mdb   the new one, until it is durable
+ *   rebuilt/base.mdb   the new tree, until it is durable
  *
- * A row gets its key back if one byte of that is wrong. Other damaged rows are copied as they are:
- * they can be found and removed then.
+ * A key with a single wrong byte is repaired. Other damaged rows are copied unchanged, after which
+ * they can be found and removed.
  */
 import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -24,19 +23,19 @@ import { checkMapRoom } from "./map-size.ts";
 import { mendRow } from "./mend-row.ts";
 import type { DamagedRow } from "./mend-row.ts";
 
-/** Limits of a commit: whichever is reached first. */
+/** A slice is committed when it reaches either of these limits. */
 const sliceRowsMax = 10_000;
 const sliceBytesMax = 16 * 1024 * 1024;
 
 /** The tree in `directory` must be locked by the caller, and not be open. */
 export async function rebuildLmdbTree(directory: string): Promise<void> {
   const place = join(directory, "rebuilt");
-  // One that was not finished.
+  // Remove the leftovers of an interrupted rebuild.
   rmSync(place, { recursive: true, force: true });
   mkdirSync(place, 0o700);
   try {
     await copyRows(directory, place);
-    // It tells of readers of the old file.
+    // The lock file lists readers of the old file.
     rmSync(join(directory, "base.mdb-lock"), { force: true });
     renameSync(join(place, "base.mdb"), join(directory, "base.mdb"));
     syncDirectory(directory);
@@ -69,7 +68,7 @@ async function copyRows(from: string, to: string): Promise<void> {
   }
 }
 
-/** Tells whether there may be more. */
+/** Copies the next slice of rows, and returns whether there may be more. */
 function copySlice(source: LmdbEnvironment, target: LmdbEnvironment, rows: LmdbRows): boolean {
   return target.root.transactionSync(() => {
     let bytes = 0;
@@ -86,7 +85,10 @@ function copySlice(source: LmdbEnvironment, target: LmdbEnvironment, rows: LmdbR
   });
 }
 
-/** Of two rows with one key, the newer is the one that lookups found when it was written. */
+/**
+ * Returns the intact stored value that a lookup finds. If damage has left two rows with one key,
+ * that row is the newer one, because writes follow the same path as lookups.
+ */
 function newestStored(source: LmdbEnvironment, key: Key): Buffer | undefined {
   const size = source.rows.get(key);
   if (typeof size !== "number") return undefined;
@@ -94,7 +96,10 @@ function newestStored(source: LmdbEnvironment, key: Key): Buffer | undefined {
   return isSound ? stored : undefined;
 }
 
-/** Sound rows are written over it, whether they come before or after. */
+/**
+ * Copies a damaged row. An intact row with the same key wins, whether it is copied earlier or
+ * later.
+ */
 function putDamaged({ rows, codec }: LmdbEnvironment, row: DamagedRow): void {
   const mended = mendRow(row);
   const hasOtherKey = mended !== undefined && mended.key !== row.key;
@@ -109,7 +114,7 @@ interface StoredRow {
   readonly isSound: boolean;
 }
 
-/** The row that was read last. */
+/** Returns the stored bytes of the row that was just read, and whether its checksum matches. */
 function storedRow({ codec }: LmdbEnvironment, key: Key, size: number): StoredRow {
   return { stored: codec.takeStored(size), isSound: codec.takeIfSound(key, size) !== undefined };
 }

@@ -1,40 +1,40 @@
 /**
- * Counts the bytes of pages that commits replace, and how many of them LMDB cannot use again
- * because somebody still reads a commit of before.
+ * Counts the bytes of pages that commits replace, and how many of those bytes LMDB cannot reuse
+ * because a snapshot still reads an earlier commit.
  */
 import { pagesReplaced } from "./lmdb-stats.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 
 export class ReplacedPages {
   #bytes = 0;
-  /** What the environment told last. */
+  /** The previous result of pagesReplaced(). */
   #seen: number;
-  /** Oldest first. */
+  /** The pinned commits, oldest first. */
   readonly #held = new Set<HeldPages>();
 
   constructor(environment: LmdbEnvironment) {
     this.#seen = pagesReplaced(environment);
   }
 
-  /** Replaced so far. */
+  /** The total number of bytes replaced so far. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** To be called after each commit. */
+  /** Updates the total. Call this after each commit. */
   count(environment: LmdbEnvironment): void {
     const seen = pagesReplaced(environment);
     this.#bytes += Math.max(0, seen - this.#seen);
     this.#seen = seen;
   }
 
-  /** Of all that is held. */
+  /** The number of bytes that all snapshots together pin. */
   get pinnedBytes(): number {
     const [oldest] = this.#held;
     return oldest?.pinnedBytes ?? 0;
   }
 
-  /** Holds the newest commit. */
+  /** Starts counting the pages that a snapshot of the newest commit pins. */
   hold(): HeldPages {
     const held = new HeldPages(this);
     this.#held.add(held);
@@ -46,7 +46,7 @@ export class ReplacedPages {
   }
 }
 
-/** A commit that is held. */
+/** The pages that one snapshot pins. */
 export class HeldPages {
   readonly #replaced: ReplacedPages;
   readonly #bytesBefore: number;
@@ -56,7 +56,7 @@ export class HeldPages {
     this.#bytesBefore = replaced.bytes;
   }
 
-  /** Bytes that were replaced since. */
+  /** The number of bytes replaced since the snapshot was taken. */
   get pinnedBytes(): number {
     return this.#replaced.bytes - this.#bytesBefore;
   }

@@ -21,7 +21,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("clear"), number: fc.constant(0) }) },
 );
 
-test("RowCache never answers what the tree would not", () => {
+test("RowCache never returns a value that differs from the tree", () => {
   const program = fc.record({
     bytesMax: fc.constantFrom(0, 50, 2048, 40_000, 4_000_000),
     steps: fc.array(step, { maxLength: 600, size: "max" }),
@@ -70,7 +70,7 @@ test("RowCache grows, wraps and keeps the newest rows", () => {
   assert.equal(cache.get("key 59999"), undefined);
 });
 
-test("RowCache hands out copies", () => {
+test("RowCache returns copies", () => {
   const cache = new RowCache(100_000);
   const value = Buffer.from("value");
   cache.add("key", value);

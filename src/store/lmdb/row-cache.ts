@@ -1,16 +1,18 @@
 /**
- * Rows that were read from LMDB lately, and keys that it does not have. A row that is here costs a
- * fifth of a read of LMDB, and is no object for the garbage collector.
+ * Caches rows that were recently read from LMDB, and keys that were not found. A cache hit costs a
+ * fifth of an LMDB read. Entries are stored in typed arrays, so they do not burden the garbage
+ * collector.
  *
- *   ring    entries one behind the other, the oldest overwritten by the newest
- *           entry, in words: bytes of the value (-1: there is no such row), packed key, value
- *   slots   buckets of 8; slot: position of the entry, hash of its key
+ *   ring    consecutive entries; the newest overwrite the oldest
+ *           entry, in 32-bit words: value length in bytes (-1: no such row), packed key, value
+ *   slots   a hash table with buckets of 8 slots; slot: position of the entry, hash of its key
  *
- * A position counts words since the cache was empty, so it shows whether its entry has been
- * overwritten. The cache is emptied before positions leave 31 bits.
+ * A position counts the words written since the cache was empty, so it reveals whether its entry
+ * has been overwritten. The cache is cleared before positions exceed 31 bits.
  *
- * Invariant: it answers what LMDB would answer, provided that changed() is called for each write.
- * Memory is taken as it is used: ring and slots double when the ring is full for the first time.
+ * Invariant: the cache returns what LMDB would return, provided that changed() is called for each
+ * write. Memory is allocated on demand: the ring and the slots double until they reach the size
+ * limit.
  */
 import { bufferView } from "../../base/buffer-view.ts";
 import type { Key } from "../../base/key.ts";
@@ -22,9 +24,9 @@ import { prefetched } from "../prefetch.ts";
 const SLOT_WORDS = 2;
 const BUCKET_WORDS = 8 * SLOT_WORDS;
 const LAST_WORD = BUCKET_WORDS - 1;
-/** Of a line of the processor's cache. */
+/** The number of words in a processor cache line. */
 const LINE_WORDS = 16;
-/** Larger rows are not kept. */
+/** The size limit of an entry. Larger rows are not cached. */
 const ENTRY_WORDS_MAX = 1024;
 const POSITION_MAX = 2 ** 31 - 4 * ENTRY_WORDS_MAX;
 const FIRST_RING_WORDS = 64 * 1024;
@@ -32,24 +34,24 @@ const FIRST_RING_WORDS = 64 * 1024;
 const RING_WORDS_PER_BUCKET = 128;
 /** Copies of values are cut from buffers of this size. */
 const SLAB_WORDS = 8 * 1024;
-/** Up to this length a loop is faster than a call that needs a view. */
+/** Up to this length, copying in a loop is faster than creating a view for set(). */
 const LOOP_WORDS_MAX = 64;
 const NO_ROW = -1;
 
 export interface RowChange {
   readonly key: Key;
-  /** Of the packed key. */
+  /** The hash of the packed key. */
   readonly hash: number;
   readonly entry: Entry;
 }
 
 export class RowCache {
-  /** A power of two, as is the length of the ring. */
+  /** The maximum length of the ring. It is a power of two, as is the current length. */
   readonly #wordsMax: number;
   #ring = new Int32Array(0);
   #ringBytes = new Uint8Array(0);
   #slots = new Int32Array(BUCKET_WORDS);
-  /** Where the next entry goes. Not 0: that is an empty slot. */
+  /** The position of the next entry. It starts at 1, because position 0 marks an empty slot. */
   #head = 1;
   /** The slot that #find() found. */
   #found = 0;
@@ -57,12 +59,15 @@ export class RowCache {
   #slab = new Int32Array(0);
   #slabUsed = 0;
 
-  /** A cache whose ring has at most so many bytes; 0: none. */
+  /** `bytesMax` limits the size of the ring. A limit of 0 disables the cache. */
   constructor(bytesMax: number) {
     this.#wordsMax = Math.floor(2 ** Math.floor(Math.log2(bytesMax / 4)));
   }
 
-  /** The row's value, a copy; null: the tree has no such row; undefined: not known here. */
+  /**
+   * Returns a copy of the value, null if the row is known to be absent, or undefined on a cache
+   * miss.
+   */
   get(text: Key): Entry | undefined {
     const key = packed(text);
     const at = this.#find(key);
@@ -71,7 +76,7 @@ export class RowCache {
     return length === NO_ROW ? null : this.#copy(at + 1 + key.wordCount, length);
   }
 
-  /** Keeps the tree's answer for a key that is not here. */
+  /** Caches the result of a read. The key must not be in the cache yet. */
   add(text: Key, value: Entry): void {
     const key = packed(text);
     const words = 1 + key.wordCount + wordsOf(value?.length ?? 0);
@@ -84,7 +89,10 @@ export class RowCache {
     this.#point(key.hash, position);
   }
 
-  /** The row in the tree is another one now, or null: none. Kept if the one before was. */
+  /**
+   * Updates the entry of a row that was written, or deleted if `value` is null. Uncached rows are
+   * ignored.
+   */
   changed(text: Key, value: Entry): void {
     const key = packed(text);
     const at = this.#find(key);
@@ -95,7 +103,9 @@ export class RowCache {
     this.add(text, value);
   }
 
-  /** changed() for several rows in order, with overlapping cache misses: see prefetch.ts. */
+  /**
+   * Applies changed() to several rows in order, after prefetching their memory (see prefetch.ts).
+   */
   changedAll(changes: readonly RowChange[]): void {
     const slots = this.#slots;
     const ring = this.#ring;
@@ -123,13 +133,12 @@ export class RowCache {
     for (const { key, entry } of cached) this.changed(key, entry);
   }
 
-  /** Forgets everything. */
   clear(): void {
     this.#slots.fill(0);
     this.#head = 1;
   }
 
-  /** Where the entry of a key is in the ring, -1 if it is not there. */
+  /** Returns the ring index of the key's entry, or -1 if the key is not cached. */
   #find(key: PackedKey): number {
     const slots = this.#slots;
     const { hash } = key;
@@ -146,7 +155,7 @@ export class RowCache {
     return -1;
   }
 
-  /** Puts an entry into an empty slot of its bucket, else into the oldest. */
+  /** Stores an entry's position in an empty slot of its bucket, or else in the oldest slot. */
   #point(hash: number, position: number): void {
     const slots = this.#slots;
     const bucket = hash & (slots.length - BUCKET_WORDS);
@@ -158,7 +167,7 @@ export class RowCache {
     slots[chosen + 1] = hash;
   }
 
-  /** Where an entry of so many words goes: never over the end of the ring. */
+  /** Returns the position for a new entry. An entry never wraps around the end of the ring. */
   #place(words: number): number {
     if (this.#head > POSITION_MAX) this.clear();
     if (this.#head + words > this.#ring.length && this.#ring.length < this.#wordsMax) this.#grow();
@@ -167,7 +176,7 @@ export class RowCache {
     return left < words ? this.#head + left : this.#head;
   }
 
-  /** Doubles the ring, which is full for the first time: positions are places in it. */
+  /** Doubles the ring. It has never wrapped at this point, so all positions stay valid. */
   #grow(): void {
     const words = Math.min(this.#wordsMax, Math.max(FIRST_RING_WORDS, 2 * this.#ring.length));
     const ring = new Int32Array(words);
@@ -198,7 +207,7 @@ export class RowCache {
     const to = this.#slabUsed;
     if (words > LOOP_WORDS_MAX) slab.set(ring.subarray(from, from + words), to);
     else for (let i = 0; i < words; i++) slab[to + i] = ring[from + i] as number;
-    // Aligned to 8 bytes as in Node's pool, for readers that use typed arrays.
+    // Copies are aligned to 8 bytes, as in Node's buffer pool, for readers that use typed arrays.
     this.#slabUsed += words + (words & 1);
     return bufferView(this.#slabMemory, 4 * to, length);
   }

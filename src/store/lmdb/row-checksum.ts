@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import type { Key } from "../../base/key.ts";
 import { packed } from "../packed-key.ts";
 
-/** Leaving JavaScript costs as much as so many bytes in a loop. */
+/** Up to this length, a JavaScript loop is faster than the native call. */
 const LOOP_BYTES_MAX = 128;
 
 /** Four tables of 256: the CRC of a byte that is followed by 0 to 3 zeros ("slicing by 4"). */
@@ -18,7 +18,7 @@ const tables = Int32Array.from({ length: 4 * 256 }, (_, at) => {
 export function rowChecksum(key: Key, value: Uint8Array): number {
   const table = tables;
   let crc = value.length > LOOP_BYTES_MAX ? ~crc32(value) : valueCrc(table, value);
-  // A read by key and a flush have packed it already.
+  // Point reads and flushes have just packed this key, so the result is cached.
   const { words } = packed(key);
   const length = words[0] as number;
   for (let at = 1; at <= length >> 2; at++) crc = addWord(table, crc, words[at] as number);

@@ -6,7 +6,7 @@ import { latin1Keys, RowCodec } from "./row-codec.ts";
 
 const sizes = [0, 1, 31, 32, 33, 5000];
 
-test("RowCodec: what store() made take() gives back", () => {
+test("RowCodec: take() returns the value that store() encoded", () => {
   const codec = new RowCodec("file");
   for (const valueBytes of sizes) {
     for (const keyBytes of [1, 32, 33, 1900]) {
@@ -18,7 +18,7 @@ test("RowCodec: what store() made take() gives back", () => {
   }
 });
 
-test("RowCodec: the checksum is the crc32 of value, then key, behind the value", () => {
+test("RowCodec: the crc32 of the value and the key is stored after the value", () => {
   const stored = new RowCodec("file").store("k\xff", Buffer.from("value"));
   const expected = crc32(Buffer.concat([Buffer.from("value"), Buffer.from([0x6b, 0xff])]));
   assert.equal(stored.readUInt32LE(5), expected);
@@ -55,7 +55,7 @@ test("RowCodec: a value shorter than its checksum is CORRUPTION", () => {
   );
 });
 
-test("RowCodec: take() copies and reads no more than the size it was told", () => {
+test("RowCodec: take() copies and reads no more than the given size", () => {
   const codec = new RowCodec("file");
   for (const valueBytes of sizes) {
     const stored = codec.store("k", Buffer.alloc(valueBytes, "x"));

@@ -1,16 +1,16 @@
 /**
- * How a row stands in LMDB:
+ * Encodes and verifies the rows that are stored in LMDB:
  *
  *   key     the key's bytes, 1 to keyBytesMax
  *   value   0      n   the value
- *           n      4   crc32 of value, then key (zlib's), little-endian
+ *           n      4   zlib's crc32 of the value followed by the key, little-endian
  *
- * The key is under the checksum, so a row whose key was changed on disk is found out by a scan.
+ * The checksum covers the key, so a scan detects a key that was corrupted on disk.
  *
- * lmdb-js is given a RowCodec as encoder of keys and values. It reads a value into a buffer that
- * the next read overwrites, and hands that to decode(), which only notes where it is; take() then
- * checks it and copies it. In between nothing else may be read. This way a read makes one small
- * copy, while the library's own binary encoding makes an ArrayBuffer for every key and value.
+ * lmdb-js uses a RowCodec as its encoder. It reads a value into a buffer that the next read
+ * overwrites, and passes that buffer to decode(), which only remembers it. take() then verifies and
+ * copies the value, and no other read may happen in between. A read therefore makes one small copy,
+ * whereas the library's binary encoding allocates an ArrayBuffer for every key and value.
  */
 import { allocate } from "../../base/allocate.ts";
 import { must } from "../../base/assert.ts";
@@ -20,12 +20,15 @@ import type { Key } from "../../base/key.ts";
 import type { Damage, NameDamage } from "../name-damage.ts";
 import { rowChecksum } from "./row-checksum.ts";
 
-/** Bytes that a row takes besides its key and value. */
+/** The size of the checksum that follows each stored value. */
 export const rowChecksumBytes = 4;
 
-/** Up to this length a loop is faster than a call that leaves JavaScript. */
+/** Up to this length, a JavaScript loop is faster than a native call. */
 const loopBytesMax = 32;
-/** For longer values, making a view costs little beside their checksum. */
+/**
+ * Views are cached up to this length. For longer values, the checksum costs far more than a new
+ * view.
+ */
 const viewBytesMax = 2048;
 
 function writeLatin1(text: string, target: Buffer, start: number): void {
@@ -37,9 +40,7 @@ function writeLatin1(text: string, target: Buffer, start: number): void {
   for (let i = 0; i < length; i++) target[start + i] = text.charCodeAt(i);
 }
 
-/**
- * The encoder of keys that lmdb-js asks for. Throwing a RangeError makes it get a larger buffer.
- */
+/** The key encoder for lmdb-js. A RangeError makes the library retry with a larger buffer. */
 export const latin1Keys = {
   writeKey(key: Key, target: Buffer, start: number): number {
     const end = start + key.length;
@@ -57,7 +58,7 @@ export class RowCodec {
   readonly #nameDamage: NameDamage | undefined;
   #isNaming = false;
   #read: Uint8Array | undefined = undefined;
-  /** Beginnings of the library's buffer, by their length. */
+  /** Cached views of the start of lmdb-js's read buffer, by length. */
   readonly #views = new Map<number, Buffer>();
   #viewed: Uint8Array | undefined = undefined;
 
@@ -67,7 +68,9 @@ export class RowCodec {
     this.#nameDamage = nameDamage;
   }
 
-  /** The stored form of a row's value. `into` has exactly its size. */
+  /**
+   * Returns the value followed by its checksum. If `into` is given, it must have exactly that size.
+   */
   store(key: Key, value: Uint8Array, into?: Buffer): Buffer {
     const { length } = value;
     const stored = into ?? allocate(length + rowChecksumBytes);
@@ -76,12 +79,12 @@ export class RowCodec {
     return stored;
   }
 
-  /** For lmdb-js: the value is stored already. */
+  /** Called by lmdb-js. The value was already encoded by store(). */
   encode(stored: Buffer): Buffer {
     return stored;
   }
 
-  /** For lmdb-js: notes the bytes just read and returns how many they are. */
+  /** Called by lmdb-js. Remembers the bytes that were just read and returns their length. */
   decode(bytes: Uint8Array): number {
     this.#read = bytes;
     return bytes.length;
@@ -94,7 +97,7 @@ export class RowCodec {
     return value;
   }
 
-  /** As take(), but undefined if the checksum is wrong. */
+  /** Works like take(), but returns undefined if the checksum is wrong. */
   takeIfSound(key: Key, size: number): Buffer | undefined {
     const borrowed = this.borrowIfSound(key, size);
     if (borrowed === undefined) return undefined;
@@ -103,7 +106,7 @@ export class RowCodec {
     return value;
   }
 
-  /** As takeIfSound(), but without a copy: valid until the next read. */
+  /** Works like takeIfSound(), but does not copy. The result is valid until the next read. */
   borrowIfSound(key: Key, size: number): Buffer | undefined {
     const length = size - rowChecksumBytes;
     if (length < 0) return undefined;
@@ -120,7 +123,7 @@ export class RowCodec {
     return rowChecksum(key, value) === checksumAt(read, length) ? value : undefined;
   }
 
-  /** The stored bytes of the value that was read last, as they are. */
+  /** Returns a copy of the last value read, including its checksum, without verifying it. */
   takeStored(size: number): Buffer {
     const stored = Buffer.allocUnsafe(size);
     copyBytes(must(this.#read), stored, size);
@@ -138,7 +141,7 @@ export class RowCodec {
   }
 
   #nameOf(damage: Damage): string | undefined {
-    // Looking a name up may meet the next damaged row.
+    // Prevent recursion, because looking up a name may run into another damaged row.
     if (this.#isNaming) return undefined;
     this.#isNaming = true;
     try {
@@ -158,7 +161,10 @@ function byteAt(bytes: Uint8Array, at: number): number {
   return bytes[at] as number;
 }
 
-/** Copies the first `length` bytes. The library's buffers lie about their length, so no slice(). */
+/**
+ * Copies the first `length` bytes. slice() cannot be used, because lmdb-js overrides the length of
+ * its buffers.
+ */
 function copyBytes(from: Uint8Array, to: Buffer, length: number): void {
   if (length > loopBytesMax) {
     to.set(new Uint8Array(from.buffer, from.byteOffset, length), 0);

@@ -1,8 +1,9 @@
 /**
- * Puts the mutations of a flush into batches of lmdb-js, a slice at a time, and into the row cache.
+ * Writes the mutations of a flush to lmdb-js batches, one slice at a time, and updates the row
+ * cache.
  *
- * A deleted range is walked by key and its rows removed one by one: LMDB has nothing better. The
- * keys come from the commit before, which is right because deleted ranges precede all puts.
+ * LMDB has no range deletion, so the rows of a deleted range are removed one by one. Their keys are
+ * read from the previous commit, which is correct because range deletions precede all puts.
  */
 import { assert } from "../../base/assert.ts";
 import { bufferView } from "../../base/buffer-view.ts";
@@ -18,7 +19,7 @@ import type { RowCache, RowChange } from "./row-cache.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
 
 const SLICE_BYTES_MAX = 1024 * 1024;
-/** Opening a cursor for a range takes as long as so many rows. */
+/** The cost of opening a cursor for a deleted range, counted in rows. */
 const RANGE_ROWS = 4;
 
 export class SliceWriter {
@@ -26,11 +27,11 @@ export class SliceWriter {
   readonly #cache: RowCache;
   readonly #mutations: Iterator<Mutation>;
   #next: IteratorResult<Mutation, unknown>;
-  /** What is left of a deleted range that a slice did not finish. */
+  /** The remainder of a range deletion that the previous slice did not finish. */
   #rangeLeft: Span | undefined = undefined;
   #rowsLeft = 0;
   #bytes = 0;
-  /** What the cache has yet to follow. */
+  /** The writes that have not been applied to the row cache yet. */
   #changes: RowChange[] = [];
   /** The stored values of a slice. LMDB reads them until its commit has ended. */
   readonly #memory = Buffer.allocUnsafeSlow(SLICE_BYTES_MAX).buffer;
@@ -54,7 +55,7 @@ export class SliceWriter {
     return key <= this.#last && key >= this.#first;
   }
 
-  /** To be called inside a batch, after the commit of the one before. */
+  /** Writes the next slice. Call this inside a batch, after the previous slice has committed. */
   putSlice(rowsMax: number): void {
     this.#rowsLeft = rowsMax;
     this.#bytes = 0;

@@ -1,4 +1,4 @@
-/** Store over a real file, closed and opened again with a replay, against a plain sorted map. */
+/** Compares a Store on a real LMDB file with a plain sorted map, across reopening and replay. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -98,7 +98,7 @@ test("Store over LMDB agrees with a sorted map through flushes and reopens", asy
         check(store.tip, model);
         for (const held of snapshots) check(held.snapshot, held.model);
       }
-      // The next run begins behind what this one flushed.
+      // The next run starts after the records that this run has flushed.
       store.freeze(logIndex(first + log.length));
       while (store.stats().frozenCount > 0) await store.flush(logIndex(first + log.length));
       check(store.tip, model);
@@ -109,7 +109,10 @@ test("Store over LMDB agrees with a sorted map through flushes and reopens", asy
   await rm(directory, { recursive: true });
 });
 
-/** Bytes of the buffers that are reachable. When garbage is collected depends on earlier tests. */
+/**
+ * Returns the size of all reachable buffers. It forces garbage collection, whose timing would
+ * otherwise depend on earlier tests.
+ */
 function liveBufferBytes(): number {
   setFlagsFromString("--expose-gc");
   // Buffers are freed in the background; the second collection waits for that.
@@ -128,7 +131,7 @@ test("Store over LMDB: memory stays bounded while a large layer is flushed", asy
   function* rows(): IterableIterator<Mutation> {
     const value = Buffer.alloc(500);
     for (let n = 0; n < rowCount; n++) {
-      // At the end of a slice, which is when most rows wait for their commit.
+      // Measure at the end of a slice, when the most rows are waiting for their commit.
       if (n % 25_000 === 24_999) {
         arrayBuffersMax = Math.max(arrayBuffersMax, liveBufferBytes() - before);
         uncommittedMax = Math.max(uncommittedMax, n - tree.stats().rows);
@@ -140,7 +143,7 @@ test("Store over LMDB: memory stays bounded while a large layer is flushed", asy
   assert.equal(tree.stats().rows, rowCount);
   // 50 MB were written, in slices of 0.5 MB.
   assert.ok(arrayBuffersMax < 5e6, `${arrayBuffersMax} bytes`);
-  // LMDB keeps these rows in its own memory, which is not in the figure above.
+  // LMDB keeps these rows in its own memory, which the measurement above does not include.
   assert.ok(uncommittedMax <= 1000, `${uncommittedMax} rows were not committed`);
   await tree.close();
   await rm(directory, { recursive: true });

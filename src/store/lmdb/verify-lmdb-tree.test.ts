@@ -39,7 +39,7 @@ test("verifyLmdbTree() counts rows and bytes, by first byte of the key", async (
   });
 });
 
-test("verifyLmdbTree() names every bad row and goes on", async (context) => {
+test("verifyLmdbTree() reports every bad row and continues", async (context) => {
   const directory = await treeOf(context, ["a1", "a2", "a3", "b1"]);
   const file = join(directory, "base.mdb");
   const bytes = await readFile(file);

@@ -1,6 +1,6 @@
 /**
- * Checks every row of a base tree on disk and counts them, for `cronosdb inspect`. Opens the file
- * for reading only and goes on after a bad row, so that the report names all of them.
+ * Verifies and counts every row of a base tree on disk, for `cronosdb inspect`. It opens the file
+ * read-only and continues after a bad row, so that the report covers all damage.
  */
 import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
@@ -16,32 +16,37 @@ import { LmdbTree } from "./lmdb-tree.ts";
 import type { DamagedRow } from "./mend-row.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
 
-/** Rows between two turns of the event loop. */
+/** The number of rows to verify before yielding to the event loop. */
 const turnRows = 4096;
-/** Faults that are reported one by one; further ones are counted. */
+/**
+ * The maximum number of faults that are described individually. Further faults are only counted.
+ */
 export const faultsReportedMax = 100;
 
 export interface RowCount {
   rows: number;
-  /** Of keys and values. */
+  /** The total size of the keys and values. */
   bytes: number;
 }
 
 export interface LmdbTreeReport extends Readonly<RowCount> {
   readonly file: string;
   readonly appliedIndex: LogIndex;
-  /** By the first byte of the key, in order. */
+  /** The counts grouped by the first byte of the key, in key order. */
   readonly byFirstByte: ReadonlyMap<number, Readonly<RowCount>>;
   readonly faultCount: number;
-  /** What is wrong, with file and key; at most faultsReportedMax. */
+  /** Descriptions of the first faultsReportedMax faults, each with its file and key. */
   readonly faults: readonly string[];
   /** The rows that cannot be read. */
   readonly damaged: readonly DamagedRow[];
-  /** Rows that are out of order, or that a lookup by key misses; absent if there are none. */
+  /**
+   * The number of rows that are out of order or that a lookup misses. It is absent if there are
+   * none.
+   */
   readonly misplaced?: number;
 }
 
-/** What a row is called in the report. */
+/** Returns a readable name of a row for the report. */
 export type NameRow = (view: ReadView, row: Key) => string;
 
 /** Reads the whole tree in `directory`. Rejects with NOT_FOUND if there is none. */
@@ -83,7 +88,7 @@ async function countRows(
         damaged.push({ key, stored: codec.takeStored(size) });
         report(codec.corruption(key));
       }
-      // Not before the value was taken: this reads another one.
+      // This lookup overwrites the codec's buffer, so it must come after the value was taken.
       if (key <= last || environment.rows.get(key) === undefined) misplaced++;
       last = key;
       const first = key.charCodeAt(0);
@@ -96,7 +101,7 @@ async function countRows(
       if (total.rows % turnRows === 0) await new Promise<void>((resolve) => nextTurn(resolve));
     }
   } catch (error) {
-    // A bad page, not a bad row: what lies behind it cannot be reached.
+    // A whole page is damaged, so the scan cannot reach the rows after it.
     if (!(error instanceof CronosError)) throw error;
     report(error);
   }

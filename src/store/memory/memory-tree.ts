@@ -1,9 +1,9 @@
 /**
- * A base tree in memory: for open(":memory:") and for simulations.
+ * A base tree in memory, used by open(":memory:") and by simulations.
  *
- * MemoryTreeStorage plays the disk: it outlives the tree, so that a simulated crash is "forget the
- * tree, open another one on the same storage". What a slice wrote is durable when the slice is
- * done, as in the LMDB tree; a tree whose storage was opened by another one writes nothing more.
+ * MemoryTreeStorage stands in for the disk and outlives the tree. A crash is simulated by opening a
+ * new tree on the same storage, after which the old tree can no longer write. As in the LMDB tree,
+ * each slice is durable as soon as it is complete.
  */
 import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -23,30 +23,33 @@ import type {
 import { OrderedTree, TreeCursor, treeGet } from "../ordered-tree.ts";
 import type { TreeNode } from "../ordered-tree.ts";
 
-/** Rows written without giving the event loop a turn: about 1 ms. */
+/** The number of rows written before yielding to the event loop, which takes about 1 ms. */
 const sliceRows = 2048;
 
 export interface MemoryTreeFaults {
-  /** Rows per slice; tests make it small. */
+  /** Overrides the number of rows per slice. */
   readonly sliceRows?: number;
-  /** Runs before each slice of a write (counted from 0): may wait, or throw what a disk would. */
+  /**
+   * Runs before each slice of a write, numbered from 0. It may wait, or throw a simulated disk
+   * error.
+   */
   readonly beforeSlice?: (slice: number) => Promise<void> | void;
 }
 
-/** What survives a crash. */
+/** The state of a memory tree that survives a simulated crash. */
 export class MemoryTreeStorage {
   readonly rows = new OrderedTree<Uint8Array>();
   bytes = 0;
-  /** Bytes of rows that were written over or deleted, ever. */
+  /** The total size of all rows that were ever overwritten or deleted. */
   replacedBytes = 0;
-  /** Snapshots that are held, oldest first. */
+  /** The open snapshots, oldest first. */
   readonly snapshots = new Set<TreeSnapshot>();
   appliedIndex: LogIndex = logIndex(0);
   owner: MemoryTree | undefined = undefined;
-  /** Tests may set and change it at any time. */
+  /** The faults to inject. Tests may change them at any time. */
   faults: MemoryTreeFaults = {};
 
-  /** What snapshots hold beside `bytes`. */
+  /** The memory that snapshots retain in addition to `bytes`. */
   get pinnedBytes(): number {
     const [oldest] = this.snapshots;
     return oldest?.pinnedBytes ?? 0;
@@ -134,7 +137,7 @@ export class MemoryTree implements BaseTree {
     } else {
       const { key } = mutation;
       assert(key.length >= 1 && key.length <= keyBytesMax, "Key must have 1 to keyBytesMax bytes");
-      // Copied into the buffer pool: the value may be a small part of a large buffer.
+      // Copy the value, because it may be a small view that would keep a large buffer alive.
       const value = Buffer.from(mutation.value);
       const replaced = rows.set(key, value);
       const keyBytes = replaced === undefined ? key.length : 0;
@@ -161,7 +164,7 @@ class MemorySnapshot implements TreeSnapshot {
     storage.snapshots.add(this);
   }
 
-  /** That is memory here. */
+  /** The size of the replaced rows that this snapshot keeps in memory. */
   get pinnedBytes(): number {
     return this.#storage.replacedBytes - this.#replacedBefore;
   }

@@ -1,4 +1,7 @@
-/** What a flush writes to the base tree: deleted ranges first, then entries in key order. */
+/**
+ * Converts a memtable image to the mutations of a flush: range deletions first, then entries in key
+ * order.
+ */
 import type { Mutation } from "../base-tree.ts";
 import type { MemtableImage } from "../memtable.ts";
 import { TreeCursor } from "../ordered-tree.ts";
@@ -7,7 +10,7 @@ import type { HiddenRanges, Span } from "../range-tombstones.ts";
 import { SpanCursor } from "./rows-cursor.ts";
 import { DELETED } from "./versioned-rows.ts";
 
-/** `onMutation` is called before each one is returned. */
+/** Returns all mutations of the image. `onMutation` is called before each mutation is yielded. */
 export function imageMutations(image: MemtableImage, onMutation?: () => void): ImageMutations {
   return new ImageMutations({ image, onMutation }, [{ start: "", end: undefined }]);
 }
@@ -21,13 +24,13 @@ export class ImageMutations implements Iterable<Mutation> {
   readonly #source: ImageSource;
   readonly #spans: readonly Span[];
 
-  /** The spans come in the order of keys and do not overlap. */
+  /** The spans must be in key order and must not overlap. */
   constructor(source: ImageSource, spans: readonly Span[]) {
     this.#source = source;
     this.#spans = spans;
   }
 
-  /** Those of the keys in the spans. Entries in between are not walked over. */
+  /** Returns only the mutations within `spans`. Entries between the spans are not visited. */
   within(spans: readonly Span[]): ImageMutations {
     return new ImageMutations(this.#source, spans);
   }
@@ -70,7 +73,7 @@ function nextEntries(image: MemtableImage, cursor: SpanCursor): Mutation[] {
   return mutations;
 }
 
-/** The deleted ranges, cut to the span. */
+/** Yields the deleted ranges, clipped to the span. */
 function* rangesWithin(hidden: HiddenRanges, span: Span): IterableIterator<Mutation> {
   const ranges = new TreeCursor(hidden);
   ranges.seekBefore(span.start);

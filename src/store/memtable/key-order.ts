@@ -1,12 +1,13 @@
 /**
- * The order of a memtable's keys: a B+ tree of their ids in one Int32Array. Keys are only added.
+ * Keeps a memtable's keys sorted, as a B+ tree of key ids in one Int32Array. Keys are never
+ * removed.
  *
  *   node    count, prefix, low, high, previous, next; then the slots
  *   slot    head, key id; in a branch also the child, whose keys are >= that key
  *
- * `low` and `high` are the ids of the node's bounds (0: none), so every key that reaches the node
- * shares `prefix` bytes with them. A head has the four bytes behind that prefix. It decides most
- * comparisons without a read of the key, which would be a cache miss.
+ * `low` and `high` are the key ids of the node's bounds, or 0 if it is unbounded. Every key in the
+ * node shares its first `prefix` bytes with them. A slot's head holds the four key bytes after that
+ * prefix. The head decides most comparisons without reading the key, which would be a cache miss.
  *
  * Invariant: only the root can be empty.
  */
@@ -33,16 +34,19 @@ const SLOTS_MAX = 32;
 export class KeyOrder {
   readonly keys: WordList;
   readonly nodes: WordList;
-  /** Keys that went into another leaf than the key before. Few do if they arrive sorted. */
+  /**
+   * The number of keys that went into a different leaf than the previous key. It is low for sorted
+   * input.
+   */
   jumps: number;
   #lastLeaf = 0;
-  /** The last two keys went into one leaf, so the next is tried there first. */
+  /** Whether the last two keys went into the same leaf, in which case that leaf is tried first. */
   #isInRun = false;
   #root: number;
-  /** Levels of branches. */
+  /** The number of branch levels above the leaves. */
   #height: number;
 
-  /** An empty order, or a copy. */
+  /** Creates an empty tree, or a copy of `original`. */
   constructor(keys: WordList, original?: KeyOrder) {
     this.keys = keys;
     this.nodes = new WordList(original?.nodes);
@@ -51,7 +55,7 @@ export class KeyOrder {
     this.#height = original === undefined ? 0 : original.#height;
   }
 
-  /** Adds a new key. */
+  /** Adds a key that is not in the tree yet. */
   add(key: PackedKey, id: number): void {
     const last = this.#lastLeaf;
     const leaf = this.#isInRun && this.#takes(last, key) ? last : this.#leafWithRoom(key);
@@ -72,7 +76,10 @@ export class KeyOrder {
     return high === 0 || key.compare(this.keys.words, high) < 0;
   }
 
-  /** Full nodes are split on the way down, so a parent always has room. */
+  /**
+   * Returns the leaf for a new key. Full nodes are split on the way down, so a parent always has a
+   * free slot.
+   */
   #leafWithRoom(key: PackedKey): number {
     if (this.nodes.words[this.#root + COUNT] === SLOTS_MAX) this.#addRoot();
     let node = this.#root;
@@ -91,7 +98,7 @@ export class KeyOrder {
     return node;
   }
 
-  /** The leaf where a key belongs; without a key the last one. */
+  /** Returns the leaf in which `key` belongs, or the last leaf if `key` is undefined. */
   leafOf(key: PackedKey | undefined): number {
     let node = this.#root;
     for (let level = this.#height; level > 0; level--) {
@@ -101,7 +108,7 @@ export class KeyOrder {
     return node;
   }
 
-  /** The first slot of the key's leaf with a key that is not smaller; it may be the leaf's end. */
+  /** Returns the first slot of the leaf whose key is >= `key`, or the end of the leaf. */
   slotFrom(leaf: number, key: PackedKey | undefined): number {
     const slot = this.#slotAfter(leaf, key, LEAF_SLOT);
     if (key === undefined || slot === leaf + SLOTS) return slot;
@@ -109,7 +116,10 @@ export class KeyOrder {
     return key.equals(this.keys.words, this.nodes.words[before + ID] as number) ? before : slot;
   }
 
-  /** The first slot with a greater key. The first key of a branch counts as the smallest. */
+  /**
+   * Returns the first slot whose key is greater than `key`. A branch's first key counts as minus
+   * infinity.
+   */
   #slotAfter(node: number, key: PackedKey | undefined, slotWords: number): number {
     const { words } = this.nodes;
     let high = words[node + COUNT] as number;
@@ -181,7 +191,10 @@ export class KeyOrder {
     words[slot + BRANCH_SLOT + CHILD] = right;
   }
 
-  /** After a split the bounds are closer, and may share more bytes. */
+  /**
+   * Recomputes a node's prefix and heads after a split, since its narrower bounds may share more
+   * bytes.
+   */
   #extendPrefix(node: number, slotWords: number): void {
     const { words } = this.nodes;
     const low = words[node + LOW] as number;
@@ -196,7 +209,9 @@ export class KeyOrder {
   }
 }
 
-/** A binary search would wait for the node's cache lines one after the other. */
+/**
+ * Loads the node's cache lines in parallel. A binary search would wait for them one after another.
+ */
 function prefetchNode(words: Int32Array, node: number): void {
   const front = (words[node + 16] as number) ^ (words[node + 32] as number);
   prefetched.sum = (front ^ (words[node + 48] as number) ^ (words[node + 64] as number)) & 1;
@@ -204,7 +219,7 @@ function prefetchNode(words: Int32Array, node: number): void {
 
 /** Walks the keys in one direction. Keys may be added between its steps. */
 export class OrderCursor {
-  /** Of the current key; 0 at the end. */
+  /** The id of the current key, or 0 at the end. */
   id = 0;
   readonly #order: KeyOrder;
   readonly #reverse: boolean;
@@ -216,7 +231,10 @@ export class OrderCursor {
     this.#reverse = reverse;
   }
 
-  /** Goes to the first key >= `bound`, or in reverse to the last key < `bound`. None: infinity. */
+  /**
+   * Moves to the first key >= `bound`, or in reverse to the last key < `bound`. An undefined bound
+   * is greater than all keys.
+   */
   seek(bound: PackedKey | undefined): void {
     this.#locate(bound);
     if (!this.#reverse) this.#slot -= LEAF_SLOT;

@@ -1,6 +1,7 @@
 /**
- * The keys of a memtable, and a hash table with linear probing that finds them. Keys are only
- * added. A key's id is its position in `list`; the words before that position are its owner's.
+ * Stores the keys of a memtable, and finds them through a hash table with linear probing. Keys are
+ * never removed. A key's id is its position in `list`. The words directly before that position are
+ * reserved for the caller's data.
  */
 import type { Key } from "../../base/key.ts";
 import { unpackKey } from "../packed-key.ts";
@@ -9,7 +10,10 @@ import { WordList } from "./word-list.ts";
 
 /** A slot has the hash and the id of a key. At most half of the slots are used. */
 const SLOT_WORDS = 2;
-/** The hash is no secret, so a client can choose colliding keys. They then go into a Map. */
+/**
+ * Keys that need more probes than this go into a Map. The hash function is public, so a client
+ * could choose colliding keys.
+ */
 const PROBES_MAX = 64;
 
 export class KeyTable {
@@ -18,7 +22,7 @@ export class KeyTable {
   #slots: Int32Array;
   readonly #overflow: Map<Key, number>;
 
-  /** An empty table, or a copy. */
+  /** Creates an empty table, or a copy of `original`. */
   constructor(original?: KeyTable) {
     this.list = new WordList(original?.list);
     this.count = original?.count ?? 0;
@@ -30,7 +34,7 @@ export class KeyTable {
     return this.list.bytes + 3 * 4 * SLOT_WORDS * this.count;
   }
 
-  /** The key's id, or 0. */
+  /** Returns the key's id, or 0 if the key is not in the table. */
   find(key: PackedKey): number {
     const slots = this.#slots;
     const mask = slots.length - SLOT_WORDS;
@@ -44,7 +48,7 @@ export class KeyTable {
     return this.#overflow.size === 0 ? 0 : (this.#overflow.get(key.text) ?? 0);
   }
 
-  /** Adds a new key behind `ownWords` zeros, and returns its id. */
+  /** Adds a new key, preceded by `ownWords` zeroed words for the caller, and returns its id. */
   add(key: PackedKey, ownWords: number): number {
     const id = this.list.append(ownWords + key.wordCount) + ownWords;
     key.copyTo(this.list.words, id);

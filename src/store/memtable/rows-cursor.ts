@@ -1,4 +1,4 @@
-/** Scans of a memtable's rows. */
+/** Cursors for scanning a memtable's rows. */
 import type { Key } from "../../base/key.ts";
 import type { Entry } from "../base-tree.ts";
 import type { EntrySource } from "../merged-rows.ts";
@@ -8,13 +8,16 @@ import { OrderCursor } from "./key-order.ts";
 import { UNWRITTEN } from "./versioned-rows.ts";
 import type { RowsReader, VersionedRows } from "./versioned-rows.ts";
 
-/** The ids of the keys in a span. It may pass keys outside that were added after seek(). */
+/**
+ * Iterates over the ids of the keys in a span. It may also visit keys beyond the span that were
+ * added after seek().
+ */
 export class SpanCursor {
-  /** 0 at the end. */
+  /** The id of the current key, or 0 at the end. */
   id = 0;
   readonly #cursor: OrderCursor;
   readonly #reverse: boolean;
-  /** The first key behind the span. */
+  /** The id of the first key beyond the span, in the direction of the scan. */
   #stop = 0;
 
   constructor(rows: VersionedRows, reverse = false) {
@@ -42,7 +45,7 @@ export class SpanCursor {
   }
 }
 
-/** The entries at one version. */
+/** Iterates over a memtable's entries as of the reader's version. */
 export class RowsCursor implements EntrySource {
   key: Key | undefined = undefined;
   value: Entry | undefined = undefined;

@@ -1,16 +1,20 @@
 /**
- * The values of a memtable. Small ones are copied into chunks, so that they are no objects for the
- * garbage collector; large ones are kept as they are. Stored bytes never change or move.
+ * Stores the values of a memtable. Small values are copied into chunks, so that the garbage
+ * collector does not have to track them. Large values are kept by reference. Stored bytes never
+ * change or move.
  *
- * The address of a small value is its chunk and its offset, that of a large one its number.
+ * The address of a small value consists of its chunk number and offset. The address of a large
+ * value is its index in a list.
  */
 import { bufferView } from "../../base/buffer-view.ts";
 
-/** A value that a reader keeps holds its chunk in memory, so chunks are small. */
+/**
+ * Chunks are small (64 KB), because a value that a reader retains keeps its whole chunk in memory.
+ */
 const OFFSET_BITS = 16;
 const CHUNK_BYTES = 1 << OFFSET_BITS;
 const COPIED_BYTES_MAX = 512;
-/** Memory of a Buffer object. */
+/** The memory overhead of a Buffer object. */
 const OBJECT_BYTES = 112;
 
 const noBytes = Buffer.alloc(0);
@@ -18,13 +22,13 @@ const noBytes = Buffer.alloc(0);
 export class ValueArena {
   bytes: number;
   readonly #chunks: Uint8Array[];
-  /** Of each chunk: asking the chunk for it is slow. */
+  /** The ArrayBuffer of each chunk, cached because the `buffer` getter is slow. */
   readonly #memories: ArrayBufferLike[];
   readonly #large: Uint8Array[];
   #current: Uint8Array = noBytes;
   #used = 0;
 
-  /** An empty arena, or one that shares the values that another has now. */
+  /** Creates an empty arena, or an arena that shares the current values of `original`. */
   constructor(original?: ValueArena) {
     this.bytes = original?.bytes ?? 0;
     this.#chunks = original === undefined ? [] : [...original.#chunks];
@@ -53,7 +57,7 @@ export class ValueArena {
     return ((this.#chunks.length - 1) << OFFSET_BITS) | offset;
   }
 
-  /** Reads both ends of a small value: see prefetch.ts. */
+  /** Loads both ends of a small value into the processor's cache (see prefetch.ts). */
   touch(address: number, length: number): number {
     if (length <= 0 || length > COPIED_BYTES_MAX) return 0;
     const chunk = this.#chunks[address >>> OFFSET_BITS] as Uint8Array;

@@ -15,45 +15,53 @@ import { KeyTable } from "./key-table.ts";
 import { ValueArena } from "./value-arena.ts";
 import { WordList } from "./word-list.ts";
 
-/** The words of a state, relative to the key's id or to the version. */
+/** The offsets of a state's words, relative to a key id or to a version. */
 const VERSION = -3;
 const ADDRESS = -2;
 const LENGTH = -1;
 const STATE_WORDS = 3;
 
-/** The key was deleted. */
+/** The marker for a deleted key. */
 export const DELETED = -1;
-/** A deleted range has removed it: as DELETED, but the flush need not mention the key. */
+/**
+ * The marker for a key that a range deletion has removed. It reads like DELETED, but the flush can
+ * skip the key.
+ */
 export const SWEPT = -2;
-/** It had not been written yet. */
+/** The marker for a key that had not been written yet at the version being read. */
 export const UNWRITTEN = -3;
 
-/** Versions that a reader follows before it remembers the result. */
+/** A reader caches a lookup that had to follow more than this many versions. */
 const FOLLOWED_MAX = 32;
 
-/** What a row is assumed to need in the base tree beside its key and value. */
+/** The estimated overhead of a row in the base tree, in addition to its key and value. */
 export const rowOverheadBytes = 64;
 
-/** The state at one version. */
+/** A reader of the rows as of one version. */
 export interface RowsReader {
   readonly version: number;
-  /** For keys that were written very often since: the write that replaced the reader's state. */
+  /**
+   * Maps the id of a frequently overwritten key to the history entry with the state that this
+   * reader sees.
+   */
   shortcuts: Map<number, number> | undefined;
 }
 
 export class VersionedRows {
   readonly keys: KeyTable;
   readonly order: KeyOrder;
-  /** Size of what a flush would write. */
+  /** The estimated size of the rows that a flush would write. */
   rowBytes: number;
   readonly #history: WordList;
   readonly #values: ValueArena;
-  /** No reader needs a state that was both written and replaced after this version. */
+  /**
+   * The newest version that a reader may hold. States written after it can be overwritten in place.
+   */
   #pinned: number;
-  /** Of the state that lengthOf() has found. */
+  /** The value address that the last call of lengthOf() found. */
   #address = 0;
 
-  /** No rows, or a copy. */
+  /** Creates an empty set of rows, or a copy of `original`. */
   constructor(original?: VersionedRows) {
     this.keys = new KeyTable(original?.keys);
     this.order = new KeyOrder(this.keys.list, original?.order);
@@ -73,12 +81,12 @@ export class VersionedRows {
     return this.#history.length - 1;
   }
 
-  /** The newest version, which stays readable from now on. */
+  /** Returns the current version and keeps it readable from now on. */
   pin(): number {
     return (this.#pinned = this.version);
   }
 
-  /** The key's id; a new key is added. */
+  /** Returns the key's id, and adds the key first if it is new. */
   idFor(key: PackedKey): number {
     const found = this.keys.find(key);
     if (found !== 0) return found;
@@ -96,7 +104,10 @@ export class VersionedRows {
     this.#write(id, marker, 0);
   }
 
-  /** The length of a key's value, or a marker; without a reader in the newest state. */
+  /**
+   * Returns the length of a key's value or a negative marker, as of the reader's version. Without a
+   * reader, it uses the newest version.
+   */
   lengthOf(id: number, reader?: RowsReader): number {
     let { words } = this.keys.list;
     let at = id;
@@ -108,7 +119,10 @@ export class VersionedRows {
     return words[at + LENGTH] as number;
   }
 
-  /** The value for which lengthOf() has just returned this length. */
+  /**
+   * Returns the value that the preceding call of lengthOf() found. `length` is the result of that
+   * call.
+   */
   valueFound(length: number): Uint8Array {
     return this.#values.get(this.#address, length);
   }
@@ -136,7 +150,7 @@ export class VersionedRows {
     }
   }
 
-  /** A copy whose newest state is the reader's. */
+  /** Returns a copy that is rolled back to the reader's version. */
   copyFor(reader: RowsReader): VersionedRows {
     const copy = new VersionedRows(this);
     this.eachWriteSince(reader.version, (id) => {

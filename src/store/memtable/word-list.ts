@@ -1,10 +1,10 @@
 /** A growing Int32Array whose parts are addressed by position. Position 0 means "none". */
 export class WordList {
-  /** Replaced when it grows: read it again after append(). */
+  /** The backing array. append() may replace it, so read this field again afterwards. */
   words: Int32Array;
   length: number;
 
-  /** An empty list, or a copy. */
+  /** Creates an empty list, or a copy of `original`. */
   constructor(original?: WordList) {
     this.words = original?.words.slice(0, original.length) ?? new Int32Array(16);
     this.length = original?.length ?? 1;
@@ -14,7 +14,7 @@ export class WordList {
     return 4 * (this.length - 1);
   }
 
-  /** Adds so many zeros, and returns the position of the first. */
+  /** Appends `count` zeroed words and returns the position of the first. */
   append(count: number): number {
     const at = this.length;
     this.length += count;

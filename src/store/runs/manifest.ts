@@ -1,14 +1,14 @@
 /**
- * The manifest: which runs a tree is made of. The file "manifest" is replaced as a whole, by a new
- * one that was synced under another name, so it is the old or the new one after a crash.
+ * The manifest lists the run files that make up a tree. A new manifest is synced under a temporary
+ * name and then renamed to "manifest", so a crash leaves either the old or the new version.
  *
  *   0   8  magic "CRONMANI"
  *   8   4  format version, little-endian
- *   12  n  varints: applied index, next run's number, number of partitions; each partition: its
- *          prefix (length, bytes), number of runs, and each run, newest first: number, file bytes,
+ *   12  n  varints: applied index, next run id, number of partitions; for each partition: its
+ *          prefix (length, bytes), number of runs, and each run, newest first: id, file bytes,
  *          rows with a value, tombstones, deleted ranges, hidden rows, hidden bytes, first and last
  *          key (length, bytes)
- *       4  crc32 of all before
+ *       4  crc32 of all preceding bytes
  */
 import { crc32 } from "node:zlib";
 import { CronosError } from "../../base/errors.ts";
@@ -30,20 +30,22 @@ const checksumBytes = 4;
 
 export interface Manifest {
   readonly appliedIndex: LogIndex;
-  /** Numbers of runs from here on were never used. */
+  /** The next run id. Neither it nor any higher id has been used. */
   readonly nextId: number;
   readonly partitions: Partitions;
 }
 
-/** Partitions do not change, most are in many manifests. */
+/** Caches the encoding of partitions, which are immutable and usually appear in many manifests. */
 const encodedPartitions = new WeakMap<Partition, Buffer>();
 
-/** Where the manifest of an attempt is written before it replaces the one in force. */
+/** Returns the temporary path at which a new manifest is written before it is renamed. */
 export function manifestPath({ directory }: RunFiles, attempt: number): string {
   return `${directory}/${manifestName}.${attempt}`;
 }
 
-/** Replaces the manifest; durable when it resolves. `attempt` was used for no other. */
+/**
+ * Replaces the manifest and resolves when that is durable. `attempt` must be unique to this call.
+ */
 export async function saveManifest(
   files: RunFiles,
   manifest: Manifest,
@@ -56,7 +58,6 @@ export async function saveManifest(
   await disk.syncDirectory(directory);
 }
 
-/** Whether a name in the directory is the manifest's. */
 export function isManifestName(name: string): boolean {
   return name === manifestName;
 }
@@ -66,7 +67,7 @@ export async function loadManifest(files: RunFiles): Promise<Manifest | undefine
   return (await readManifest(files))?.manifest;
 }
 
-/** The same with the bytes of the file. */
+/** Works like loadManifest(), but also returns the bytes of the file. */
 export async function readManifest(
   files: RunFiles,
 ): Promise<{ readonly manifest: Manifest; readonly bytes: Buffer } | undefined> {

@@ -1,13 +1,13 @@
 /**
- * Mends the run files of a tree that is not open, in place, for `cronosdb repair`:
+ * Repairs the run files of a closed tree in place, for `cronosdb repair`:
  *
- *   one wrong byte, in any page   is made right: the checksum tells which it is
- *   a page of a filter            says "maybe" to every key
- *   a page of rows                has no rows any more, if that loss is accepted
- *   a file without its end,       is taken out of the manifest, if that loss is accepted
- *   or that is missing
+ *   one wrong byte in any page   is corrected, using the checksum to locate it
+ *   a damaged filter page        is replaced by a page that matches every key
+ *   a damaged page of rows       is emptied, if the loss is accepted
+ *   a missing file, or a file    is removed from the manifest, if the loss is accepted
+ *   without a valid footer
  *
- * Other damage, as of an inner page, stays.
+ * Other damage, for example to an inner page, is not repaired.
  */
 import { crc32 } from "node:zlib";
 import { isError } from "../../base/any-realm.ts";
@@ -33,7 +33,7 @@ export interface MendedRuns {
   readonly lost: readonly string[];
 }
 
-/** Without `acceptLoss`, pages whose rows are lost are only told. */
+/** Repairs all runs. Without `acceptLoss`, repairs that would lose rows are only reported. */
 export async function mendRuns(
   disk: Disk,
   directory: string,
@@ -59,16 +59,16 @@ export async function mendRuns(
   return mender;
 }
 
-/** The files that it names no more are removed when the tree is opened. */
+/** Saves a new manifest. Files that it no longer lists are removed when the tree is next opened. */
 async function replaceManifest(files: RunFiles, manifest: Manifest): Promise<void> {
   const attempt = manifest.nextId;
   const path = manifestPath(files, attempt);
-  // One that was not finished may be longer.
+  // Remove a leftover temporary file, which may be longer than the new manifest.
   if (await files.disk.exists(path)) await files.disk.remove(path);
   await saveManifest(files, manifest, attempt);
 }
 
-/** Why nothing in the file can be found; undefined if its end is sound. */
+/** Returns the reason why the file cannot be read at all, or undefined if its footer is intact. */
 function unusable(run: Run): string | undefined {
   try {
     void run.footer;
@@ -96,7 +96,7 @@ class RunMender implements MendedRuns {
     this.#acceptLoss = acceptLoss;
   }
 
-  /** Tells whether the run can be used. */
+  /** Repairs one run, and returns whether it is usable. */
   async mend(run: Run): Promise<boolean> {
     const reason = unusable(run);
     if (reason !== undefined) {
@@ -138,7 +138,9 @@ class RunMender implements MendedRuns {
     }
   }
 
-  /** Tells whether one wrong byte was all, and leaves `bytes` right then. */
+  /**
+   * Corrects the page on disk and in `bytes` if exactly one byte is wrong. Returns whether it did.
+   */
   async #mendByte(run: Run, place: Place, bytes: Buffer): Promise<boolean> {
     const end = bytes.length - checksumBytes;
     const stored = bytes.readUInt32LE(end);

@@ -26,14 +26,14 @@ function pick(...samples: Sample[]) {
   return pickMerge(samples.map(entry));
 }
 
-test("pickMerge() leaves few runs of one size, and runs of different sizes", () => {
+test("pickMerge() does not merge a few runs of one size, or runs of different sizes", () => {
   assert.equal(pick({ megabytes: 4 }), undefined);
   assert.equal(pick({ megabytes: 4 }, { megabytes: 4 }, { megabytes: 4 }), undefined);
   const sizes = [1, 3, 9, 27, 81].map((megabytes) => ({ megabytes }));
   assert.equal(pick(...sizes), undefined);
 });
 
-test("pickMerge() takes the neighbours of one size, small ones alike", () => {
+test("pickMerge() picks adjacent runs of one size, and treats all small runs as one size", () => {
   const four = [4, 4, 5, 3].map((megabytes) => ({ megabytes }));
   assert.deepEqual(pick(...four, { megabytes: 90 }), { from: 0, to: 4 });
   assert.deepEqual(pick({ megabytes: 1 }, ...four, { megabytes: 90 }), { from: 1, to: 5 });

@@ -1,27 +1,28 @@
 /**
- * Which runs of a partition to merge next. Only neighbours in age are merged, so that newer stays
- * newer.
+ * Chooses the runs of a partition to merge next. Only runs that are adjacent in age are merged, so
+ * that newer entries keep their precedence.
  *
- * - Garbage: when a quarter of the partition's bytes is deleted rows, all of it is merged, so that
- *   the disk gets them back soon. Half of the rows deleted is always more than that.
- * - Tiers: four or more runs of about the same size become one. So a partition has a few runs for
- *   each factor of four in size, and a row is written again about once for each.
+ * If deleted rows make up a quarter of the partition's bytes, the whole partition is merged to
+ * reclaim the space. Deleting half of the rows always reaches that threshold.
+ *
+ * Otherwise four or more runs of similar size (a tier) are merged into one. A partition therefore
+ * has a few runs for each factor of four in size, and a row is rewritten about once per tier.
  */
 import type { RunEntry } from "./partitions.ts";
 
-/** Part of the bytes, in percent, that may be garbage. */
+/** The percentage of deleted bytes at which a whole partition is merged. */
 const garbagePercentMax = 25;
 
-/** Runs of a tier that are merged at once, at least. */
+/** The minimum number of runs in a tier for a merge. */
 const tierRuns = 4;
 
-/** A run belongs to the tier of the newer ones while it is at most so many times their sum. */
+/** A run joins the tier of the newer runs if it is at most this many times their total size. */
 const tierFactor = 2;
 
-/** Smaller runs count as this large: they are all alike. */
+/** Smaller runs are rounded up to this size, so that they all fall into one tier. */
 const tierBytesMin = 256 * 1024;
 
-/** Places in the list of entries: `from` is in, `to` is not. */
+/** The runs to merge, as the index range [from, to) of the partition's entries. */
 export interface MergePlan {
   readonly from: number;
   readonly to: number;
@@ -43,7 +44,7 @@ function hasGarbage(entries: readonly RunEntry[]): boolean {
     puts += run.info.puts;
     tombstones += run.info.tombstones;
   }
-  // Without a row there is nothing that a tombstone or a deleted range could hide.
+  // A partition without rows contains only useless tombstones and deleted ranges.
   if (puts === 0) return true;
   garbageBytes += (tombstones * bytes) / puts;
   return garbageBytes * 100 >= bytes * garbagePercentMax;

@@ -1,8 +1,9 @@
 /**
- * Merges runs into one file: of each key the newest entry, without rows that deleted ranges hide.
- * Tombstones and deleted ranges go on into the file if there are older runs for them to hide.
+ * Merges several runs into one file. It keeps the newest entry of each key, and drops rows that
+ * deleted ranges hide. Tombstones and deleted ranges are kept only if there are older runs for them
+ * to hide.
  *
- * In slices: the event loop is held for about 1 ms at a time.
+ * The merge works in time slices that block the event loop for about 1 ms each.
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -18,7 +19,7 @@ import type { DeletedRange, RunInfo } from "./run-writer.ts";
 import { Slices, turn } from "./slices.ts";
 
 export interface MergeInput {
-  /** To be merged, newest first. */
+  /** The runs to merge, newest first. */
   readonly entries: readonly RunEntry[];
   /** Whether the partition has older runs than these. */
   readonly hasOlder: boolean;
@@ -28,7 +29,7 @@ export interface MergeInput {
 
 export interface MergeOutput {
   readonly id: number;
-  /** Asked between slices: the merge is to end without a result. */
+  /** Polled between time slices. If it returns true, the merge stops without a result. */
   readonly isCancelled: () => boolean;
 }
 
@@ -70,7 +71,7 @@ interface MergeWork {
   readonly isCancelled: () => boolean;
 }
 
-/** False if it was cancelled. */
+/** Writes the merged rows. Returns false if the merge was cancelled. */
 async function mergeRows(sources: readonly Source[], work: MergeWork): Promise<boolean> {
   const { writer, input, isCancelled } = work;
   const slices = new Slices();
@@ -93,7 +94,7 @@ async function mergeRows(sources: readonly Source[], work: MergeWork): Promise<b
   }
 }
 
-/** The source with the first key; of several with the same the newest. */
+/** Returns the source with the smallest key. The newest source wins a tie. */
 function nearestOf(sources: readonly Source[]): Source | undefined {
   let nearest: Source | undefined;
   let first: Key | undefined;

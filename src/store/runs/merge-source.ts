@@ -1,6 +1,6 @@
 /**
- * The entries of a run in order, for a merge: leaves are read ahead in large pieces, without
- * holding the event loop and without the page cache.
+ * Reads the entries of a run in order, for a merge. Leaves are read ahead asynchronously in large
+ * chunks, and bypass the page cache.
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -10,7 +10,7 @@ import type { Run } from "./run.ts";
 import type { TreeRoot } from "./run-footer.ts";
 import type { Page } from "./run-page.ts";
 
-/** Bytes read at once. */
+/** The size of the read-ahead buffer. */
 const aheadBytes = 512 * 1024;
 
 type Place = Pick<TreeRoot, "offset" | "pageBytes">;
@@ -26,7 +26,7 @@ export class MergeSource {
   #ahead = Buffer.alloc(0);
   #aheadAt = 0;
 
-  /** At the first entry. */
+  /** Opens the run and moves to its first entry. */
   static async open(disk: Disk, run: Run): Promise<MergeSource> {
     const source = new MergeSource(run, await disk.open(run.path, { mode: "read" }));
     try {
@@ -49,7 +49,7 @@ export class MergeSource {
     return must(this.#page).view(this.#entry);
   }
 
-  /** To the next entry of the page; false when it has no more: await nextPage() then. */
+  /** Moves to the next entry of the page. If it returns false, the caller must await nextPage(). */
   advance(): boolean {
     const page = must(this.#page);
     this.#entry++;

@@ -1,4 +1,7 @@
-/** Files that a tree of runs cannot be opened without: the start and checks say the same. */
+/**
+ * Checks for missing files of a run tree. Startup and verification share them, so that both report
+ * the same errors.
+ */
 import { dirname } from "node:path";
 import { CronosError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
@@ -6,8 +9,8 @@ import { incompleteError } from "../../base/incomplete.ts";
 import type { Disk } from "../../ports/disk.ts";
 
 /**
- * Throws CORRUPTION if the runs in `directory` have no manifest, though the store that they belong
- * to has records up to `appliedIndex`: it was made before anything was written there.
+ * Throws CORRUPTION if `directory` has no manifest although the store has applied records. The
+ * manifest is always created before the first write.
  */
 export async function refuseWithoutManifest(
   disk: Disk,
@@ -19,7 +22,9 @@ export async function refuseWithoutManifest(
   throw incompleteError(`Store in ${dirname(directory)} has no ${manifest}`, manifest);
 }
 
-/** Throws CORRUPTION if there are runs among the `names` in a directory without a manifest. */
+/**
+ * Throws CORRUPTION if `names`, the listing of a directory without a manifest, includes run files.
+ */
 export function refuseLoneRuns(directory: string, names: readonly string[]): void {
   if (!names.some((name) => name.endsWith(".run"))) return;
   throw new CronosError(
@@ -29,7 +34,7 @@ export function refuseLoneRuns(directory: string, names: readonly string[]): voi
   );
 }
 
-/** The error for a run that the manifest names and that is not there. */
+/** Returns the error for a run file that the manifest lists but that does not exist. */
 export function missingRun(directory: string, name: string): CronosError {
   return incompleteError(`Store in ${directory} has no ${name}`, `${directory}/${name}`);
 }

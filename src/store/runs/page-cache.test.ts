@@ -7,7 +7,7 @@ type Pages = PageMap<{ readonly bytes: Buffer }>;
 
 const page = () => ({ bytes: Buffer.alloc(1000) });
 
-test("PageCache stays below its bytes, and keeps what is used", () => {
+test("PageCache stays within its size limit, and keeps recently used pages", () => {
   const cache = new PageCache(20_000);
   const pages: Pages = new Map();
   for (let offset = 0; offset < 100; offset++) {
@@ -21,7 +21,7 @@ test("PageCache stays below its bytes, and keeps what is used", () => {
   assert.ok(pages.size >= 10);
 });
 
-test("PageCache gives up the pages of a run that is gone", () => {
+test("PageCache evicts the pages of a deleted run", () => {
   const cache = new PageCache(20_000);
   const gone: Pages = new Map();
   const pages: Pages = new Map();
@@ -31,7 +31,7 @@ test("PageCache gives up the pages of a run that is gone", () => {
   assert.equal(pages.size, 15);
 });
 
-test("PageCache gives a page to who adds it, also when all others are in use", () => {
+test("PageCache.add() returns the page even if all other pages are in use", () => {
   const cache = new PageCache(5000);
   const pages: Pages = new Map();
   for (let offset = 0; offset < 50; offset++) {

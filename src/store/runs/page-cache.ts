@@ -1,7 +1,7 @@
 /**
- * Pages of runs in memory, bounded by bytes. A clock goes round: a page that was used since the
- * hand passed it stays for another round. Each run finds its pages in its own map, so a hit costs
- * one look-up; the pages of a run that is gone are given up as the hand comes to them.
+ * A size-limited cache of run pages with CLOCK eviction: a page that was used since the hand last
+ * passed it stays for another round. Each run has its own map of pages, so a hit costs one lookup.
+ * The pages of a deleted run are evicted when the hand reaches them.
  */
 import { must } from "../../base/assert.ts";
 
@@ -22,7 +22,7 @@ interface Slot extends CachedPage<Cacheable> {
   readonly pages: PageMap<Cacheable>;
 }
 
-/** What a page costs besides its bytes. */
+/** The memory overhead of a cached page. */
 const overheadBytes = 250;
 
 export class PageCache {
@@ -39,7 +39,7 @@ export class PageCache {
     return this.#bytes;
   }
 
-  /** Keeps a page as long as there is room; that may be not at all, if all others are in use. */
+  /** Adds a page to the cache. It may be evicted at once if all other pages were used recently. */
   add<P extends Cacheable>(pages: PageMap<P>, offset: number, page: P): CachedPage<P> {
     const cached: CachedPage<P> = { page, wasUsed: false };
     pages.set(offset, cached);
@@ -66,7 +66,7 @@ export class PageCache {
     if (slot.pages.get(slot.offset) === slot) slot.pages.delete(slot.offset);
     this.#bytes -= slot.page.bytes.length + overheadBytes;
     const last = must(this.#slots.pop());
-    // The newest page takes the place; the hand goes on, or it would be the next to be evicted.
+    // The newest page fills the free slot. Advance the hand, or that page would be evicted next.
     if (last !== slot) this.#slots[this.#hand++] = last;
   }
 }

@@ -1,12 +1,13 @@
 /**
- * What an entry of an inner page says about a child, as its value of 22 bytes, little-endian:
+ * The pointer from an inner page to a child page. It is stored as the entry's value, in 22
+ * little-endian bytes:
  *
- *   0   6  offset of the page in the file
- *   6   4  bytes of the page
- *   10  6  rows with a value before the child, in the whole run
- *   16  6  tombstones before it
+ *   0   6  offset of the child in the file
+ *   6   4  size of the child in bytes
+ *   10  6  number of rows with a value that precede the child in the run
+ *   16  6  number of tombstones that precede the child in the run
  *
- * The counts tell how many rows a range has by two walks from the root.
+ * With these counts, the rows in a key range can be counted by two descents from the root.
  */
 export const pointerBytes = 22;
 

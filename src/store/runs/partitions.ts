@@ -1,10 +1,10 @@
 /**
- * Partitions: contiguous parts of the keys, each with runs of its own, newest first. The partition
- * of a key is the part it begins with that the rule for it says; keys shorter than that have one
- * each. Immutable: a change makes new ones, readers keep what they have.
+ * A partition is a contiguous range of keys with its own list of runs, newest first. It is
+ * identified by a key prefix whose length a PartitionRule defines. A key shorter than that length
+ * has a partition of its own. Partitions are immutable, so changes do not affect readers.
  *
- * An entry is decided by the newest run that says something about its key: a row, a tombstone, or a
- * deleted range, which hides older runs only.
+ * A key's value comes from the newest run that has a row, a tombstone or a deleted range for it. A
+ * deleted range hides only rows of older runs.
  */
 import { assert } from "../../base/assert.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
@@ -19,27 +19,27 @@ import type { Run } from "./run.ts";
 import { RunCursor } from "./run-cursor.ts";
 import { hashKey } from "./run-filter.ts";
 
-/** Keys with `prefix` are in the partition of their first `bytes` bytes. */
+/** Partitions the keys that start with `prefix` by their first `bytes` bytes. */
 export interface PartitionRule {
   readonly prefix: Key;
   readonly bytes: number;
 }
 
-/** A run in its partition, and what of it the deleted ranges of newer runs hide. */
+/** A run of a partition, with the amount of its data that deleted ranges of newer runs hide. */
 export interface RunEntry {
   readonly run: Run;
-  /** Rows with a value less tombstones. */
+  /** The number of hidden rows with a value, minus the number of hidden tombstones. */
   readonly hiddenRows: number;
   readonly hiddenBytes: number;
 }
 
 export interface Partition {
   readonly prefix: Key;
-  /** Newest first, at least one. */
+  /** The runs, newest first. A stored partition has at least one. */
   readonly entries: readonly RunEntry[];
 }
 
-/** The partition of a key; asserts that there is a rule for it. */
+/** Returns the prefix of the key's partition. Asserts that a rule matches the key. */
 export function partitionOf(rules: readonly PartitionRule[], key: Key): Key {
   for (const rule of rules) {
     if (key.startsWith(rule.prefix)) return key.slice(0, rule.bytes);
@@ -86,7 +86,9 @@ export function hiddenSets(entries: readonly RunEntry[]): HiddenRanges[] {
   return entries.flatMap(({ run }) => run.hidden() ?? []);
 }
 
-/** The run as an entry below deleted ranges of newer runs. */
+/**
+ * Returns the entry for a run, with the counts of its data that the deleted ranges in `sets` hide.
+ */
 export function entryBelow(run: Run, sets: readonly HiddenRanges[]): RunEntry {
   if (sets.length === 0 || run.entryCount === 0) return { run, hiddenRows: 0, hiddenBytes: 0 };
   const { puts, tombstones, firstKey, lastKey } = run.info;
@@ -105,10 +107,10 @@ export function entryBelow(run: Run, sets: readonly HiddenRanges[]): RunEntry {
   return { run, hiddenRows: Math.max(0, rows), hiddenBytes: Math.max(0, bytes) };
 }
 
-/** All partitions at some moment. */
+/** An immutable set of all partitions of a tree. */
 export class Partitions {
   readonly #byPrefix: ReadonlyMap<Key, Partition>;
-  /** Sorted. */
+  /** The prefixes of all partitions, in key order. */
   readonly #prefixes: readonly Key[];
 
   constructor(partitions: Iterable<Partition>) {
@@ -124,7 +126,7 @@ export class Partitions {
     return this.#byPrefix.values();
   }
 
-  /** These with some replaced; one without entries is left out. */
+  /** Returns a copy with the changed partitions replaced. Partitions without runs are removed. */
   with(changed: readonly Partition[]): Partitions {
     const partitions = new Map(this.#byPrefix);
     for (const partition of changed) {
@@ -134,7 +136,7 @@ export class Partitions {
     return new Partitions(partitions.values());
   }
 
-  /** Those that the span has keys of, in order or backwards. */
+  /** Yields the partitions that overlap the span, in key order or in reverse. */
   *within({ start, end }: Span, reverse = false): IterableIterator<Partition> {
     const prefixes = this.#prefixes;
     let first = lowerBound(prefixes, start);
@@ -148,12 +150,12 @@ export class Partitions {
   }
 }
 
-/** The keys of a partition. */
+/** Returns the key range of a partition. */
 export function partitionSpan(prefix: Key): Span {
   return { start: prefix, end: keyAfterPrefix(prefix) };
 }
 
-/** What is in both spans; undefined if nothing is. */
+/** Returns the intersection of two spans, or undefined if it is empty. */
 export function intersection(a: Span, b: Span): Span | undefined {
   const start = a.start > b.start ? a.start : b.start;
   let end = a.end ?? b.end;

@@ -1,10 +1,9 @@
 /**
- * What one write() changes: per touched partition the runs that stay, and one new run on top of
- * them with the rows and the deleted ranges.
+ * Turns the mutations of one write() into at most one new run for each affected partition.
  *
- *   ranges   a partition that is deleted as a whole loses all of its runs; a run all of whose rows
- *            are deleted goes; what is left to hide is written into the new run
- *   rows     streamed into the new run of their partition, one partition after another
+ * Range deletions are handled first. Runs whose rows are all deleted are dropped, which may remove
+ * a whole partition. Ranges that still hide rows of the remaining runs are stored in the new run.
+ * Then the rows are streamed into the new runs, one partition after another.
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -21,10 +20,10 @@ import { RunWriter } from "./run-writer.ts";
 import type { DeletedRange, RunInfo } from "./run-writer.ts";
 import { Slices, turn } from "./slices.ts";
 
-/** Runs that are synced at the same time. */
+/** The maximum number of run files that are synced concurrently. */
 const syncsMax = 4;
 
-/** Runs that appear and disappear. */
+/** The partitions that a commit replaces, and the runs that it adds and removes. */
 export interface TreeChange {
   readonly partitions: readonly Partition[];
   readonly added: readonly Run[];
@@ -35,16 +34,16 @@ export interface BatchOptions {
   readonly files: RunFiles;
   readonly rules: readonly PartitionRule[];
   readonly partitions: Partitions;
-  /** Gives a number for a new run. */
+  /** Returns an unused run id. */
   readonly nextId: () => number;
 }
 
-/** What becomes of a partition. */
+/** The planned changes to one partition. */
 interface PartitionPlan {
   readonly prefix: Key;
-  /** The runs that stay. */
+  /** The existing runs that are kept. */
   readonly entries: readonly RunEntry[];
-  /** What the new run must hide of them. */
+  /** The deleted ranges that the new run must store because they hide rows of the kept runs. */
   readonly ranges: readonly DeletedRange[];
   hasNewRun: boolean;
   /** The new run, once it is durable. */
@@ -63,7 +62,10 @@ export class RunBatch {
     this.#options = options;
   }
 
-  /** Writes the files; durable when it resolves, apart from their names. None if it rejects. */
+  /**
+   * Writes and syncs the run files, but does not sync the directory. On failure it removes the
+   * files.
+   */
   async write(mutations: Iterable<Mutation>): Promise<void> {
     try {
       await this.#writeRuns(mutations);
@@ -121,7 +123,10 @@ export class RunBatch {
     await Promise.all(this.#syncs);
   }
 
-  /** Waits only where a run is begun, or a slice is done. */
+  /**
+   * Adds a row. Returns a promise only if it must open a run, drain a buffer or yield to the event
+   * loop.
+   */
   #put(key: Key, value: Uint8Array | null): Promise<void> | undefined {
     const open = this.#open;
     if (open === undefined || !this.#isIn(open.plan, key)) return this.#putFirst(key, value);
@@ -156,7 +161,7 @@ export class RunBatch {
     return writer;
   }
 
-  /** Leaves the open run to be finished in the background. */
+  /** Starts finishing the open run in the background. */
   async #finishRun(): Promise<void> {
     const open = this.#open;
     if (open === undefined) return;
@@ -164,7 +169,7 @@ export class RunBatch {
     const finished = open.writer.finish(open.plan.ranges).then((info) => {
       open.plan.run = info;
     });
-    // Its failure is thrown by the await of the whole.
+    // Prevent an unhandled rejection. The error is thrown later, when `#syncs` is awaited.
     finished.catch(() => undefined);
     this.#syncs.push(finished);
     if (this.#syncs.length >= syncsMax) await must(this.#syncs.shift());
@@ -190,7 +195,7 @@ export class RunBatch {
   }
 }
 
-/** What the deleted spans leave of a partition. */
+/** Plans which runs of a partition survive the deleted spans, and which ranges must be stored. */
 function planRanges(
   { prefix, entries }: Partition,
   deleted: readonly Span[],
@@ -210,14 +215,18 @@ function planRanges(
   };
 }
 
-/** Without runs of which nothing can be seen; one that hides older ones stays while they do. */
+/**
+ * Drops the runs whose rows are all deleted. A run with deleted ranges is kept while older runs
+ * remain.
+ */
 function withoutCovered(entries: readonly RunEntry[], deleted: readonly Span[]): RunEntry[] {
   const left: RunEntry[] = [];
   for (const entry of entries.toReversed()) {
     const { run } = entry;
     const isNeeded = left.length > 0 && run.info.rangeCount > 0;
     const hasRows = run.entryCount > 0 && !deleted.some((span) => covers(span, run));
-    // Tombstones of a covered run are for rows that are covered as well.
+    // The tombstones of a covered run can be dropped, because the rows that they hide are covered
+    // too.
     if (isNeeded || hasRows) left.push(entry);
   }
   return left.toReversed();

@@ -1,7 +1,7 @@
 /**
- * A scan of one run in either direction. The way from the root to the leaf is kept, so that the
- * next leaf costs one page. The first leaves go through the page cache, later ones past it: a long
- * scan shall not take the place of what is looked up often.
+ * Scans one run in either direction. The cursor keeps the path from the root to the leaf, so moving
+ * to the next leaf usually reads one page. Only the first leaves go through the page cache, so that
+ * a long scan does not evict frequently used pages.
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -11,14 +11,14 @@ import { decodePointer } from "./page-pointer.ts";
 import type { Run } from "./run.ts";
 import type { Page } from "./run-page.ts";
 
-/** Leaves of a scan that are put into the cache. */
+/** The number of leaves that one scan adds to the cache. */
 const cachedLeaves = 2;
 
 export class RunCursor implements EntrySource {
   key: Key | undefined = undefined;
   readonly #run: Run;
   readonly #reverse: boolean;
-  /** From the root down; the last one is the leaf. */
+  /** The inner pages on the path to the current leaf, starting at the root. */
   readonly #pages: Page[] = [];
   readonly #entries: number[] = [];
   #leaf: Page | undefined = undefined;
@@ -59,9 +59,12 @@ export class RunCursor implements EntrySource {
     this.key = undefined;
   }
 
-  /** Goes on to the next leaf if this one is at its end, and takes the key if it is in the span. */
+  /**
+   * Moves to the next leaf if the current one is exhausted, and loads the key if it is within the
+   * span.
+   */
   #settle(): void {
-    // A leaf without rows is what repair leaves of a damaged one.
+    // A leaf can be empty, because a repair clears damaged leaves.
     while (this.#entry < 0 || this.#entry >= must(this.#leaf).count) {
       if (!this.#nextLeaf()) return this.close();
     }
@@ -71,7 +74,7 @@ export class RunCursor implements EntrySource {
     this.key = key;
   }
 
-  /** To the leaf that may hold `bound`, or the last one. */
+  /** Descends to the leaf in which `bound` belongs, or to the last leaf if it is undefined. */
   #descend(bound: Key | undefined): void {
     const { offset, pageBytes, depth } = this.#run.root;
     let page = depth === 0 ? this.#readLeaf(offset, pageBytes) : this.#run.page(offset, pageBytes);
@@ -106,7 +109,7 @@ export class RunCursor implements EntrySource {
     return true;
   }
 
-  /** The page below the entry of `level`. */
+  /** Reads the child page of the current entry at `level`. */
   #child(level: number): Page {
     const parent = must(this.#pages[level]);
     const at = parent.valueStart(must(this.#entries[level]));

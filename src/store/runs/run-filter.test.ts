@@ -11,7 +11,7 @@ import {
   isFilterPageSound,
 } from "./run-filter.ts";
 
-/** Asks a filter of the keys as a run does, through its pages. */
+/** Builds a filter for the keys, and queries it through its encoded pages as a run does. */
 function filterOf(keys: readonly string[]): (key: string) => boolean {
   const builder = new FilterBuilder();
   for (const key of keys) builder.add(key);
@@ -44,7 +44,7 @@ test("A filter holds every key of its run, and few others", () => {
   }
 });
 
-test("isFilterPageSound() finds a flipped bit and a page at another place", () => {
+test("isFilterPageSound() detects a flipped bit and a page at the wrong offset", () => {
   const page = encodeFilterPage(new Uint8Array(640).fill(5), 0, 4096);
   assert.ok(isFilterPageSound(page, 4096));
   assert.ok(!isFilterPageSound(page, 0));

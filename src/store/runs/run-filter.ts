@@ -1,9 +1,9 @@
 /**
- * Which keys are surely not in a run: a blocked Bloom filter, so that get() of an absent key reads
- * no page of the run's tree. A key has one block of 64 bytes and some bits in it; blocks are stored
- * in pages of 63, each with a checksum, and read as they are needed.
+ * A blocked Bloom filter over the keys of a run, so that looking up an absent key rarely reads the
+ * run's tree. Each key sets a few bits in one 64-byte block. Blocks are stored in checksummed pages
+ * of 63 blocks, which are read on demand.
  *
- * About 10 bits a key: 1 to 2 of 100 absent keys are looked for in vain.
+ * The filter uses about 10 bits per key, which gives 1 to 2% false positives.
  */
 import { crc32 } from "node:zlib";
 import type { Key } from "../../base/key.ts";
@@ -16,22 +16,24 @@ const bitsSet = 6;
 const blocksPerPage = 63;
 const checksumBytes = 4;
 
-/** A page of the filter: full ones have this many bytes. */
+/** The size of a full filter page. */
 const filterPageBytes = blocksPerPage * blockBytes + checksumBytes;
 
-/** A hash of 32 bits, also of keys that differ in one byte only. */
+/** Returns a 32-bit hash that is well distributed even for keys that differ in one byte. */
 export function hashKey(key: Key): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
   return mixBits(hash);
 }
 
-/** The block of a key. */
+/** Returns the index of the filter block for a key's hash. */
 export function filterBlock(hash: number, blocks: number): number {
   return Math.floor((hash * blocks) / 0x100000000);
 }
 
-/** Where in the file the page with the block is, given where the filter begins. */
+/**
+ * Returns the file location of the page that contains `block`. `offset` is the start of the filter.
+ */
 export function filterPage(
   block: number,
   { offset, blocks }: { readonly offset: number; readonly blocks: number },
@@ -46,9 +48,11 @@ export function filterPage(
   };
 }
 
-/** Whether the key of this hash may be in the run, by its block in a page of the filter. */
+/**
+ * Returns whether the run may contain the key with this hash, according to the block at `blockAt`.
+ */
 export function blockMayHold(page: Uint8Array, blockAt: number, hash: number): boolean {
-  // Other bits than those that chose the block.
+  // Rehash, so that the bit positions are independent of the choice of block.
   let bits = mixBits(hash ^ 0x9e3779b9);
   for (let i = 0; i < bitsSet; i++) {
     const bit = bits % blockBits;
@@ -58,16 +62,16 @@ export function blockMayHold(page: Uint8Array, blockAt: number, hash: number): b
   return true;
 }
 
-/** Whether the page of a filter is as it was written. */
+/** Returns whether the checksum of a filter page matches. */
 export function isFilterPageSound(page: Buffer, fileOffset: number): boolean {
   const end = page.length - checksumBytes;
   return crc32(page.subarray(0, end), fileOffset >>> 0) === page.readUInt32LE(end);
 }
 
-/** Hashes that wait for the number of keys to be known, in arrays of this length. */
+/** Hashes are collected in arrays of this length until the number of keys is known. */
 const hashesPerArray = 16 * 1024;
 
-/** Gathers the hashes of a run's keys and makes the filter. */
+/** Collects the hashes of a run's keys and builds its Bloom filter. */
 export class FilterBuilder {
   readonly #full: Uint32Array[] = [];
   #last = new Uint32Array(hashesPerArray);
@@ -88,7 +92,10 @@ export class FilterBuilder {
     return Math.ceil((keys * bitsPerKey) / blockBits);
   }
 
-  /** The filter's bits, without checksums. Takes about 15 ns a key. */
+  /**
+   * Sets the filter's bits, at about 15 ns per key. It yields the same array after each batch so
+   * that the caller can pause.
+   */
   *fill(): IterableIterator<Uint8Array> {
     const { blocks } = this;
     const bits = new Uint8Array(blocks * blockBytes);
@@ -99,7 +106,7 @@ export class FilterBuilder {
   }
 }
 
-/** The page of the filter that holds the blocks from `first` on, for `fileOffset` in the file. */
+/** Encodes the filter page that starts with block `first` and will be stored at `fileOffset`. */
 export function encodeFilterPage(bits: Uint8Array, first: number, fileOffset: number): Buffer {
   const content = bits.subarray(first * blockBytes, (first + blocksPerPage) * blockBytes);
   const page = Buffer.allocUnsafe(content.length + checksumBytes);
@@ -108,7 +115,7 @@ export function encodeFilterPage(bits: Uint8Array, first: number, fileOffset: nu
   return page;
 }
 
-/** First blocks of the pages of a filter. */
+/** Returns the index of the first block of each filter page. */
 export function filterPageStarts(blocks: number): number[] {
   return Array.from({ length: Math.ceil(blocks / blocksPerPage) }, (_, n) => n * blocksPerPage);
 }

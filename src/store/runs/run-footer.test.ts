@@ -13,11 +13,11 @@ const footer = {
   filterBlocks: 9,
 };
 
-test("decodeFooter() gives back what was encoded", () => {
+test("decodeFooter() returns what was encoded", () => {
   assert.deepEqual(decodeFooter(encodeFooter(footer)), footer);
 });
 
-test("decodeFooter() says what is wrong with damaged bytes", () => {
+test("decodeFooter() describes the problem with damaged bytes", () => {
   const bytes = encodeFooter(footer);
   assert.match(String(decodeFooter(bytes.subarray(1))), /footer is missing/);
   for (let at = 0; at < bytes.length; at++) {

@@ -1,20 +1,20 @@
 /**
- * The end of a run file: where the trees in it begin, and how much is in it.
+ * The footer of a run file locates the file's trees and filter, and counts its contents.
  *
  *   0    8   magic "CRONRUN\n"
  *   8    4   format version
- *   12   6   number of the run, which is in the file's name as well
+ *   12   6   id of the run, which is also in the file's name
  *   18  11   root of the rows
  *   29  11   root of the deleted ranges
- *   40   6   rows with a value
- *   46   6   tombstones
- *   52   6   deleted ranges
- *   58   6   filter: offset of its first page
- *   64   6   filter: blocks, 0 for none
- *   70   4   crc32 of all before
+ *   40   6   number of rows with a value
+ *   46   6   number of tombstones
+ *   52   6   number of deleted ranges
+ *   58   6   offset of the filter's first page
+ *   64   6   number of filter blocks, 0 if there is no filter
+ *   70   4   crc32 of all preceding bytes
  *
- * A root is the page's offset (6), its length (4) and the levels of inner pages (1); all zeros for
- * a tree without entries. Numbers are little-endian.
+ * A root consists of the page's offset (6), its length (4) and the levels of inner pages (1). It is
+ * all zeros for an empty tree. Numbers are little-endian.
  */
 import { crc32 } from "node:zlib";
 
@@ -23,11 +23,11 @@ const formatVersion = 1;
 const checksumAt = 70;
 export const footerBytes = 74;
 
-/** Where a tree begins; `pageBytes` 0 for one without entries. */
+/** The location of a tree's root page. `pageBytes` is 0 for an empty tree. */
 export interface TreeRoot {
   readonly offset: number;
   readonly pageBytes: number;
-  /** Levels of inner pages above the leaves. */
+  /** The number of levels of inner pages above the leaves. */
   readonly depth: number;
 }
 
@@ -60,7 +60,7 @@ export function encodeFooter(footer: RunFooter): Buffer {
   return bytes;
 }
 
-/** What is wrong with the bytes, or what they say. */
+/** Returns the decoded footer, or a description of the problem if the bytes are invalid. */
 export function decodeFooter(bytes: Buffer): RunFooter | string {
   if (bytes.length !== footerBytes) return "its footer is missing";
   if (!bytes.subarray(0, magic.length).equals(magic)) return "it has no valid footer";

@@ -1,11 +1,11 @@
 /**
- * Merges runs in the background, one merge after another, beside writes and reads:
+ * Merges runs in the background, one merge at a time, concurrently with reads and writes:
  *
- *   idle ── consider(): something is to be merged ──> merging ── nothing is any more ──> idle
+ *   idle ── consider() finds work ──> merging ── no work is left ──> idle
  *
- * A merge reads the version it was planned on, and is committed between two writes. If a write took
- * one of its runs out of the tree in the meantime, its result is thrown away. One that failed is
- * tried again when its partition is written to, or the tree is opened, again.
+ * A merge reads the version of the tree for which it was planned, and commits between two writes.
+ * If a write has removed one of its input runs in the meantime, the result is discarded. A failed
+ * merge is retried when its partition is next written or the tree is reopened.
  */
 import type { Key } from "../../base/key.ts";
 import { mergeRuns } from "./merge-runs.ts";
@@ -24,7 +24,10 @@ export interface RunMergerOptions {
   readonly files: RunFiles;
   readonly versions: Versions;
   readonly nextId: () => number;
-  /** Makes the change that `plan` gives between two writes; none if it gives none. */
+  /**
+   * Calls `plan` between two writes and commits its change, if any. Resolves with whether it
+   * committed.
+   */
   readonly commit: (plan: () => TreeChange | undefined) => Promise<boolean>;
   readonly onError: (error: unknown) => void;
 }
@@ -39,7 +42,7 @@ export class RunMerger {
     this.#options = options;
   }
 
-  /** Looks at the partitions that were changed. */
+  /** Schedules a merge for each of the given partitions that needs one. */
   consider(partitions: Iterable<Partition>): void {
     for (const { prefix, entries } of partitions) {
       if (entries.length > 0 && pickMerge(entries) !== undefined) this.#waiting.add(prefix);
@@ -52,7 +55,7 @@ export class RunMerger {
     while (this.#running !== undefined) await this.#running;
   }
 
-  /** Resolves when the merge that is running has stopped. */
+  /** Cancels the running merge and waits until it has stopped. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.idle();
@@ -100,7 +103,10 @@ export class RunMerger {
     }
   }
 
-  /** Undefined if it was cancelled; the file is gone then, and where it fails. */
+  /**
+   * Runs a merge, and returns undefined if it was cancelled. A cancelled or failed merge leaves no
+   * file.
+   */
   async #merge(input: MergeInput, id: number): Promise<RunInfo | undefined> {
     const { files } = this.#options;
     let info: RunInfo | undefined;
@@ -112,7 +118,10 @@ export class RunMerger {
     }
   }
 
-  /** Tells whether the file is part of the tree now. */
+  /**
+   * Replaces the input runs with the merged run. Returns whether the new file is now part of the
+   * tree.
+   */
   async #commit(partition: Partition, plan: MergePlan, info: RunInfo): Promise<boolean> {
     const { versions, files, commit } = this.#options;
     const { prefix } = partition;
@@ -136,12 +145,18 @@ export class RunMerger {
   }
 }
 
-/** What cannot be removed now is removed when the tree is opened again. */
+/**
+ * Removes a run file. Errors are ignored, because leftover files are removed when the tree is
+ * reopened.
+ */
 async function removeFile(files: RunFiles, id: number): Promise<void> {
   await files.disk.remove(files.path(id)).catch(() => undefined);
 }
 
-/** Where the merged runs are in the list, one behind the other; -1 if they are not any more. */
+/**
+ * Returns the index at which the merged runs appear consecutively in `current`, or -1 if they no
+ * longer do.
+ */
 function placeOf(merged: readonly RunEntry[], current: readonly RunEntry[]): number {
   const at = current.findIndex(({ run }) => run === merged[0]?.run);
   return merged.every(({ run }, n) => current[at + n]?.run === run) ? at : -1;

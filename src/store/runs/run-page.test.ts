@@ -23,7 +23,7 @@ const someEntries = fc
   })
   .map((entries) => entries.sort(([a], [b]) => (a < b ? -1 : 1)));
 
-test("Page gives back what was added, and finds every key's place", () => {
+test("Page returns what was added, and finds the position of every key", () => {
   fc.assert(
     fc.property(someEntries, fc.array(aKey), (entries, others) => {
       const page = pageOf(entries);
@@ -48,7 +48,7 @@ test("Page gives back what was added, and finds every key's place", () => {
   );
 });
 
-test("Page.parse() finds every flipped bit, and a page at another place", () => {
+test("Page.parse() detects every flipped bit, and a page at the wrong offset", () => {
   const builder = new PageBuilder();
   for (const key of ["aa", "ab", "b"]) builder.add(key, Buffer.from(`value of ${key}`));
   const bytes = Buffer.from(builder.finish(8192));
@@ -62,7 +62,7 @@ test("Page.parse() finds every flipped bit, and a page at another place", () => 
   }
 });
 
-test("PageBuilder is full at its target, takes any value, and begins anew", () => {
+test("PageBuilder is full at its target size, accepts any value, and can be reused", () => {
   const builder = new PageBuilder();
   builder.add("large", Buffer.alloc(1_000_000, 7));
   assert.ok(builder.isFull);

@@ -1,17 +1,18 @@
 /**
- * A page of a run file: sorted entries, each a key with a value or a tombstone.
+ * A page of a run file holds sorted entries, each a key with a value or a tombstone.
  *
- *   entries     shared, suffix length, value code (varints), suffix, value
+ *   entries     shared length, suffix length, value code (varints), suffix, value
  *   offsets     u16 for each entry: where it starts
  *   count       u16
- *   checksum    u32: crc32 of all before, begun with the page's offset in the file
+ *   checksum    u32: crc32 of all preceding bytes, seeded with the page's offset in the file
  *
- * All numbers are little-endian. Each 16 entries are a group: its first one, the leader, has its
- * whole key as suffix; the others say how many bytes they share with the leader. So any entry can
- * be read by its number, and a search compares whole keys of leaders only. Value code 0 is a
- * tombstone, n + 1 a value of n bytes.
+ * All numbers are little-endian. Keys are prefix-compressed in groups of 16. The first entry of a
+ * group, its leader, stores the whole key. The other entries store how many bytes they share with
+ * the leader, and the remaining suffix. So any entry can be read by its index, and the binary
+ * search compares only leaders. Value code 0 is a tombstone, and n + 1 is a value of n bytes.
  *
- * Invariant: an entry starts below entryStartMax, since a page is full before it gets there.
+ * Invariant: every entry starts below entryStartMax, because a page is full well before that
+ * offset.
  */
 import { crc32 } from "node:zlib";
 import { assert } from "../../base/assert.ts";
@@ -19,21 +20,21 @@ import { sharedBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { varintSize, writeVarint } from "../../base/protobuf.ts";
 
-/** Entries whose keys share bytes with the same leader. */
+/** The number of entries in a prefix-compression group. */
 const groupEntries = 16;
-/** A page with so many bytes of entries is full. */
+/** A page is full when its entries reach this size. */
 export const pageBytesTarget = 8 * 1024;
-/** Offsets are u16. */
+/** The highest offset at which an entry can start, since offsets are u16. */
 const entryStartMax = 0xffff;
 const offsetBytes = 2;
-/** count and checksum. */
+/** The size of the entry count and the checksum at the end of a page. */
 const trailerBytes = 6;
-/** Up to this length a loop is faster than a call that leaves JavaScript. */
+/** Up to this length, a JavaScript loop is faster than a native call. */
 const loopBytesMax = 40;
-/** A value that is at least so large a part of its page is handed out without a copy. */
+/** A value that fills at least 1/viewedPart of its page is returned as a view instead of a copy. */
 const viewedPart = 4;
 
-/** Makes one page after another. */
+/** Builds pages one after another in a reused buffer. */
 export class PageBuilder {
   #bytes = Buffer.allocUnsafeSlow(4 * pageBytesTarget);
   #length = 0;
@@ -68,7 +69,7 @@ export class PageBuilder {
     this.#length = at + valueBytes;
   }
 
-  /** The finished page, valid until the next call; the builder begins anew. */
+  /** Returns the finished page, which is valid until the next call, and resets the builder. */
   finish(fileOffset: number): Buffer {
     this.#reserve(this.#starts.length * offsetBytes + trailerBytes);
     const bytes = this.#bytes;
@@ -90,7 +91,7 @@ export class PageBuilder {
   }
 }
 
-/** The bytes of the key that is being put together. */
+/** A scratch buffer for assembling a key from its shared prefix and its suffix. */
 const keyScratch = Buffer.alloc(entryStartMax);
 
 /** A page that was read and checked. Its bytes never change. */
@@ -98,13 +99,13 @@ export class Page {
   readonly bytes: Buffer;
   readonly count: number;
   readonly #offsetsAt: number;
-  // The entry that #enter() was called for last.
+  // These four fields describe the current entry, which #enter() has decoded.
   #shared = 0;
   #suffixAt = 0;
   #suffixBytes = 0;
   #valueCode = 0;
 
-  /** Undefined if the checksum does not match. */
+  /** Returns the page, or undefined if its checksum does not match. */
   static parse(bytes: Buffer, fileOffset: number): Page | undefined {
     const end = bytes.length - 4;
     if (end < trailerBytes - 4) return undefined;
@@ -119,11 +120,12 @@ export class Page {
     this.#offsetsAt = countAt - this.count * offsetBytes;
   }
 
-  /** Number of the first entry whose key is `target` or after it; `count` if none is. */
+  /** Returns the index of the first entry whose key is >= `target`, or `count` if there is none. */
   find(target: Key): number {
     let low = 0;
     let high = Math.ceil(this.count / groupEntries);
-    // All leaders in between share with the target what both of the bounds share with it.
+    // A prefix that both search bounds share with the target is shared by all keys between them,
+    // and can be skipped.
     let lowCommon = 0;
     let highCommon = 0;
     while (low < high) {
@@ -141,7 +143,7 @@ export class Page {
     return low === 0 ? 0 : this.#findInGroup(low - 1, target, lowCommon);
   }
 
-  /** Number of the last entry whose key is `target` or before it; -1 if none is. */
+  /** Returns the index of the last entry whose key is <= `target`, or -1 if there is none. */
   floor(target: Key): number {
     const at = this.find(target);
     return at < this.count && this.isAt(at, target) ? at : at - 1;
@@ -176,7 +178,7 @@ export class Page {
     return keyScratch.toString("latin1", 0, shared + suffixBytes);
   }
 
-  /** The value, null for a tombstone. Valid for as long as it is kept. */
+  /** Returns the value, which the caller may keep, or null for a tombstone. */
   value(entry: number): Buffer | null {
     this.#enter(entry);
     if (this.#valueCode === 0) return null;
@@ -190,7 +192,10 @@ export class Page {
     return copy;
   }
 
-  /** The value's bytes inside the page: not to be kept. Null for a tombstone. */
+  /**
+   * Returns a view of the value inside the page, or null for a tombstone. The caller must not keep
+   * it.
+   */
   view(entry: number): Buffer | null {
     this.#enter(entry);
     if (this.#valueCode === 0) return null;
@@ -203,26 +208,33 @@ export class Page {
     return this.#valueCode === 0;
   }
 
-  /** Where the value of an entry that has one starts in `bytes`. */
+  /** Returns the offset of an entry's value in `bytes`. The entry must not be a tombstone. */
   valueStart(entry: number): number {
     this.#enter(entry);
     return this.#suffixAt + this.#suffixBytes;
   }
 
-  /** The leader, before `target`, shares `common` bytes with it: only those behind decide. */
+  /**
+   * Searches a group whose leader sorts before `target` and shares its first `common` bytes with
+   * it.
+   */
   #findInGroup(group: number, target: Key, common: number): number {
     const first = group * groupEntries;
     const end = Math.min(this.count, first + groupEntries);
     for (let entry = first + 1; entry < end; entry++) {
       this.#enter(entry);
-      // Shares more with the leader than the target does: before the target, as the leader is.
+      // This entry matches the leader at the byte where the target differs, so it also sorts before
+      // the target.
       if (this.#shared > common) continue;
       if (this.#shared < common || this.#compareSuffix(target, common) >= 0) return entry;
     }
     return end;
   }
 
-  /** Bytes that the entered leader's key and the target begin with; `known` of them are known. */
+  /**
+   * Returns the length of the common prefix of `target` and the current entry, a leader. The first
+   * `known` bytes are assumed to match.
+   */
   #sharedWith(target: Key, known: number): number {
     const { bytes } = this;
     const at = this.#suffixAt;
@@ -232,14 +244,17 @@ export class Page {
     return common;
   }
 
-  /** Whether the entered leader, which shares `common` bytes with the target, is before it. */
+  /**
+   * Returns whether the current entry, a leader that shares `common` bytes with `target`, sorts
+   * before it.
+   */
   #isBefore(target: Key, common: number): boolean {
     if (common === target.length) return false;
     if (common === this.#suffixBytes) return true;
     return (this.bytes[this.#suffixAt + common] as number) < target.charCodeAt(common);
   }
 
-  /** Compares the entered suffix with the target from `from` on. */
+  /** Compares the current entry's suffix with the part of `target` that starts at `from`. */
   #compareSuffix(target: Key, from: number): number {
     const { bytes } = this;
     const at = this.#suffixAt;

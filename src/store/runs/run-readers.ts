@@ -1,6 +1,6 @@
 /**
- * The open files of runs, at most so many: the one that was opened first is closed for the next.
- * A tree with thousands of runs has thousands of files, of which few are read at a time.
+ * Keeps a limited number of run files open, and closes the least recently used file when it needs
+ * another. A tree can have thousands of files, of which only a few are read at a time.
  */
 import type { Disk, FileReader } from "../../ports/disk.ts";
 
@@ -9,7 +9,7 @@ export const openFilesMax = 128;
 export class RunReaders {
   readonly #disk: Disk;
   readonly #filesMax: number;
-  /** By path, the one that was used least recently first. */
+  /** The open files by path, least recently used first. */
   readonly #open = new Map<string, FileReader>();
 
   constructor(disk: Disk, filesMax = openFilesMax) {
@@ -21,7 +21,7 @@ export class RunReaders {
     return this.#reader(path).read(into, position);
   }
 
-  /** The file is gone, or about to go. */
+  /** Closes a file that was deleted or is about to be. */
   close(path: string): void {
     this.#open.get(path)?.close();
     this.#open.delete(path);

@@ -1,4 +1,7 @@
-/** Runs on a disk that loses power, against a plain map: what is there before or after a write. */
+/**
+ * Compares a run tree with a plain map on a disk that loses power. An interrupted write must be
+ * applied completely or not at all.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";

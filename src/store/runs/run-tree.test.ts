@@ -16,7 +16,7 @@ function put(key: Key, value: string): Mutation {
   return { kind: "put", key, value: Buffer.from(value) };
 }
 
-/** Rows of the windows "w00", "w01" … */
+/** Generates rows for the windows "w00", "w01" and so on. */
 function windowRows(windows: number, rowsEach: number): Mutation[] {
   return Array.from({ length: windows * rowsEach }, (_, n) => {
     const window = String(Math.floor(n / rowsEach)).padStart(2, "0");
@@ -96,7 +96,7 @@ test("RunTree.write() that fails leaves the tree as it was, and can be repeated"
   await again.close();
 });
 
-test("RunTree gives the space of half its rows back, deleted by key or by range", async () => {
+test("RunTree reclaims the space when half its rows are deleted, by key or by range", async () => {
   const rows = windowRows(3, 2000);
   const byKey = rows.flatMap(({ kind, ...row }, n): Mutation[] => {
     return n % 2 === 0 && kind === "put" && "key" in row ? [{ kind: "delete", key: row.key }] : [];
@@ -147,7 +147,7 @@ test("RunTree: a merge leaves the files of a snapshot alone until its release", 
   await store.close();
 });
 
-test("RunTree: a merge that fails is told of, and loses nothing", async () => {
+test("RunTree: a failed merge is reported, and loses nothing", async () => {
   const disk = new SimulatedDisk(new SeededRandom(3));
   const errors: unknown[] = [];
   const onMergeError = (error: unknown) => errors.push(error);
@@ -182,7 +182,7 @@ test("openRunTree() after a kill, then a power loss, finds one of the states", a
   }
 });
 
-test("openRunTree() makes its manifest anew before it removes runs of another", async (context) => {
+test("openRunTree() rewrites the manifest before it removes runs of an earlier manifest", async (context) => {
   const [store, disk] = await tree();
   await store.write(windowRows(1, 10), logIndex(1));
   disk.failNext("syncDirectory", "EIO");

@@ -1,17 +1,17 @@
 /**
- * The base tree in run files: immutable sorted files, a few for each partition of the keys. What is
- * deleted gives its disk space back: a partition that is deleted as a whole by the removal of its
- * files, anything else by the next merge.
+ * A base tree stored in runs, which are immutable sorted files. Each partition of the key space has
+ * a few runs. Deleting data frees disk space: the files of a fully deleted partition are removed at
+ * once, and other deleted rows are dropped by the next merge.
  *
- * write() makes one run for each partition that it touches, syncs them and replaces the manifest.
- * That is the commit: a crash leaves the state before or after it. Files that no manifest names are
- * removed when the tree is opened.
+ * write() creates one run for each affected partition, syncs the runs, and commits by replacing the
+ * manifest. A crash leaves the state from either before or after the write. Files that the manifest
+ * does not list are removed when the tree is opened.
  *
- *   new file ── manifest names it ──> in the tree ── a later one does not ──> retired
- *      └── crash: removed at open                       └── nobody reads it ──> removed
+ *   new file ── a manifest lists it ──> in the tree ── a later one does not ──> retired
+ *      └── crash: removed at open                        └── no readers are left ──> removed
  *
- * Changes come one after another (#exclusive). A failed commit leaves open which of the two
- * manifests a crash would find, so the files of both stay until a later commit is durable.
+ * Changes are serialized by #exclusive(). After a failed commit, a crash could leave either
+ * manifest, so the files of both are kept until a later commit is durable.
  */
 import { assert } from "../../base/assert.ts";
 import { logIndex } from "../../base/ids.ts";
@@ -49,20 +49,22 @@ import { RunMerger } from "./run-merger.ts";
 import { Versions } from "./versions.ts";
 import type { Version } from "./versions.ts";
 
-/** With more runs in a partition, write() waits for merges: they are to keep up. */
+/** If a partition has more runs than this, write() waits for merges to catch up. */
 const runsMax = 40;
 
 export interface RunTreeOptions {
-  /** Which keys there may be, and how they are divided. */
+  /** The allowed key prefixes, and how their keys are partitioned. */
   readonly rules: readonly PartitionRule[];
-  /** Memory for pages. */
+  /** The size of the page cache. */
   readonly cacheBytes?: number;
-  /** Told why a merge failed. It is tried again; nothing is lost but space. */
+  /** Called when a merge fails. No data is lost, and the merge is retried later. */
   readonly onMergeError?: (error: unknown) => void;
   readonly nameDamage?: NameDamage | undefined;
 }
 
-/** Opens the tree in `directory`, which is made if need be and must be locked by the caller. */
+/**
+ * Opens the tree in `directory`, which is created if necessary and must be locked by the caller.
+ */
 export async function openRunTree(
   disk: Disk,
   directory: string,
@@ -71,8 +73,8 @@ export async function openRunTree(
   await disk.makeDirectory(directory);
   const files = new RunFiles(disk, directory, options.cacheBytes);
   files.nameDamage = options.nameDamage;
-  // A process killed in a commit may have left a manifest whose name is not durable yet: what is
-  // read now must be what a power loss leaves, before files of the one before are removed.
+  // A process that was killed during a commit may have renamed the manifest without syncing the
+  // directory. The rename must be durable before files of the previous manifest are removed.
   await disk.syncDirectory(directory);
   const names = await disk.list(directory);
   let manifest = await loadManifest(files);
@@ -92,7 +94,7 @@ export class RunTree implements BaseTree {
   #appliedIndex: LogIndex;
   #nextId: number;
   readonly #merger: RunMerger;
-  /** Files of commits that failed, removed behind the next one that does not. */
+  /** The files of failed commits, which are removed after the next successful commit. */
   #leftFiles: string[] = [];
   #changing: Promise<void> = Promise.resolve();
   #isWriting = false;
@@ -158,7 +160,7 @@ export class RunTree implements BaseTree {
     });
   }
 
-  /** Rows that were written over are counted more than once until they are merged. */
+  /** Overwritten rows are counted more than once until they are merged. */
   stats(): BaseTreeStats {
     let bytesOnDisk = this.#versions.retiredBytes;
     let bytesUsed = 0;
@@ -174,7 +176,7 @@ export class RunTree implements BaseTree {
     return { bytesOnDisk, bytesUsed, bytesReusable: 0, rows: Math.max(0, rows) };
   }
 
-  /** Snapshots that are still held must not be read any more. */
+  /** Closes the tree. Snapshots that are still open must not be read afterwards. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -213,7 +215,7 @@ export class RunTree implements BaseTree {
     return change;
   }
 
-  /** Commits what the plan gives, if anything; tells whether it did. */
+  /** Commits the change that `plan` returns, if any, and returns whether there was one. */
   async #commitMerge(plan: () => TreeChange | undefined): Promise<boolean> {
     const change = await this.#exclusive(async () => {
       const planned = plan();
@@ -224,7 +226,7 @@ export class RunTree implements BaseTree {
     return change !== undefined;
   }
 
-  /** Makes the change durable and seen. To be called in #exclusive(). */
+  /** Makes the change durable and visible to readers. Call this only inside #exclusive(). */
   async #commit(change: TreeChange, appliedIndex: LogIndex): Promise<void> {
     const { disk, directory } = this.#files;
     const partitions = this.#versions.newest.partitions.with(change.partitions);
@@ -304,20 +306,20 @@ function* partsOf(version: Version, span: Span, options: RangeOptions): Iterable
   }
 }
 
-/** Names of the runs that the manifest in `directory` names. */
+/** Returns the names of the run files that the manifest in `directory` lists. */
 export async function runNames(disk: Disk, directory: string): Promise<string[]> {
   return [...((await readRunList(disk, directory))?.names ?? [])];
 }
 
 export interface RunList {
-  /** Of the files. */
+  /** The names of the run files. */
   readonly names: ReadonlySet<string>;
   readonly appliedIndex: LogIndex;
-  /** The manifest itself. */
+  /** The raw contents of the manifest file. */
   readonly bytes: Buffer;
 }
 
-/** What the manifest in `directory` says; undefined if there is none. */
+/** Reads the manifest in `directory`. Returns undefined if there is none. */
 export async function readRunList(disk: Disk, directory: string): Promise<RunList | undefined> {
   const read = await readManifest(new RunFiles(disk, directory));
   if (read === undefined) return undefined;
@@ -333,7 +335,7 @@ function namesOf({ partitions }: Manifest): Set<string> {
   return names;
 }
 
-/** Removes files that the manifest does not name; throws CORRUPTION when it names missing ones. */
+/** Removes files that the manifest does not list. Throws CORRUPTION if a listed file is missing. */
 async function compareNames(
   files: RunFiles,
   names: readonly string[],
@@ -346,12 +348,12 @@ async function compareNames(
   if (missing !== undefined) throw missingRun(directory, missing);
   const left = names.filter((name) => !known.has(name) && !isManifestName(name));
   const leftRuns = left.filter((name) => name.endsWith(".run"));
-  // Manifests that replaced none.
+  // Remove temporary manifests that were never renamed.
   for (const name of left) if (!leftRuns.includes(name)) await disk.remove(`${directory}/${name}`);
   if (leftRuns.length === 0) return;
-  // The process before may have ended because the name of this manifest could not be synced. Such a
-  // name stays seen, but no later sync covers it, and a power loss brings back the manifest before,
-  // which needs those files. So this one is made anew.
+  // The previous process may have exited because the directory sync for this manifest failed. The
+  // rename then stays visible, but no later sync makes it durable, so a power loss would bring back
+  // the older manifest, which needs these files. Writing the manifest again prevents that.
   await saveManifest(files, manifest, 0);
   for (const name of leftRuns) await disk.remove(`${directory}/${name}`);
 }

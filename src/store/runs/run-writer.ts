@@ -1,15 +1,16 @@
 /**
- * Writes a run file. Rows come in the order of keys; the file grows from the front:
+ * Writes a run file sequentially from rows in key order. The file consists of:
  *
- *   pages of the rows' tree: leaves, and each inner page behind the last of its children
- *   pages of the deleted ranges' tree, the same
- *   pages of the filter
- *   footer
+ *   the tree of rows: leaves, with each inner page after the last of its children
+ *   the tree of deleted ranges, in the same layout
+ *   the pages of the Bloom filter
+ *   the footer
  *
- * A static tree: an entry of an inner page is the smallest text that separates a child from the one
- * before it, and where the child is (page-pointer.ts). It costs one page of memory per level.
+ * The trees are static B+ trees. An entry of an inner page has the shortest key that separates a
+ * child from the previous child, and a pointer to the child (page-pointer.ts). Building a tree
+ * needs one page of memory per level.
  *
- * put() only fills memory: the caller awaits drain() as soon as `isFull` says so.
+ * put() only buffers in memory, so the caller must await drain() whenever `isFull` is true.
  */
 import { assert } from "../../base/assert.ts";
 import { sharedBytes } from "../../base/key.ts";
@@ -23,35 +24,40 @@ import { encodeFooter } from "./run-footer.ts";
 import type { TreeRoot } from "./run-footer.ts";
 import { PageBuilder, pageBytesTarget } from "./run-page.ts";
 
-/** Bytes that are written at once. */
+/** The number of buffered bytes at which the buffer should be written to the file. */
 const drainBytes = 512 * 1024;
 
-/** A value of at least so many bytes has a page of its own. */
+/** A value of at least this size gets a page of its own. */
 const ownPageBytes = pageBytesTarget / 2;
 
-/** A deleted range; `end` null: to the last key. */
+/** A deleted range. An `end` of null means that there is no upper bound. */
 export type DeletedRange = readonly [start: Key, end: Key | null];
 
-/** What is in a run. */
+/** The summary of a run that is stored in the manifest. */
 export interface RunInfo {
   readonly id: number;
   readonly fileBytes: number;
   readonly puts: number;
   readonly tombstones: number;
   readonly rangeCount: number;
-  /** Of the rows, tombstones among them; empty texts if there are none. */
+  /**
+   * The smallest and largest keys, including tombstones. Both are empty if the run has no entries.
+   */
   readonly firstKey: Key;
   readonly lastKey: Key;
 }
 
-/** Pages are gathered in buffers of this size; small runs have one that is smaller. */
+/**
+ * Pages are collected in buffers of this size. The first buffer is smaller, for the sake of small
+ * runs.
+ */
 const chunkBytes = 128 * 1024;
 const firstChunkBytes = 16 * 1024;
 
-/** Finished pages on their way into the file. */
+/** Buffers finished pages until they are written to the file. */
 class FileTail {
   readonly #file: DiskFile;
-  /** Full ones. */
+  /** The completed chunks that wait to be written. */
   #chunks: Buffer[] = [];
   #chunk = Buffer.allocUnsafeSlow(firstChunkBytes);
   #chunkEnd = 0;
@@ -70,7 +76,7 @@ class FileTail {
     return this.#waiting >= drainBytes;
   }
 
-  /** Takes a copy. */
+  /** Appends a copy of `bytes`. */
   append(bytes: Buffer): void {
     if (this.#chunkEnd + bytes.length > this.#chunk.length) {
       this.#endChunk();
@@ -91,7 +97,7 @@ class FileTail {
     await this.#file.write(chunks, position);
   }
 
-  /** The rest of the chunk is for what comes next. */
+  /** Queues the used part of the current chunk, and keeps the rest for later appends. */
   #endChunk(): void {
     if (this.#chunkEnd > 0) this.#chunks.push(this.#chunk.subarray(0, this.#chunkEnd));
     this.#chunk = this.#chunk.subarray(this.#chunkEnd);
@@ -99,7 +105,10 @@ class FileTail {
   }
 }
 
-/** A level of a tree: the page that is being made, and what is said about it one level up. */
+/**
+ * One level of a tree under construction: its current page, and the data for that page's entry in
+ * its parent.
+ */
 interface Level {
   readonly builder: PageBuilder;
   separator: Key;
@@ -107,10 +116,10 @@ interface Level {
   tombstonesBefore: number;
 }
 
-/** Makes the pages of one tree. */
+/** Builds the pages of one tree. */
 class TreeWriter {
   readonly #tail: FileTail;
-  /** From the leaves up. */
+  /** The levels of the tree, starting with the leaves. */
   readonly #levels: Level[] = [];
   #lastKey: Key = "";
   puts = 0;
@@ -195,12 +204,12 @@ export class RunWriter {
     this.#rows = new TreeWriter(this.#tail);
   }
 
-  /** Whether drain() is due. */
+  /** Whether the caller should await drain() before adding more rows. */
   get isFull(): boolean {
     return this.#tail.isFull;
   }
 
-  /** Keys must come in their order, each once. */
+  /** Adds a row or a tombstone. Keys must be strictly ascending. */
   put(key: Key, value: Uint8Array | null): void {
     const { length } = key;
     assert(length > 0 && length <= keyBytesMax, "Key must have 1 to keyBytesMax bytes");
@@ -216,7 +225,7 @@ export class RunWriter {
     return this.#tail.drain();
   }
 
-  /** Writes the rest; the run is durable when this resolves, apart from its file's name. */
+  /** Completes and syncs the file. The caller must still sync the directory. */
   async finish(ranges: readonly DeletedRange[]): Promise<RunInfo> {
     const rows = this.#rows.finish();
     const rangeTree = new TreeWriter(this.#tail);
@@ -238,7 +247,7 @@ export class RunWriter {
     return { id: this.#id, fileBytes: this.#tail.position, ...counts, ...keys };
   }
 
-  /** Gives up: the file is to be removed. */
+  /** Closes the unfinished file, which the caller must remove. */
   async abandon(): Promise<void> {
     await this.#file.close();
   }

@@ -1,10 +1,9 @@
 /**
- * A run: an immutable file of sorted rows, tombstones and deleted ranges. Reads are synchronous;
- * nothing but what the manifest says is in memory before the first one, and after it only what the
- * page cache keeps.
+ * A run is an immutable file of sorted rows, tombstones and deleted ranges. Reads are synchronous.
+ * Opening a run reads nothing from its file: pages are loaded on demand and kept in the page cache.
  *
- * Every page is checked when it is read from the file. A mismatch throws CORRUPTION with the file,
- * the offset and, where one was looked for, the key.
+ * Every page is verified when it is read from the file. A mismatch throws CORRUPTION with the file,
+ * the offset and, for a lookup, the key.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -23,10 +22,10 @@ import { Page } from "./run-page.ts";
 import { RunReaders } from "./run-readers.ts";
 import type { RunInfo } from "./run-writer.ts";
 
-/** Memory for pages of all runs of a tree. */
+/** The default size of the page cache that all runs of a tree share. */
 const cacheBytesDefault = 32 * 1024 * 1024;
 
-/** Where the runs of a tree are, and what they share. */
+/** The directory, the open files and the page cache that the runs of a tree share. */
 export class RunFiles {
   readonly directory: string;
   readonly disk: Disk;
@@ -46,7 +45,7 @@ export class RunFiles {
   }
 }
 
-/** How many entries of each kind, and bytes of pages, are before a key. */
+/** The position of a key in a run: the number of puts, tombstones and bytes that precede it. */
 export interface Rank {
   readonly puts: number;
   readonly tombstones: number;
@@ -84,7 +83,7 @@ export class Run {
     return (this.#footer ??= this.#readFooter());
   }
 
-  /** The value of a key, null if it is deleted here, undefined if the run has nothing about it. */
+  /** Returns the value, null for a tombstone, or undefined if the run has no entry for the key. */
   get(key: Key, hash: number): Uint8Array | null | undefined {
     const { firstKey, lastKey } = this.info;
     if (this.entryCount === 0 || key < firstKey || key > lastKey) return undefined;
@@ -103,7 +102,7 @@ export class Run {
     return page.value(entry);
   }
 
-  /** What is before `key`; undefined asks for all there is. */
+  /** Returns the counts that precede `key`, or the run's totals if `key` is undefined. */
   rank(key: Key | undefined): Rank {
     const { puts, tombstones, firstKey, lastKey } = this.info;
     if (this.entryCount === 0 || (key !== undefined && key <= firstKey)) {
@@ -135,7 +134,7 @@ export class Run {
     return (this.#hidden ??= this.#readHidden());
   }
 
-  /** A page of a tree, from the cache or the file; `key` is what it is read for, if anything. */
+  /** Returns a page from the cache or the file. `key` is only used in error messages. */
   page(offset: number, pageBytes: number, key?: Key): Page {
     const cached = this.#pages.get(offset);
     if (cached !== undefined) return used(cached);
@@ -144,7 +143,7 @@ export class Run {
     return page;
   }
 
-  /** As page(), but leaves the cache as it is: for scans and merges. */
+  /** Works like page(), but does not change the cache. Scans and merges use it. */
   uncachedPage(offset: number, pageBytes: number): Page {
     const cached = this.#pages.get(offset);
     return cached === undefined ? this.readPage(offset, pageBytes) : cached.page;
@@ -155,14 +154,14 @@ export class Run {
     return this.checkedPage(this.#read(offset, pageBytes), offset, key);
   }
 
-  /** The page that the bytes are; throws CORRUPTION if they are not what was written. */
+  /** Parses a page, and throws CORRUPTION if its checksum does not match. */
   checkedPage(bytes: Buffer, offset: number, key?: Key): Page {
     const page = Page.parse(bytes, offset);
     if (page !== undefined) return page;
     throw this.#corruption(`the checksum of the page at ${offset} does not match`, { offset, key });
   }
 
-  /** Reads the page of the filter with this block from the file. */
+  /** Reads and verifies the filter page that contains `block`. */
   filterPage(block: number, key?: Key): Buffer {
     const { filterOffset, filterBlocks: blocks } = this.footer;
     const { offset, length } = filterPage(block, { offset: filterOffset, blocks });
@@ -174,7 +173,7 @@ export class Run {
     });
   }
 
-  /** Forgets what is in memory; the file may be removed. */
+  /** Drops the cached pages and closes the file, which can then be removed. */
   close(): void {
     this.#pages.clear();
     this.#filterPages.clear();
@@ -218,7 +217,9 @@ export class Run {
     return ranges.capture();
   }
 
-  /** Short reads leave zeros, which no checksum matches. */
+  /**
+   * Reads bytes from the file. A short read is padded with zeros, so that it fails the checksum.
+   */
   #read(offset: number, length: number): Buffer {
     if (offset < 0 || offset + length > this.info.fileBytes) {
       throw this.#corruption(`a page offset, ${offset}, is outside of the file`, { offset });

@@ -1,15 +1,15 @@
-/** Long work in slices, so that the event loop is held for about 1 ms at a time. */
+/** Divides long work into time slices that block the event loop for about 1 ms each. */
 import { nextTurn } from "../../ports/machine-time.ts";
 
 const sliceRows = 500;
 const sliceBytes = 256 * 1024;
 
-/** Counts work; every so much of it is a turn of the event loop due. */
+/** Counts rows and bytes to decide when to yield to the event loop. */
 export class Slices {
   #rows = 0;
   #bytes = 0;
 
-  /** Tells whether to await turn() now. */
+  /** Counts one row, and returns whether the slice is over and the caller should await turn(). */
   isDone(bytes: number): boolean {
     this.#rows++;
     this.#bytes += bytes;
@@ -20,7 +20,7 @@ export class Slices {
   }
 }
 
-/** Lets everything run that waits for the event loop. */
+/** Resolves in the next tick of the event loop, so that waiting work can run. */
 export function turn(): Promise<void> {
   return new Promise((resolve) => nextTurn(resolve));
 }

@@ -27,7 +27,7 @@ test("verifyRunTree() counts rows and bytes, by first byte of the key", async ()
   assert.deepEqual(report.byFirstByte.get("a".charCodeAt(0)), { rows: 900, bytes: 90_000 });
 });
 
-test("verifyRunTree() names every damaged page and goes on", async () => {
+test("verifyRunTree() reports every damaged page and continues", async () => {
   const disk = await written();
   const names = (await disk.list("tree")).filter((name) => name.endsWith(".run"));
   for (const name of names) disk.flipBit(`tree/${name}`, 3, 0);

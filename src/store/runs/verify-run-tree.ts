@@ -1,6 +1,6 @@
 /**
- * Checks every page of every run of a tree on disk and counts its rows, for `cronosdb inspect`.
- * Changes nothing, and goes on after a bad page, so that the report names all of them.
+ * Verifies every page of a run tree and counts its rows, for `cronosdb inspect`. It changes
+ * nothing, and continues after a bad page so that the report covers all damage.
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
@@ -18,17 +18,17 @@ import { Slices, turn } from "./slices.ts";
 
 export interface RunTreeReport {
   readonly rows: number;
-  /** Of keys and values. */
+  /** The total size of the keys and values. */
   readonly bytes: number;
-  /** By the first byte of the key. */
+  /** The counts grouped by the first byte of the key. */
   readonly byFirstByte: ReadonlyMap<number, { readonly rows: number; readonly bytes: number }>;
-  /** What is wrong, with the file. */
+  /** A description of each fault, including its file. */
   readonly faults: readonly string[];
 }
 
 /**
- * Reads the whole tree in `directory`. There need be none if nothing was written to the store that
- * it belongs to, which has records up to `appliedIndex`.
+ * Verifies the tree in `directory`. The tree may be absent only if `appliedIndex`, the applied
+ * index of its store, is 0.
  */
 export async function verifyRunTree(
   disk: Disk,
@@ -74,7 +74,7 @@ class RunTreeCheck implements RunTreeReport {
   async partition(partition: Partition): Promise<void> {
     const faultsBefore = this.faults.length;
     for (const { run } of partition.entries) await this.#run(run);
-    // Rows can be counted only where all of them can be read.
+    // A partition's rows can be counted only if all of its runs are intact.
     if (this.faults.length === faultsBefore) await this.#count(partition);
     for (const { run } of partition.entries) run.close();
   }

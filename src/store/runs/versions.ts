@@ -1,21 +1,21 @@
 /**
- * The newest partitions, and those that readers still hold. A run that a change took out of the
- * tree has its file until nobody holds a version that it is in: then it is closed and removed.
+ * Tracks the versions of a run tree that readers still use. When a run is removed from the tree,
+ * its file is kept until no reader holds a version that contains it.
  */
 import { must } from "../../base/assert.ts";
 import type { Partitions } from "./partitions.ts";
 import type { Run, RunFiles } from "./run.ts";
 
-/** The partitions between two changes. */
+/** The state of a run tree between two commits. */
 export interface Version {
   readonly number: number;
   readonly partitions: Partitions;
 }
 
-/** A run that is not in the tree any more. */
+/** A run that was removed from the tree, but whose file a reader may still need. */
 interface Retired {
   readonly run: Run;
-  /** Version in which it appeared; and the first one without it. */
+  /** The run is part of the versions with from <= number < until. */
   readonly from: number;
   readonly until: number;
 }
@@ -37,14 +37,14 @@ export class Versions {
     return this.#newest;
   }
 
-  /** Bytes of files that only readers keep. */
+  /** The size of the files that are kept only for readers of old versions. */
   get retiredBytes(): number {
     let bytes = 0;
     for (const { run } of this.#retired) bytes += run.info.fileBytes;
     return bytes;
   }
 
-  /** Bytes of files that were in this version and are in the newest one no more. */
+  /** Returns the size of the files that are part of this version but not of the newest version. */
   pinnedBytes({ number }: Version): number {
     let bytes = 0;
     for (const { run, from, until } of this.#retired) {
@@ -53,7 +53,10 @@ export class Versions {
     return bytes;
   }
 
-  /** The partitions from now on, of which `added` are new; `removed` are in them no more. */
+  /**
+   * Makes `partitions` the newest version. `added` and `removed` are the runs in which it differs
+   * from the previous version.
+   */
   install(partitions: Partitions, added: readonly Run[], removed: readonly Run[]): void {
     const number = this.#newest.number + 1;
     this.#newest = { number, partitions };
@@ -100,7 +103,7 @@ export class Versions {
 
   #remove(run: Run): void {
     run.close();
-    // What cannot be removed now is removed when the tree is opened again.
+    // Errors are ignored, because leftover files are removed when the tree is reopened.
     const removal = this.#files.disk.remove(run.path).catch(() => undefined);
     const counted = removal.finally(() => this.#removals.delete(counted));
     this.#removals.add(counted);
