@@ -1,10 +1,10 @@
 /**
- * Finds out at the start which NATS permissions a node lacks. Otherwise it reports ready, and fails
- * when it first needs one: in a takeover, or when it passes on a write.
+ * Detects missing NATS permissions at startup. Without this check a node would report ready, and
+ * fail only when it first needs a permission, such as in a takeover or when it forwards a write.
  *
- * A client cannot read its permissions, so each subject is tried with a message that has no effect.
- * The server reports a violation before it answers the next ping. docs/operations/security.md has
- * the list.
+ * A client cannot read its permissions, so each subject is probed with a message that has no
+ * effect. The server reports a violation before it answers the next ping.
+ * docs/operations/security.md lists the required permissions.
  */
 import { createInbox, headers, PermissionViolationError } from "@nats-io/transport-node";
 import type { NatsConnection } from "@nats-io/transport-node";
@@ -15,7 +15,7 @@ import { versionRisk } from "./broker-findings.ts";
 import { newsSubjectOf } from "./nats-peers.ts";
 import type { PeerPlace } from "./nats-peers.ts";
 
-/** Not JSON, so JetStream rejects the requests that are tried. */
+/** The payload of a probe. It is not JSON, so JetStream rejects the request. */
 const invalidRequest = "permission check";
 /** No node, stream or consumer has this name. */
 const nobody = "~check";
@@ -23,13 +23,19 @@ const nobody = "~check";
 export const permissionsAdvice =
   "docs/operations/security.md lists the permissions that a node needs";
 
-/** The limits of the account (broker-space.ts). A node works without them. */
+/**
+ * The subject for reading the account's limits (broker-space.ts). A node works without this
+ * permission.
+ */
 export const accountInfoSubject = "$JS.API.INFO";
 
 interface Probe {
   readonly operation: PermissionViolationError["operation"];
   readonly subject: string;
-  /** The node works without it, though worse, or the server may allow it in another way. */
+  /**
+   * Whether a denial is only a warning, because the node has a fallback or the server may allow the
+   * real use.
+   */
   readonly isOptional?: boolean;
 }
 
@@ -51,7 +57,10 @@ export async function checkPermissions(
   throw new CronosError("INVALID_ARGUMENT", text, { details: { missing } });
 }
 
-/** Publishing news is not tried, because all nodes would get it. The first real news follows. */
+/**
+ * Returns the probes for messages between nodes. Publishing a heartbeat is not probed, because
+ * every node would receive it, and the first real heartbeat follows shortly.
+ */
 function nodeProbes(place: PeerPlace): Probe[] {
   const news = newsSubjectOf(place);
   const inbox = createInbox(inboxPrefixOf(place));
@@ -60,21 +69,23 @@ function nodeProbes(place: PeerPlace): Probe[] {
     ...own.map((subject): Probe => ({ operation: "subscription", subject })),
     { operation: "publish", subject: `${news}.${nobody}` },
     { operation: "publish", subject: `${news}.${nobody}.streams` },
-    // `allow_responses` permits real replies, but not this one.
+    // `allow_responses` permits real replies, but not this probe.
     { operation: "publish", subject: `${inbox}.${nobody}`, isOptional: true },
   ];
 }
 
 /**
- * STREAM.CREATE is not tried: it is needed only for a missing stream, and fails then. STREAM.PURGE
- * must never be tried: nats-server 2.15 empties the stream even for an invalid request.
+ * Returns the probes for JetStream. STREAM.CREATE is not probed, because it is needed only for a
+ * missing stream and then fails visibly. STREAM.PURGE must never be probed: nats-server 2.15
+ * empties the stream even for an invalid request.
  */
 function streamProbes(place: PeerPlace, version: string): Probe[] {
   const shards = [place.shard, `${place.shard}-lease`];
   const streams = shards.map((shard) => streamNameOf(shard, place));
   const log = streamNameOf(place.shard, place);
   const needed = [
-    // 2.9 replicates a message before it rejects it, and its copies differ easily enough.
+    // Do not probe appends on nats-server 2.9. It replicates a message before rejecting it, and its
+    // copies diverge easily.
     ...(versionRisk(version) === undefined ? shards.map((shard) => subjectOf(shard, place)) : []),
     ...streams.map((stream) => `$JS.API.STREAM.INFO.${stream}`),
     ...streams.map((stream) => `$JS.API.STREAM.MSG.GET.${stream}`),
@@ -102,7 +113,7 @@ async function deniedOf(connection: NatsConnection, probes: readonly Probe[]): P
     }
   };
   void collect();
-  // With either header no stream stores the message.
+  // Either of these headers prevents a stream from storing the message.
   const unstored = headers();
   unstored.set("Nats-Expected-Stream", nobody);
   unstored.set("Nats-Expected-Last-Sequence", String(Number.MAX_SAFE_INTEGER));
@@ -115,7 +126,7 @@ async function deniedOf(connection: NatsConnection, probes: readonly Probe[]): P
     // The violations have arrived; during this second round trip `collect` reads them.
     await connection.flush();
   } catch {
-    // The connection was lost. That is no reason to refuse: later violations are logged.
+    // The connection was lost. Start anyway, since later violations are logged.
   }
   state.isDone = true;
   return probes.filter(({ operation, subject }) => violations.has(`${operation} ${subject}`));

@@ -1,6 +1,6 @@
 /**
- * Copies the rows of other nodes, but only of those that have the history of the stream. A node
- * that has diverged may not know it yet, and its rows must not spread.
+ * Copies rows from other nodes, after verifying that each source's history matches the log. A node
+ * may have diverged without knowing it yet, and its rows must not be copied.
  */
 import { CronosError } from "../base/errors.ts";
 import { hasRecord } from "../log/jetstream/own-history.ts";
@@ -12,15 +12,20 @@ import type { ClusterNodeOptions } from "./node-options.ts";
 import { historyOfPage } from "./row-pages.ts";
 
 export interface CopySources {
-  /** The node to ask for the next page. Throws if there is none. */
+  /** Returns the node to ask for the next page. Throws if there is none. */
   next(): string;
-  /** For nodes of earlier releases, whose pages do not say how new they are. */
+  /**
+   * Returns the newest record of any node. It is the fallback for pages from earlier releases,
+   * which carry no log position.
+   */
   newestIndex(): number;
 }
 
 type CopyParts = Pick<ClusterNodeOptions, "base" | "copyPlace" | "peers" | "log" | "clock">;
 
-/** Goes on where an earlier call ended with an error. `history` becomes that of the new rows. */
+/**
+ * Copies all rows, resuming an interrupted copy. It also updates `history` to match the new rows.
+ */
 export async function checkedCopy(
   { base, copyPlace, peers, log, clock }: CopyParts,
   history: History,
@@ -36,7 +41,7 @@ export async function checkedCopy(
     const node = sources.next();
     const page = await peers.ask(node, question);
     const mark = historyOfPage(page);
-    // The pages of one node are of one history, so the last of them stands for all.
+    // All pages from one node share a history, so checking the last page covers the earlier ones.
     if (node !== source && hasPages && (await isLost(history.newest))) {
       await copyPlace.write(copyBegins);
       throw new CronosError("UNAVAILABLE", "The rows copied so far include lost records");

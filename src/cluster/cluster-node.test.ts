@@ -59,7 +59,7 @@ class World {
   }
 }
 
-test("ClusterNode follows with what the leader wrote, and says how far it is", async () => {
+test("ClusterNode replicates the leader's writes, and reports its progress", async () => {
   const world = new World();
   const first = await world.start("a");
   await clock.advance(2_000);
@@ -98,11 +98,11 @@ test("ClusterNode.retire() hands over, and the node follows without leading agai
   await untilSettled(clock, first.close());
 });
 
-test("a node that cannot lead leaves it to others", async () => {
+test("a node that cannot lead leaves the lease to other nodes", async () => {
   const world = new World();
   const errors: string[] = [];
   const lead = async (): Promise<never> => {
-    // Whatever the code: it says nothing about the log.
+    // Whatever its code, this error must not be mistaken for a problem with the log.
     throw new CronosError("OUT_OF_RANGE", "Model cannot be built");
   };
   const broken = await world.start("a", { lead, onError: ({ code }) => void errors.push(code) });
@@ -114,7 +114,7 @@ test("a node that cannot lead leaves it to others", async () => {
   await Promise.all([broken, other].map((node) => untilSettled(clock, node.close())));
 });
 
-test("a node that has just failed to take over says so when it is asked to lead", async () => {
+test("a node that has just failed to take over rejects a handover with that reason", async () => {
   const world = new World();
   const lead = (): Promise<never> => Promise.reject(new CronosError("UNAVAILABLE", "No answer"));
   const broken = await world.start("a", { lead });

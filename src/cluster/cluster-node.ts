@@ -1,15 +1,16 @@
 /**
- * A node of a cluster: follows the log that another one writes, and leads when it is its turn. One
- * loop, and a tick beside it that keeps the lease and tells the others how far this node is.
+ * The state machine of a cluster node. The node follows the leader's log, and becomes the leader
+ * when it acquires the lease. A main loop performs the current role, and a periodic tick maintains
+ * the lease and sends heartbeats.
  *
  *   joining ──> following ── lease taken ──> taking over ──> leading
  *      ^          │   ^                           │             │
  *      ├ trimmed ─┤   └─ lease lost, or cut off, or fenced, or failed, or handed over
  *      └ diverged ┘ the log has lost records of this node (divergence.ts)
  *
- * The rows (a Replica) stay open all the time; a follower and what leads have them in turn. What
- * leads is made by the owner of the node (`lead`): it opens a shard on the replica, and whatever it
- * likes on the shard. docs/operations/cluster.md has the reasons.
+ * The node's Replica stays open throughout, and is used by either the follower or the leader. The
+ * `lead` option creates the leader: it opens a shard on the replica, and any services on that
+ * shard. docs/design/cluster.md explains the design.
  */
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
@@ -46,14 +47,16 @@ import { pageOf } from "./row-pages.ts";
 import { TakeoverBackOff } from "./takeover-back-off.ts";
 import { turnMs } from "./whose-turn.ts";
 
-/** The lease is renewed as often, and may miss some renewals. */
+/** The interval between heartbeats and lease renewals. The lease survives a few missed renewals. */
 const TICK_MS = 400;
-/** Calls about the lease that are not answered yet. */
+/** The maximum number of lease requests in flight. */
 const ASKING_MAX = 5;
-/** Pause after an error, and between attempts of a leader with a full disk to hand over. */
+/**
+ * The delay after an error, and the interval at which a leader with a full disk tries to hand over.
+ */
 const RETRY_MS = 500;
 const LEAVE_AGAIN_MS = 10_000;
-/** How long a leader that is closed in order waits for appends in doubt. */
+/** How long a leader that steps down gracefully waits for appends with an unknown outcome. */
 const CLOSE_MS_MAX = 10_000;
 
 export class ClusterNode {
@@ -67,11 +70,11 @@ export class ClusterNode {
   readonly #rows: NodeRows;
   readonly #divergence: Divergence;
   #role: Role = "following";
-  /** The log while this node leads. */
+  /** The writable log, which exists only while this node is the leader. */
   #log: StreamLog | undefined;
   #leader: Leader | undefined;
   readonly #following: Following;
-  /** The lease was taken, and nothing came of it yet. */
+  /** Whether the node has acquired the lease but not yet started the takeover. */
   #isElected = false;
   #epochSeen = 0;
   #isPaused = false;
@@ -79,19 +82,19 @@ export class ClusterNode {
   #timer: Timer | undefined;
   #asking = 0;
   #isTaking = false;
-  /** The node that is to lead instead of this one. */
+  /** The node that the leader is handing over to. */
   #next: string | undefined;
   #stopPassingOn: (() => void) | undefined;
   #isClosed = false;
-  /** It is closed, or about to be: it does not lead again. */
+  /** Whether the node is closed or about to close, and must not become the leader again. */
   #isRetired = false;
-  /** From a takeover until the lease is given back. */
+  /** The current term as leader, from the start of the takeover until the lease is released. */
   #term: Promise<void> | undefined;
   readonly #servers: FollowServers;
   readonly #disk: DiskWatch;
   readonly #backOff: TakeoverBackOff;
   readonly #contact: CutOffWatch;
-  /** Ends what the loop waits for. */
+  /** Interrupts the main loop's current wait. */
   #interrupt: () => void = () => {};
   readonly #running: Promise<void>;
 
@@ -136,7 +139,8 @@ export class ClusterNode {
     });
     peers.onNews((bytes) => {
       const news = this.#members.hear(bytes);
-      // Forwarded clients would otherwise wait for the next tick.
+      // Read the lease now, or forwarded clients would wait for the next tick to reach the new
+      // leader.
       const isNewLeader = news?.role === "taking over" && news.node !== this.lastLeader;
       if (isNewLeader && !this.#leads) void this.#guard(() => this.#keepLease());
     });
@@ -158,17 +162,17 @@ export class ClusterNode {
     return this.#role;
   }
 
-  /** It leads, and its lease holds: only then it answers. */
+  /** Whether the node is the leader and holds a valid lease. Only then may it serve requests. */
   get answers(): boolean {
     return this.#role === "leading" && this.#lease.isHeld;
   }
 
-  /** The same, also while it takes over. */
+  /** Whether the node holds a valid lease, which is also the case during its takeover. */
   get holdsLease(): boolean {
     return this.#lease.isHeld;
   }
 
-  /** That of the newest leader that is known. */
+  /** The epoch of the newest known leader. */
   get epoch(): number {
     return this.#lease.claim.epoch;
   }
@@ -178,7 +182,10 @@ export class ClusterNode {
     return this.#log?.head ?? this.#rows.replica.index;
   }
 
-  /** `isWhole`: the node has all rows, and they have the history of the log. */
+  /**
+   * The state of the local data. `isWhole` means that the node has all rows and that they match the
+   * log's history.
+   */
   get storage(): { readonly isWhole: boolean; readonly isFull: boolean } {
     return { isWhole: this.#rows.isWhole && this.#rows.isChecked, isFull: this.#disk.isFull };
   }
@@ -191,17 +198,17 @@ export class ClusterNode {
     this.#members.forgetSilent(holders);
   }
 
-  /** How many records others are known to have that this node has not. */
+  /** The number of records by which this node trails the most advanced node. */
   get recordsBehind(): number {
     return Math.max(0, this.#members.newestIndex - this.index);
   }
 
-  /** The node that leads, as far as is known. */
+  /** The name of the current leader, or undefined if no valid lease is known. */
   get leader(): string | undefined {
     return this.#lease.freeForMs < 0 || this.#lease.isHeld ? this.#lease.claim.node : undefined;
   }
 
-  /** The same, also when its lease is over as far as this node knows. */
+  /** The name of the last known leader, even if its lease seems to have expired. */
   get lastLeader(): string | undefined {
     return this.#lease.claim.node || undefined;
   }
@@ -239,7 +246,10 @@ export class ClusterNode {
     this.#isPaused = isPaused;
   }
 
-  /** A leader that cannot expect to get its lease back ends, so that its clients move on. */
+  /**
+   * Makes a leader step down if it cannot expect to regain its lease, so that its clients try
+   * another node.
+   */
   #watchContact(): void {
     const { isCutOff: wasCutOff } = this.#contact;
     this.#contact.look({ hasLeader: this.leader !== undefined, ...this.#options.brokers });
@@ -256,15 +266,18 @@ export class ClusterNode {
     return isCutOff || leaderlessMs >= leaderWaitMs(this.#options.deadlines);
   }
 
-  /** What a follower has, which may be old; undefined while it has nothing whole. */
+  /**
+   * Returns a possibly stale snapshot of a follower's rows, or undefined if they are incomplete or
+   * unverified.
+   */
   snapshot(): Snapshot | undefined {
     const { isWhole, isChecked } = this.#rows;
     return isWhole && isChecked ? this.#following.follower?.snapshot() : undefined;
   }
 
   /**
-   * Keeps the log behind a record, by default behind the rows on disk, whichever node leads. Throws
-   * UNAVAILABLE while the node copies the rows.
+   * Makes the leader, whichever node that is, retain the log after the given record. The default is
+   * the last flushed record. Throws UNAVAILABLE while this node is copying rows.
    */
   holdLog(after: number = this.#options.base.appliedIndex): HeldLog {
     this.#assertCopyable();
@@ -280,7 +293,10 @@ export class ClusterNode {
     throw new CronosError("UNAVAILABLE", `Node ${this.#options.name} ${state}`);
   }
 
-  /** Before close(): hands over, and only follows from then on. False: it did not lead. */
+  /**
+   * Hands over before close(), and remains a follower from then on. Returns false if this node was
+   * not the leader.
+   */
   async retire(): Promise<boolean> {
     this.#isRetired = true;
     if (this.#term === undefined) return false;
@@ -289,7 +305,7 @@ export class ClusterNode {
     return true;
   }
 
-  /** Ends in order: another node can lead at once. */
+  /** Shuts the node down gracefully, so that another node can take over at once. */
   async close(): Promise<void> {
     this.#isRetired = true;
     this.#isClosed = true;
@@ -307,10 +323,12 @@ export class ClusterNode {
   }
 
   /**
-   * Has another node lead: `to`, or the one that is most advanced. Any node can be asked. Resolves
-   * with the name of the one that has taken over. Throws INVALID_ARGUMENT when `to` is not there,
-   * UNAVAILABLE when nobody leads, or the node cannot. A caller that the leader itself must answer
-   * before it can end does not wait (`isAwaited`) until the other node has taken over.
+   * Transfers leadership to `to`, or to the most advanced node, and resolves with the new leader's
+   * name. It can be called on any node. Throws INVALID_ARGUMENT if `to` is not available, and
+   * UNAVAILABLE if there is no leader or the successor cannot take over.
+   *
+   * If `isAwaited` is false, it does not wait for the takeover. That is necessary for a request
+   * that the old leader must answer before it can step down.
    */
   async transfer(to?: string, isAwaited = true): Promise<string> {
     const { clock, name, peers } = this.#options;
@@ -324,11 +342,11 @@ export class ClusterNode {
     return next;
   }
 
-  /** Resolves with the node that will lead, when it can. */
+  /** Starts a handover, and resolves with the successor's name once that node is ready. */
   async #handOver(to: string | undefined): Promise<string> {
     if (this.answers && to === this.#options.name) return to;
     const next = this.answers ? await this.#findNext(to) : "";
-    // It may have ended meanwhile.
+    // This node may have lost leadership in the meantime.
     if (!this.answers) throw new CronosError("UNAVAILABLE", "This node is not the leader");
     this.#next = next;
     this.#interrupt();
@@ -360,7 +378,7 @@ export class ClusterNode {
     };
     const isClosed = (): boolean => this.#isRetired;
     await untilReady({ clock, name, timeoutMs: this.#timeoutMs, obstacle, isClosed });
-    // A takeover would have to wait for it.
+    // Wait for a running flush now, because it would otherwise delay the takeover.
     await this.#following.follower?.idle();
   }
 
@@ -389,7 +407,7 @@ export class ClusterNode {
 
   #become(role: Role): void {
     if (role === this.#role) return;
-    // Without rows it still passes clients on, and answers for its status.
+    // A node without usable rows still forwards clients and reports its status.
     if (!lacksRows(role)) this.#stopPassingOn?.();
     else if (!lacksRows(this.#role)) this.#stopPassingOn = this.#servers.serve(noRows);
     this.#role = role;
@@ -429,7 +447,7 @@ export class ClusterNode {
     });
     const { epoch } = this.#lease.claim;
     try {
-      // Lost already, while the follower ended.
+      // The lease may have been lost while the follower was stopping.
       if (this.#isRetired || !this.#lease.isOurs) return;
       const { clock, random } = this.#options;
       const stream = this.#room.watch(this.#options.log);
@@ -437,7 +455,8 @@ export class ClusterNode {
       const { replica, history } = this.#rows;
       const log = await openStreamLog({ stream, clock, random, epoch, onEnd, history });
       this.#log = log;
-      // The next look at the log tells that the rows must be copied.
+      // The log no longer goes back to these rows. The follower will detect that and copy them
+      // again.
       if (replica.index + 1 < log.first) return;
       this.#leader = await this.#options.lead(log, {
         epoch,
@@ -462,7 +481,8 @@ export class ClusterNode {
     const { clock } = this.#options;
     const leader = this.#leader;
     const log = this.#log;
-    // In order, what is on its way is answered first. Else another node may lead already.
+    // A graceful handover first answers the requests in flight. Otherwise another node may already
+    // be the leader, so the lease ends at once.
     const isInOrder = (this.#isRetired || this.#next !== undefined) && this.#lease.isHeld;
     if (!isInOrder) this.#lease.end();
     else if (leader !== undefined && this.#next === undefined) {
@@ -472,7 +492,8 @@ export class ClusterNode {
     try {
       await (leader ?? log)?.close();
     } catch (error) {
-      // Nobody knows what still has the rows: only another process can go on with them.
+      // The failed leader may still be using the replica, so only a new process can safely
+      // continue.
       this.#become("stopped");
       throw error;
     } finally {
@@ -487,12 +508,12 @@ export class ClusterNode {
     const { clock, peers } = this.#options;
     const next = this.#next;
     this.#next = undefined;
-    // It has run out, and the attempt would only delay the start of the follower.
+    // The lease has expired, and trying to release it would only delay the start of the follower.
     if (this.#isHopeless && !this.#lease.isHeld) return this.#lease.end();
     const wasOurs = this.#lease.isOurs;
     await this.#lease.giveBack(next);
     if (next === undefined || !wasOurs) return;
-    // It would find out by itself, but later.
+    // Notify the successor, which would otherwise notice only at its next tick.
     const taking = askNode(peers, next, { kind: "lead" });
     await within(clock, this.#timeoutMs, taking).catch(() => undefined);
   }
@@ -500,7 +521,8 @@ export class ClusterNode {
   async #tick(): Promise<void> {
     const { clock } = this.#options;
     const startedAt = clock.monotonic();
-    // Not waited for: the lease is short, and one lost answer must not hold up the next call.
+    // Do not await this call. The lease is short, and a lost response must not delay the next
+    // renewal.
     void this.#guard(() => this.#keepLease());
     this.#tellPause();
     this.#watchContact();
@@ -527,7 +549,7 @@ export class ClusterNode {
     }
   }
 
-  /** Until the next tick, or until the lease can be taken. */
+  /** The interval until the next tick. It is shortened if the lease can be claimed sooner. */
   get #tickMs(): number {
     const dueMs = Math.ceil(this.#turnMs - this.#lease.freeForMs);
     return this.#role === "following" && dueMs > 0 ? Math.min(dueMs, TICK_MS) : TICK_MS;
@@ -544,7 +566,7 @@ export class ClusterNode {
     this.#rows.persist(this.index, owner);
   }
 
-  /** A leader whose disk is full lets another node lead that has room. */
+  /** Hands over to a node with free disk space if this leader's disk is full. */
   #leaveToOthers(): void {
     const now = this.#options.clock.monotonic();
     if (!this.#disk.isFull || !this.answers || now < this.#leavesNotBefore) return;
@@ -557,7 +579,8 @@ export class ClusterNode {
     const { name, base, peers, addresses = {} } = this.#options;
     const { index, lagMs } = this;
     const isJoining = !this.#rows.mayBeCopied;
-    // All of the log is needed until it is known from where on.
+    // A node that is copying rows does not know yet which records it needs, so it holds the whole
+    // log.
     const applied = this.#rows.mustCopy ? 0 : this.#holds.oldest(base.appliedIndex);
     const about = { role: this.#shownRole, lagMs, addresses, isFull: this.#disk.isFull };
     const is = { isJoining, leads: this.#leads, differing: this.check.differing };

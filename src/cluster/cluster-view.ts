@@ -1,6 +1,6 @@
-/** What a node knows of its cluster, for people and for clients. */
+/** The status of a cluster as one node sees it, for operators and clients. */
 
-/** "diverged": the node has records that the log has lost, so it serves nothing. */
+/** The role of a node. A "diverged" node has records that the log has lost, and serves no data. */
 export type Role = "joining" | "diverged" | "following" | "taking over" | "leading" | "stopped";
 
 /** Whether a node in this role has no rows that it could serve. */
@@ -8,37 +8,39 @@ export function lacksRows(role: NodeView["role"]): boolean {
   return role === "joining" || role === "diverged";
 }
 
-/** "host:port" at which clients reach a node. */
+/** The "host:port" addresses at which clients reach a node, by protocol. */
 export type ClientAddresses = Readonly<Partial<Record<"grpc" | "http" | "resp" | "mongo", string>>>;
 
 export interface NodeView {
   readonly name: string;
   /**
-   * "gone": nothing was heard of it for some seconds. "paused": it led, but its lease is over, so
-   * it answers nothing now.
+   * The node's role. It is "gone" if no heartbeat has arrived for several seconds, and "paused" for
+   * a leader that serves no requests because its lease has expired.
    */
   readonly role: Role | "gone" | "paused";
-  /** The newest record that it has, and how many others have more. */
+  /** The index of the newest record that the node has. */
   readonly index: number;
   readonly recordsBehind: number;
-  /** How long it has not had all records; 0: it has. */
+  /** The time for which the node has been missing records, or 0 if it is up to date. */
   readonly lagMs: number;
   readonly addresses: ClientAddresses;
-  /** Its disk is: it leads only if all are. */
+  /** Whether the node's disk is full. Such a node leads only if the disks of all nodes are full. */
   readonly isFull: boolean;
 }
 
 export interface ClusterView {
-  /** The node that tells this. */
+  /** The name of the node that reports this view. */
   readonly node: string;
-  /** undefined: none is known. */
+  /** The name of the leader, or undefined if none is known. */
   readonly leader: string | undefined;
-  /** Counts the leaders so far, and when the lease was last seen renewed. */
+  /** The current epoch, which increases with each new leader. */
   readonly epoch: number;
   readonly leaseAgeMs: number;
-  /** Nodes whose rows are not those of the others. Earlier releases do not say it. */
+  /**
+   * The nodes whose rows differ from those of the other nodes. Earlier releases omit this field.
+   */
   readonly differing?: readonly string[];
-  /** By name. */
+  /** All known nodes, sorted by name. */
   readonly nodes: readonly NodeView[];
 }
 

@@ -1,4 +1,7 @@
-/** What a node of a cluster needs of NATS: the streams of log and lease, the way to the others. */
+/**
+ * Connects a cluster node to NATS, and opens its log stream, its lease stream and the messaging
+ * between nodes.
+ */
 import { isError } from "../base/any-realm.ts";
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -26,48 +29,58 @@ import { StandInThread } from "./stand-in-thread.ts";
 import type { StreamAdmin } from "./stream-keeper.ts";
 import { watchConnection } from "./watch-connection.ts";
 
-/** In an account that requires limits. A lease stream keeps less than 100 kB. */
+/**
+ * The size limit of a lease stream in accounts that require one. The stream holds less than 100 kB.
+ */
 const LEASE_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
- * Of the servers all addresses are named, since a stream has a copy on each. Log and node have
- * names of letters, digits, "-" and "_".
+ * The options of connectNode(). `servers` must list all servers, because their number determines
+ * the copies of each stream. Shard and node names consist of letters, digits, "-" and "_".
  */
 export interface NodePlace extends BrokerPlace {
   readonly node: string;
   readonly zone?: string | undefined;
-  /** "host:port" of the server on this machine, which is tried first. */
+  /** The "host:port" of the NATS server on this machine, which is tried first. */
   readonly localServer?: string | undefined;
-  /** The limit of a new log, if the account requires one. */
+  /** The size limit of a new log stream, if the account requires one. */
   readonly logBytesMax?: number | undefined;
-  /** The caller only reads the logs, so it does not need all permissions of a node. */
+  /** Whether the caller only reads the logs, and so does not need all permissions of a node. */
   readonly isReader?: boolean;
-  /** The path of server/lease-thread.ts as it was built. Without it there is no stand-in. */
+  /**
+   * The path of the compiled server/lease-thread.ts. If omitted, no thread renews the lease while
+   * the event loop is blocked.
+   */
   readonly leaseProgram?: string | undefined;
 }
 
 export interface NodeConnection {
   readonly log: ShardStream;
-  /** When the stream of the log was made: one that was made again is another log. */
+  /** The creation time of the log stream. It distinguishes a recreated stream from the original. */
   readonly logMadeAt: string;
   readonly leases: ShardStream;
   readonly standIn: StandIn | undefined;
-  /** See leave-broker.ts. */
+  /**
+   * Reports whether the node can reach only a minority of the NATS servers (see leave-broker.ts).
+   */
   readonly brokers: { readonly isInMinority: boolean };
   readonly peers: Peers;
   readonly brokerSpace: BrokerSpace;
   readonly streamAdmin: StreamAdmin;
-  /** With several shards: the way to the processes of all, and the log of another one. */
+  /** Opens messaging with the processes of all shards, in which this process is called `name`. */
   allPeers(name: string): Peers;
   logOf(shard: number): Promise<ShardStream>;
-  /** Reports when the connection is lost and when it is back, and errors of the servers. */
+  /** Reports lost and restored connections, and errors that the servers send. */
   watch(tell: (message: string) => void): void;
-  /** What the NATS servers are like now. Rejects without an answer. */
+  /** Returns the current state of the NATS servers. Rejects if they do not respond. */
   report(): Promise<BrokerReport>;
   close(): Promise<void>;
 }
 
-/** Makes the streams unless they are there. Throws UNAVAILABLE, INVALID_ARGUMENT. */
+/**
+ * Connects, and creates the streams if they do not exist. Throws UNAVAILABLE if the servers are
+ * unreachable, and INVALID_ARGUMENT if their version or permissions are unsuitable.
+ */
 export async function connectNode(
   place: NodePlace,
   warn?: (message: string) => void,
@@ -98,7 +111,7 @@ export async function connectNode(
       const { warn: _, ...stream } = ofLease;
       const news = tellers.flatMap(({ lastNews }) => lastNews ?? []);
       const login = place.credentials?.();
-      // It is empty while the connection is lost.
+      // getServer() returns an empty string while disconnected.
       const current = connection.getServer() || must(servers[0]);
       return { ...stream, servers: [current, ...servers], tls, login, news };
     };
@@ -130,13 +143,16 @@ function unreachable(error: unknown, { servers, tls }: NodePlace): CronosError {
   const advice = tls === undefined ? "" : tlsAdvice(text, tls);
   const hint = advice + loginAdvice(text) + handshakeAdvice(text, tls);
   const problem = `Cannot reach the log of the cluster at ${shown.join(",")}: ${text}${hint}`;
-  // Another attempt would not help with a certificate or a password.
+  // Retrying does not help if a certificate or a password is wrong.
   const mayPass = advice === "" && !/authori[sz]ation|authentication/i.test(text);
   const details = { servers: shown, mayPass };
   return new CronosError("UNAVAILABLE", problem, { cause: error, details });
 }
 
-/** What TLS says of certificates does not tell whose is meant, and may come too late. */
+/**
+ * Returns advice for a TLS error. Such errors do not say whose certificate is at fault, and may
+ * appear only as a timeout.
+ */
 function tlsAdvice(problem: string, { cert }: NatsTls): string {
   if (/self.signed|unable to|local issuer/i.test(problem)) {
     return ". Pass the CA certificates of the servers with --cluster-tls-ca";
@@ -155,7 +171,10 @@ function loginAdvice(problem: string): string {
     : "";
 }
 
-/** If the two sides disagree, each waits for the other, or TLS gets plain text. */
+/**
+ * Returns advice for a mismatch in `handshake_first`. Both sides then wait for each other, or TLS
+ * receives plain text.
+ */
 function handshakeAdvice(problem: string, tls: NatsTls | undefined): string {
   if (tls?.isFirst === true) {
     const isPlain = /wrong version number|packet length too long/.test(problem);

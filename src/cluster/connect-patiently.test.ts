@@ -4,7 +4,7 @@ import { CronosError } from "../base/errors.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { connectPatiently } from "./connect-patiently.ts";
 
-test("connectPatiently() waits for servers that start, and says once what is missing", async () => {
+test("connectPatiently() waits for starting servers, and reports each problem once", async () => {
   const clock = new SimulatedClock();
   const warnings: string[] = [];
   const warn = (message: string): void => void warnings.push(message);
@@ -21,7 +21,7 @@ test("connectPatiently() waits for servers that start, and says once what is mis
   assert.deepEqual(warnings, ["No answer. Trying again for 60 s"]);
 });
 
-test("connectPatiently() gives up after a while, and at once when it cannot work", async () => {
+test("connectPatiently() gives up after a timeout, and at once on a permanent error", async () => {
   const clock = new SimulatedClock();
   const warn = (): void => {};
   const gone = connectPatiently(

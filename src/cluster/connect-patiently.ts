@@ -1,23 +1,26 @@
 /**
- * Connects to the NATS servers of a cluster, which may start at the same time as this node: after a
- * power loss, all machines do. Each new reason is reported at once.
+ * Retries the initial connection to the NATS servers, which may be starting at the same time as
+ * this node, for example after a power failure. Each new cause of failure is logged at once.
  */
 import { isCronosError, toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 
-/** After that it is up to the supervisor of the process. */
+/** The default time limit for retries. After it, the process supervisor has to restart the node. */
 export const CONNECT_MS_MAX = 60_000;
 const AGAIN_MS = 1_000;
 
 export interface Patience {
   readonly clock: Clock;
   readonly warn: (message: string) => void;
-  /** Default: CONNECT_MS_MAX. */
+  /** How long to keep retrying. The default is CONNECT_MS_MAX. */
   readonly patienceMs?: number | undefined;
 }
 
-/** Tries again while there is no answer; rejects with the last reason. */
+/**
+ * Retries `connect` while it fails with a temporary error. After the time limit it rejects with the
+ * last error.
+ */
 export async function connectPatiently<T>(
   connect: () => Promise<T>,
   { clock, warn, patienceMs = CONNECT_MS_MAX }: Patience,

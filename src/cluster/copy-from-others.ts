@@ -1,19 +1,23 @@
-/** A node that joins: finds another node that has the rows, and copies them. */
+/** Finds another node that has the rows, and copies them to a joining node. */
 import { CronosError } from "../base/errors.ts";
 import type { Members } from "./members.ts";
 import type { NodeRows } from "./node-rows.ts";
 
-/** How long a node that joins waits for others before that is an error. */
+/**
+ * The number of heartbeat intervals for which a joining node waits for a source before it fails.
+ */
 const HEAR_TICKS = 25;
 
 export interface JoiningNode {
   readonly members: Members;
-  /** Resolves after the time in which each node sends its news, or when this one is closed. */
+  /** Resolves after one heartbeat interval, or when this node is closed. */
   tick(): Promise<void>;
   isClosed(): boolean;
 }
 
-/** Throws UNAVAILABLE, CLOSED. */
+/**
+ * Throws UNAVAILABLE if no other node has the rows, and CLOSED if this node closes during the copy.
+ */
 export async function copyFromOthers(rows: NodeRows, node: JoiningNode): Promise<void> {
   const { members } = node;
   const source = (): string | undefined => members.live.find(({ isJoining }) => !isJoining)?.node;

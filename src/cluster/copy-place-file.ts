@@ -1,9 +1,11 @@
-/** The place of a copy in a file. */
+/** Stores the progress of copying another node's rows in a file. */
 import type { Disk } from "../ports/disk.ts";
 import type { CopyPlace, CopyPlaceFile } from "./copy-rows.ts";
 import { stateFile } from "./state-file.ts";
 
-/** `directory` holds the file `copying` while the rows beside it are not whole. */
+/**
+ * Returns the file `copying` in `directory`, which exists for as long as the rows are incomplete.
+ */
 export function copyPlaceFile(disk: Disk, directory: string): CopyPlaceFile {
   return stateFile<CopyPlace>(disk, directory, "copying");
 }

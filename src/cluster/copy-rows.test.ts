@@ -13,7 +13,7 @@ import { copyPlaceFile } from "./copy-place-file.ts";
 import { copyRows, throttled } from "./copy-rows.ts";
 import { pageOf } from "./row-pages.ts";
 
-test("copyRows() makes the rows of now out of pages of different moments", async () => {
+test("copyRows() produces the current rows from pages read at different times", async () => {
   const random = new SeededRandom(3);
   const disk = new SimulatedDisk(random);
   await disk.makeDirectory("data");
@@ -29,12 +29,12 @@ test("copyRows() makes the rows of now out of pages of different moments", async
       tx.deleteRange(`k${start}`, `k${start}9`);
     });
   };
-  // What others need is kept, as on a node that leads.
+  // Retain the log that other nodes need, as a leader does.
   shard.holdLog(() => logIndex(1));
   for (let round = 0; round < 60; round++) await write();
 
   const copy = openMemoryTree(new MemoryTreeStorage());
-  // Rows that are not there any more where they are copied from.
+  // Start with stale rows that the source no longer has.
   await copy.write([{ kind: "put", key: "k", value: Buffer.from("old") }], logIndex(0));
   let asked = 0;
   const options = {
@@ -42,7 +42,7 @@ test("copyRows() makes the rows of now out of pages of different moments", async
     file,
     newestIndex: () => shard.durableIndex,
     ask: async (question: Buffer): Promise<Buffer> => {
-      // The other node goes on, and is gone every now and then.
+      // The source keeps writing, and is unavailable from time to time.
       await write();
       if (++asked % 25 === 0) throw new CronosError("UNAVAILABLE", "Node is gone");
       return pageOf(base, question);
@@ -67,7 +67,7 @@ test("copyRows() makes the rows of now out of pages of different moments", async
   await shard.close();
 });
 
-test("throttled() leaves the other node as much time as it took", async () => {
+test("throttled() pauses for as long as each request took", async () => {
   const clock = new SimulatedClock();
   const asked: number[] = [];
   const ask = throttled(clock, async (question) => {

@@ -1,13 +1,14 @@
 /**
- * Copies the rows of other nodes into a base tree, for a node that is new or that needs records
- * which the log does not have any more.
+ * Copies the rows of other nodes into the local base tree. This is needed when a node is new, or
+ * needs records that were trimmed from the log.
  *
- *   pages, range by range ──> base tree ──> place (a file) ──> ... ──> the log
+ *   pages, range by range ──> base tree ──> progress file ──> ... ──> replay of the log
  *
- * The pages are of different moments. Mutations are absolute, so the log from the oldest on
- * makes one state of them; before record `wholeFrom` is applied it is none, and must not be read.
+ * The pages are read at different times. Mutations set absolute values, so replaying the log from
+ * the oldest page's position makes the rows consistent. They must not be read until record
+ * `wholeFrom` has been applied.
  *
- * What was copied stays after an interruption: the place is written behind the rows.
+ * Progress is saved after each batch of rows, so an interrupted copy can resume.
  */
 import { assert } from "../base/assert.ts";
 import { logIndex } from "../base/ids.ts";
@@ -21,18 +22,18 @@ import { imageMutations } from "../store/memtable/image-mutations.ts";
 import { pageQuestion, readPage } from "./row-pages.ts";
 import type { StateFile } from "./state-file.ts";
 
-/** Bytes of rows that are written at once. */
+/** The amount of row data that is written to the base tree in one batch. */
 const WRITE_BYTES = 8 * 1024 * 1024;
 
 const PAUSE_MS_MAX = 1_000;
 
-/** How far a copy is. */
+/** The progress of a copy. */
 export interface CopyPlace {
-  /** Where it goes on; undefined: all ranges are there. */
+  /** The key at which to resume, or undefined once all ranges are copied. */
   readonly next: Key | undefined;
   /** The first record that the rows need from the log; undefined before the first page. */
   readonly from: number | undefined;
-  /** The rows are whole when this record is applied. */
+  /** The record that must be applied before the rows are consistent. */
   readonly wholeFrom: number;
 }
 
@@ -42,7 +43,10 @@ export type CopyPlaceFile = StateFile<CopyPlace>;
 export interface CopyOptions {
   readonly base: BaseTree;
   readonly file: CopyPlaceFile;
-  /** Asks a node that has the rows, be it another one each time. Throws UNAVAILABLE. */
+  /**
+   * Sends a request to a node that has the rows, possibly a different node each time. Throws
+   * UNAVAILABLE if that fails.
+   */
   readonly ask: (question: Buffer) => Promise<Buffer>;
   /** The newest record that any node is known to have. */
   readonly newestIndex: () => number;
@@ -50,12 +54,12 @@ export interface CopyOptions {
 
 export const copyBegins: CopyPlace = { next: "", from: undefined, wholeFrom: 0 };
 
-/** Resolves when all ranges are there; goes on where an earlier call ended with an error. */
+/** Copies all key ranges, resuming an interrupted copy. */
 export async function copyRows(options: CopyOptions): Promise<CopyPlace> {
   const { base, file, newestIndex } = options;
   let place = await file.read();
   if (place === undefined) {
-    // Before the first row: a tree with half of the rows must not be taken for one.
+    // Create the progress file first, so that a partial copy is never mistaken for a complete tree.
     place = copyBegins;
     await file.write(place);
   }
@@ -79,8 +83,8 @@ export async function copyRows(options: CopyOptions): Promise<CopyPlace> {
 type Ask = CopyOptions["ask"];
 
 /**
- * Asks half of the time only: the node that has the rows also has its clients, and what it sends
- * goes through the servers of the log.
+ * Wraps `ask` so that requests take only half of the time. The source node also serves clients, and
+ * its pages pass through the NATS servers that store the log.
  */
 export function throttled(clock: Clock, ask: Ask): Ask {
   return async (question) => {
@@ -91,7 +95,7 @@ export function throttled(clock: Clock, ask: Ask): Ask {
   };
 }
 
-/** As many pages as are worth a write. */
+/** Fetches pages into `rows` until they fill one batch or the last key is reached. */
 async function fetchPages(
   { ask }: CopyOptions,
   { start, rows }: { readonly start: Key; readonly rows: Memtable },

@@ -34,7 +34,7 @@ for (const [name, all, isCutOff] of cases) {
   });
 }
 
-test("CutOffWatch of a node that hears a follower, but few NATS servers", async () => {
+test("CutOffWatch of a node that reaches a follower, but only a minority of the NATS servers", async () => {
   const clock = new SimulatedClock();
   const watch = new CutOffWatch(clock, { all: [other("following", 0)] }, TICK_MS);
   for (let tick = 0; tick < 10; tick++) {

@@ -1,25 +1,32 @@
 /**
- * Decides whether a node without a leader should keep its clients waiting. The lease alone does not
- * say: a leader also misses renewals while the NATS servers elect, and then goes on.
+ * Decides whether a node that knows no valid lease is cut off, so that its clients should try
+ * another node instead of waiting. An expired lease alone does not show this, because a healthy
+ * leader also misses renewals during a NATS election.
  *
- *   the node knows no valid lease, and                   meaning
- *   hears other nodes, none of which leads               nobody leads: waiting is best
- *   hears no other node, or one that holds the lease     it is cut off: clients must move on
- *   cannot connect to most NATS servers                  the same, together with those it hears
+ *   observation                                        conclusion
+ *   heartbeats arrive, but none from a leader          there is no leader, so clients should wait
+ *   no heartbeats arrive, or a leader's do             the node is cut off
+ *   most NATS servers are unreachable                  the node and its peers are cut off
  *
- * No safety rests on it.
+ * Correctness does not depend on this decision.
  */
 import type { Clock } from "../ports/clock.ts";
 import type { Members } from "./members.ts";
 
-/** Enough to connect to another NATS server, or for the last node left to take the lease. */
+/**
+ * The time after which a node counts as cut off. It is long enough to connect to another NATS
+ * server, or for the last remaining node to take the lease.
+ */
 const CUT_OFF_MS = 2_000;
-/** Nodes send news about three times as often. */
+/**
+ * The time without a heartbeat after which a node counts as silent, about three heartbeat
+ * intervals.
+ */
 const SILENT_MS = 1_200;
 
 interface Contact {
   readonly hasLeader: boolean;
-  /** See leave-broker.ts. */
+  /** Whether the node can reach only a minority of the NATS servers (see leave-broker.ts). */
   readonly isInMinority?: boolean;
 }
 
@@ -28,7 +35,7 @@ export class CutOffWatch {
   readonly #members: Pick<Members, "all">;
   readonly #tickMs: number;
   #lookedAt: number;
-  /** The only node of a cluster hears nobody, and its clients have nowhere to go. */
+  /** Whether any other node was ever seen. The only node of a cluster never counts as cut off. */
   #knowsOthers = false;
   #leaderlessMs = 0;
   #apartMs = 0;
@@ -45,15 +52,15 @@ export class CutOffWatch {
     return (this.#isInMinority ? this.#leaderlessMs : this.#apartMs) >= CUT_OFF_MS;
   }
 
-  /** For how long the node has run without knowing a valid lease. */
+  /** The time for which the node has run without knowing a valid lease. */
   get leaderlessMs(): number {
     return this.#leaderlessMs;
   }
 
-  /** To be called at each tick. */
+  /** Updates the state. The node must call this on each tick. */
   look({ hasLeader, isInMinority = false }: Contact): void {
     const now = this.#clock.monotonic();
-    // A process that stalled has not read its sockets, so that time says nothing.
+    // Count at most one tick, because a stalled process has not read the heartbeats in its sockets.
     const passedMs = Math.min(now - this.#lookedAt, this.#tickMs);
     this.#lookedAt = now;
     const { all } = this.#members;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
 import { DiskWatch } from "./disk-watch.ts";
 
-test("DiskWatch calls a disk full when only the reserve is left", async () => {
+test("DiskWatch reports a full disk when only the reserve is left", async () => {
   const disk = { freeBytes: 90, totalBytes: 1_000 };
   const watch = new DiskWatch({ reserveBytes: 100, measure: async () => disk }, openMemoryTree());
   await watch.look();

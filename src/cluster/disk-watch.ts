@@ -1,11 +1,11 @@
 /**
- * Whether the disk of a node is full: then it should not lead, because it could not take writes
- * that the disks of other nodes have room for.
+ * Tracks whether a node's disk is full. Such a node should not be the leader, because it would
+ * reject writes that other nodes could accept.
  */
 import type { DiskSpace } from "../shard/disk-reserve.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 
-/** As in shard/disk-reserve.ts: the reserve is at most this part of the disk. */
+/** The largest fraction of the disk that is reserved. It matches shard/disk-reserve.ts. */
 const RESERVE_PART = 1 / 8;
 
 export class DiskWatch {

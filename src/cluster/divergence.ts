@@ -1,7 +1,8 @@
 /**
- * What a node does when it has records that the stream has not: acknowledged writes may be only in
- * its rows. While no other node leads, it leaves them as they are, so that the cluster can be
- * rebuilt from them. Once another one does, it keeps a copy of them and joins the new history.
+ * Handles a node that has records which the log stream has lost. Its rows may be the only copy of
+ * acknowledged writes. While there is no other leader, the node leaves its rows untouched, so that
+ * the cluster can be rebuilt from them. Once another node leads, this node saves a copy of its rows
+ * and joins the new history.
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -23,7 +24,10 @@ export class Divergence {
     this.#members = members;
   }
 
-  /** To be called each time that the stream is found to differ; the rows may be discarded then. */
+  /**
+   * Call this each time the stream is found to differ from the rows. It may set the rows aside and
+   * discard them.
+   */
   async handle(cause: CronosError): Promise<void> {
     const rows = this.#rows;
     assert(!rows.isChecked, "Rows that have diverged must not be served");
@@ -37,7 +41,7 @@ export class Divergence {
         "The node rejects requests and keeps its rows, from which the cluster can be rebuilt";
       return this.#report(cause, state);
     }
-    // The copy is made of the base tree alone.
+    // setAside() copies only the base tree.
     assert(rows.replica.store.frozenCount === 0, "Rows must be on disk before they are set aside");
     const directory = await this.#options.setAside();
     const state = `The node keeps its rows in ${directory} and copies those of ${leader}`;

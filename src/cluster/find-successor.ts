@@ -1,4 +1,4 @@
-/** For a hand-over: finds the node that leads next, and waits until it has all records. */
+/** Chooses the next leader for a handover, and waits until that node has all records. */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import { within } from "../ports/sleep.ts";
@@ -7,7 +7,7 @@ import type { Leader } from "./node-options.ts";
 import { askNode } from "./node-request.ts";
 import type { Peers } from "./peers.ts";
 
-/** How long a leader prepares its end. The hand-over also works without. */
+/** The time limit for the leader's preparation. The handover proceeds even if it is exceeded. */
 const PREPARE_MS_MAX = 2_000;
 
 export interface Predecessor {
@@ -15,13 +15,16 @@ export interface Predecessor {
   readonly peers: Peers;
   readonly members: Members;
   readonly leader: Leader | undefined;
-  /** The newest record. */
+  /** Returns the index of the leader's newest record. */
   readonly index: () => number;
-  /** How long the other node waits until it is ready, and how long its answer may take. */
+  /** The time that a candidate has to become ready. Its response may take the same time again. */
   readonly timeoutMs: number;
 }
 
-/** `to`, or the most advanced node that is ready. Throws INVALID_ARGUMENT, UNAVAILABLE. */
+/**
+ * Returns `to`, or else the most advanced node that is ready. Throws INVALID_ARGUMENT if `to` is
+ * not a candidate, and UNAVAILABLE if no candidate becomes ready.
+ */
 export async function findSuccessor(own: Predecessor, to: string | undefined): Promise<string> {
   const { clock, peers, members, leader, index, timeoutMs } = own;
   const isMeant = ({ node, isJoining, isFull }: News): boolean => {

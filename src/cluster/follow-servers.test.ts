@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FollowServers, noRows } from "./follow-servers.ts";
 
-test("FollowServers closes what served when it was ended, also if that was early", async () => {
+test("FollowServers closes a stopped server, even if it was stopped while starting", async () => {
   const closed: boolean[] = [];
   const errors: string[] = [];
   const servers = new FollowServers({

@@ -1,18 +1,18 @@
 /**
- * What serves clients while a node follows, one after the other. Ending one does not delay the
- * node: a takeover goes on while its clients are answered.
+ * Starts and stops the servers that handle clients while a node is a follower. A server closes in
+ * the background, so a takeover can proceed while its last requests are answered.
  */
 import type { CronosError } from "../base/errors.ts";
 import { toCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { FollowedRows } from "../shard/following-shard.ts";
 
-/** Something that serves, until it is closed. */
+/** A running server. */
 interface Serving {
   close(): Promise<void>;
 }
 
-/** What a node has while it copies the rows: nothing that can be shown. */
+/** The empty placeholder that a node serves while it has no usable rows. */
 export const noRows: FollowedRows = {
   index: logIndex(0),
   isEmpty: true,
@@ -32,7 +32,7 @@ export class FollowServers {
     this.#onError = options.onError;
   }
 
-  /** Starts to serve these rows; the function returned ends it. */
+  /** Starts a server on these rows, and returns a function that stops it. */
   serve(rows: FollowedRows): () => void {
     const follow = this.#follow;
     if (follow === undefined) return () => {};
@@ -51,7 +51,7 @@ export class FollowServers {
     return end;
   }
 
-  /** Resolves when all that were ended are closed. */
+  /** Resolves when all servers have been stopped and have finished closing. */
   async closed(): Promise<void> {
     await Promise.all(this.#running);
   }

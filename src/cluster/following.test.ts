@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ClusterWorld } from "../../test/simulation/cluster-world.ts";
 import { must } from "../base/assert.ts";
 
-test("a node shows no rows until it has compared them with the stream", async () => {
+test("a node serves no rows until it has verified them against the stream", async () => {
   const world = await ClusterWorld.start();
   const leader = await world.when(() => world.leader);
   await world.until(must(leader.engine).keys.set("key", "value"));

@@ -1,4 +1,7 @@
-/** Applies the log that another node writes to the rows, and serves them once they may be shown. */
+/**
+ * The main loop of a follower. It applies the leader's log to the local rows, and serves them once
+ * they are complete and verified.
+ */
 import { assert } from "../base/assert.ts";
 import { isCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
@@ -14,13 +17,13 @@ export interface FollowingParts {
   readonly rows: NodeRows;
   readonly servers: FollowServers;
   readonly gate: ApplyGate;
-  /** The rows were found to have the history of the stream. */
+  /** Called when the rows have been verified to match the history of the log stream. */
   readonly onChecked: () => void;
   readonly onEpoch: (epoch: number) => void;
 }
 
 export class Following {
-  /** Only during run(). */
+  /** The follower that applies the records. It is set only while run() is running. */
   follower: Follower | undefined;
   readonly #options: ClusterNodeOptions;
   readonly #parts: FollowingParts;
@@ -70,7 +73,7 @@ export class Following {
       }
     } catch (error) {
       if (!isCronosError(error, "OUT_OF_RANGE")) throw error;
-      // The log does not reach back to these rows.
+      // The next record has been trimmed from the log, so the rows must be copied again.
       await rows.discard();
     } finally {
       this.follower = this.#source = undefined;
@@ -85,7 +88,7 @@ export class Following {
     this.#parts.gate.open();
   }
 
-  /** A flush is tried again every second: one report is enough. */
+  /** Reports a flush error only once, although the flush is retried every second. */
   #flushFailed(error: CronosError): void {
     if (error.message === this.#flushError) return;
     this.#flushError = error.message;

@@ -1,11 +1,14 @@
-/** What the nodes wait for during a hand-over. Both waits throw UNAVAILABLE. */
+/**
+ * The polling loops of a handover: waiting until the successor is ready, and until it has taken
+ * over. Both throw UNAVAILABLE on a timeout.
+ */
 import { CronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { LeaderLease } from "./leader-lease.ts";
 
 const READY_LOOK_MS = 10;
-/** How long a transfer may take, with the answers to requests in progress. */
+/** The time limit for a transfer, including finishing the requests in progress. */
 const TRANSFER_MS_MAX = 30_000;
 const TRANSFER_LOOK_MS = 50;
 
@@ -30,7 +33,7 @@ export async function untilTakenOver(
 interface Successor extends WaitingNode {
   readonly name: string;
   readonly timeoutMs: number;
-  /** Why it cannot lead now; undefined: it can. */
+  /** Returns the reason why the node cannot lead now, or undefined if it can. */
   obstacle(): string | undefined;
 }
 

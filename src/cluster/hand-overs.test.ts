@@ -16,7 +16,7 @@ function first(leaders: string, wishes: Partial<LeaderWishes>): string | undefin
   return next && `${next.leader.shard} to ${next.to}`;
 }
 
-test("handOvers() follows pins and drains, and then evens out", () => {
+test("handOvers() honours pins and drains, and then balances the leaders", () => {
   const cases: readonly (readonly [string, Partial<LeaderWishes>, string | undefined])[] = [
     ["abca", {}, undefined],
     ["aaa", {}, "2 to b"],

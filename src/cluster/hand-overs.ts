@@ -1,4 +1,4 @@
-/** Decides which shard another node is to lead next, so that all nodes lead about as many. */
+/** Plans leadership transfers so that all nodes lead about the same number of shards. */
 import { holdersOf, isHolder } from "./assignment.ts";
 import type { Assignment } from "./assignment.ts";
 import { leaderAmong } from "./roster.ts";
@@ -6,11 +6,11 @@ import type { ShardReplica } from "./roster.ts";
 import { META } from "./slot-map.ts";
 
 export interface LeaderWishes extends Assignment {
-  /** Those that have work: the meta shard, and the owners of slots. */
+  /** The shards that count as load: the meta shard and the shards that own slots. */
   readonly busy: readonly number[];
-  /** Nodes that are to lead no shard. */
+  /** The nodes that should not lead any shard. */
   readonly drained: readonly string[];
-  /** Shards that a certain node is to lead, while it runs. */
+  /** The shards that a specific node should lead whenever that node is running. */
   readonly pinned: readonly (readonly [shard: number, node: string])[];
 }
 
@@ -19,11 +19,13 @@ export interface HandOver {
   readonly to: string;
 }
 
-/** What can be done now, the most urgent first. Only one is to be done before asking again. */
+/**
+ * Returns the possible handovers, most urgent first. Perform only one before calling this again.
+ */
 export function handOvers(replicas: readonly ShardReplica[], wishes: LeaderWishes): HandOver[] {
   const { busy, drained } = wishes;
   const pinned = new Map(wishes.pinned);
-  // The meta shard comes last: most clients lose their connections with it.
+  // The meta shard comes last, because its handover disconnects the most clients.
   const shards = [...new Set(replicas.map(({ shard }) => shard))].sort((a, b) => b - a);
   const leaders = shards.flatMap((shard) => leaderAmong(replicas, shard) ?? []);
   const loadOf = (node: string): number => {
@@ -51,7 +53,7 @@ export function handOvers(replicas: readonly ShardReplica[], wishes: LeaderWishe
       evening.push({ leader, to: least });
     }
   }
-  // Loads are not known while a shard has no leader.
+  // Do not balance while a shard has no leader, because the loads are then unknown.
   if (!busy.every((shard) => leaders.some((leader) => leader.shard === shard))) return needed;
   return [...needed, ...evening.sort((a, b) => loadOf(b.leader.node) - loadOf(a.leader.node))];
 }

@@ -28,7 +28,7 @@ test("History accepts its own records again, and saves the newest", async () => 
   assert.equal(await file.read(), undefined);
 });
 
-test("History refuses another record in the place of its newest, or after it", async () => {
+test("History rejects a record that contradicts its newest record or does not continue it", async () => {
   const { history } = await at(3);
   assert.throws(() => history.add({ ...record(3), crc: 1 }), hasDiverged);
   assert.throws(() => history.add({ ...record(4), chain: 1 }), hasDiverged);

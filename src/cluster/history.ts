@@ -1,7 +1,7 @@
 /**
- * The newest record that a node has seen, with its checksum. It is saved before rows are written,
- * so the rows on disk have nothing but that record and those before it, even after a crash in the
- * middle of a flush. log/jetstream/own-history.ts compares it with the stream.
+ * Tracks the index and checksum of the newest record that a node has seen. They are saved before
+ * each flush, so the rows on disk never include a later record, even after a crash during the
+ * flush. log/jetstream/own-history.ts compares them with the stream.
  */
 import { otherHistory } from "../log/jetstream/own-history.ts";
 import type { OwnHistory, RecordMark } from "../log/jetstream/own-history.ts";
@@ -58,7 +58,7 @@ export class History implements OwnHistory {
     return saving;
   }
 
-  /** The rows are being replaced by those of another node, which has seen this record. */
+  /** Adopts the newest record of another node, whose rows are replacing the local rows. */
   replace(newest: RecordMark | undefined): void {
     this.#newest = newest;
   }

@@ -56,7 +56,7 @@ test("LeaderLease lasts as long as its holder has set, whatever others have set"
   assert.equal(await untilSettled(time, b.take(0)), true);
 });
 
-test("LeaderLease is free at once when it is given back, and not for a new process", async () => {
+test("LeaderLease is free at once after its release, and is not inherited by a new process", async () => {
   const time = new SimulatedClock();
   const stream = new SimulatedStream();
   const a = open(stream, time, "a");
@@ -104,7 +104,7 @@ test("LeaderLease waits longer for a claim of an earlier version", async () => {
   assert.equal(await untilSettled(time, lease.take(0)), true);
 });
 
-test("a machine that slept does not hold the lease, though its monotonic clock stood", async () => {
+test("a machine that slept does not hold the lease, although its monotonic clock stopped", async () => {
   const time = new SimulatedClock();
   const a = open(new SimulatedStream(), time, "a");
   await untilSettled(time, a.take(0));
@@ -165,7 +165,7 @@ test("LeaderLease is handed over although a renewal is still being stored", asyn
   const publish = stream.publish.bind(stream);
   let isStoring = false;
   stream.publish = async (sequence, fence, data) => {
-    // Rejected, as for a sequence that is taken.
+    // Reject the claim as if its sequence number were already taken.
     if (isStoring) return publish(1, fence, data);
     isStoring = true;
     await sleep(parts.clock, 200);

@@ -1,19 +1,21 @@
 /**
- * The lease of leadership: who may answer for a shard, and for how long.
+ * The leader lease determines which node may serve a shard, and for how long.
  *
- * A JetStream stream of its own has it, as a row of claims of which the last one holds. A claim is
- * written under the condition that the one before it is the newest, which the servers check when
- * they apply it; so each claim has seen all others. (A row of a KV bucket has a condition on its
- * subject, which is checked before that: two nodes could pass.)
+ * The lease is a separate JetStream stream of claims, of which the last one is valid. A claim is
+ * published on the condition that it directly follows the newest claim that its sender has seen.
+ * The servers check this when they apply the message, so no claim can overlook another. A KV bucket
+ * would not work: its per-subject condition is checked earlier, so two nodes could both pass.
  *
  *   claims   n1, epoch 7 │ n1, epoch 7 │ n1, epoch 7 │ n2, epoch 8 │ n2, epoch 8 ...
- *                 └ renewed some times each leaseMs ┘ └ nothing new for longer than that
+ *                └ several renewals per leaseMs ┘    └ no renewal for longer than leaseMs
  *
- * No clocks are compared. A holder counts from before it sent its claim; others from when they saw
- * it, and longer. So while anybody may take the lease, nobody holds it.
+ * Clocks of different nodes are never compared. The holder counts from before it sent its claim.
+ * Other nodes count from when they saw the claim, and wait longer. So the lease expires for its
+ * holder before any other node may take it.
  *
- * A claim says how long it holds, since nodes may have different settings. One without a
- * process gives the lease away: to the node that it names, or to whoever is first.
+ * Each claim states its duration, since nodes may have different settings. A claim without a
+ * process id releases the lease, either to the node that it names or to the first node that claims
+ * it.
  */
 import { assert } from "../base/assert.ts";
 import type { Epoch } from "../base/ids.ts";
@@ -28,20 +30,26 @@ import type { Deadlines } from "./deadlines.ts";
 import { claimOf } from "./lease-claim.ts";
 import type { Claim, Moment, StandIn } from "./lease-claim.ts";
 
-/** Others wait for so much longer, in parts of the time: clocks may differ in speed. */
+/**
+ * Other nodes wait for this multiple of the lease duration, because clocks may run at different
+ * speeds.
+ */
 const MORE_THAN_HELD = 1.1;
-/** A look that is answered so long after the one before: the stream had no leader meanwhile. */
+/** A gap of this length between successful polls indicates that the lease stream had no leader. */
 const SILENCE_MS = 1_000;
-/** A stream that ends before a known claim for so long has lost it; else a server was behind. */
+/**
+ * If the stream ends before a known claim for this long, it has lost the claim. A shorter time may
+ * only mean that one server lags.
+ */
 const LOST_MS = 3_000;
 const GIVE_BACK_TRIES = 2;
-/** Claims that are kept; only the last one matters. */
+/** Older claims are purged after every this many claims, since only the last one matters. */
 const KEPT_CLAIMS = 64;
 
-/** A claim as it was found, in the order of `sequence`. */
+/** A claim that this node has observed, with its sequence number in the stream. */
 interface SeenClaim extends Claim {
   readonly sequence: number;
-  /** Monotonic time at which it was seen first. */
+  /** The monotonic time at which this node first saw the claim. */
   readonly seenAt: number;
 }
 
@@ -51,7 +59,7 @@ export interface LeaderLeaseOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly node: string;
-  /** Of the node's rows; undefined while it is not known. */
+  /** Returns the id of the database in the node's rows, or undefined while it is unknown. */
   readonly databaseId?: (() => string | undefined) | undefined;
   readonly deadlines?: Deadlines | undefined;
   readonly standIn?: StandIn | undefined;
@@ -62,17 +70,25 @@ export class LeaderLease implements Leadership {
   #process: string;
   readonly #deadlines: Deadlines;
   #seen: SeenClaim;
-  /** When the claim that holds was sent, by both clocks; undefined: none of ours does. */
+  /**
+   * The time at which this process sent its latest successful claim, or undefined if it holds none.
+   */
   #granted: Moment | undefined;
-  /** What rested on the lease is over: it must be taken again, not renewed. */
+  /** Whether the term has ended, so that the lease must be taken again instead of renewed. */
   #hasEnded = true;
-  /** How often that was so: what was sent before counts no more. */
+  /**
+   * The number of calls of end(). It is used to ignore claims that were sent in an earlier term.
+   */
   #ends = 0;
-  /** Since when looks are answered without a gap, and the last one; monotonic. */
+  /**
+   * The monotonic times of the first and the last poll in the current series of successful polls.
+   */
   #answered: { readonly since: number; readonly last: number };
-  /** Since when the stream seems to end before the newest known claim; monotonic. */
+  /**
+   * The monotonic time since which the stream has appeared to end before the newest known claim.
+   */
   #shortSince: number | undefined;
-  /** The last claim that was sent, until its answer or its timeout. */
+  /** Resolves when the last claim that was sent has been answered or has timed out. */
   #sending: Promise<unknown> | undefined;
 
   constructor(options: LeaderLeaseOptions) {
@@ -95,7 +111,8 @@ export class LeaderLease implements Leadership {
     const { clock } = this.#options;
     const { monotonic, wall } = this.#granted;
     const { leaseMs } = this.#deadlines;
-    // The wall clock tells when a machine slept, over which the monotonic one may stand still.
+    // Check the wall clock too, because the monotonic clock may stop while the machine is
+    // suspended.
     return clock.monotonic() - monotonic < leaseMs && clock.now() - wall < leaseMs;
   }
 
@@ -104,12 +121,14 @@ export class LeaderLease implements Leadership {
     return this.#seen;
   }
 
-  /** How long ago this node has seen the newest claim. */
+  /** The time since this node first saw the newest claim. */
   get ageMs(): number {
     return this.#options.clock.monotonic() - this.#seen.seenAt;
   }
 
-  /** For how long the lease has been free; negative while another process may hold it. */
+  /**
+   * The time for which the lease has been free. It is negative while another process may hold it.
+   */
   get freeForMs(): number {
     const { node, seenAt, holdMs } = this.#seen;
     const age = this.#options.clock.monotonic() - seenAt;
@@ -117,12 +136,14 @@ export class LeaderLease implements Leadership {
     return isFree ? age : age - holdMs * MORE_THAN_HELD;
   }
 
-  /** For how long its holder could have renewed the lease, since the servers are there. */
+  /**
+   * The time for which the lease stream has been available, so that the holder could have renewed.
+   */
   get renewableForMs(): number {
     return this.#options.clock.monotonic() - this.#answered.since;
   }
 
-  /** Who held it wants the node of the claim to have it, which has not taken it yet. */
+  /** Whether the last holder has handed the lease to a specific node that has not taken it yet. */
   get isGiven(): boolean {
     return this.#seen.process === "" && this.#seen.node !== "";
   }
@@ -131,7 +152,7 @@ export class LeaderLease implements Leadership {
     return this.isGiven && this.#seen.node === this.#options.node;
   }
 
-  /** Looks whether there is a newer claim. Throws UNAVAILABLE. */
+  /** Polls the stream for a newer claim. Throws UNAVAILABLE if the stream does not respond. */
   async look(): Promise<void> {
     const { stream, clock } = this.#options;
     const known = this.#seen.sequence;
@@ -142,7 +163,7 @@ export class LeaderLease implements Leadership {
     if (lastSequence < known) return this.#endsEarly(last);
     if (lastSequence <= this.#seen.sequence && this.#shortSince === undefined) return;
     const message = await stream.get(lastSequence, "leader");
-    // Purged, or not there yet: the next look tells.
+    // The claim was purged or is not readable yet, so leave it to the next poll.
     if (message === null) return;
     const claim = claimOf(message.data);
     // A stream that lost claims may have grown to the same length again.
@@ -157,16 +178,22 @@ export class LeaderLease implements Leadership {
     if (now - this.#shortSince >= LOST_MS) this.#forget();
   }
 
-  /** The servers have lost claims, and maybe records: a leader must take the log over again. */
+  /**
+   * Resets the state after the servers have lost claims. They may have lost records too, so a
+   * leader must take over the log again.
+   */
   #forget(): void {
     this.end();
     this.#process = newProcess(this.#options.random);
     this.#shortSince = undefined;
-    // Another node may hold the lease by one of the lost claims.
+    // Restart the expiry timer, because another node may hold the lease through a lost claim.
     this.#seen = { ...this.#seen, sequence: 0, seenAt: this.#options.clock.monotonic() };
   }
 
-  /** Takes the lease with an epoch above `above` if it is free; tells whether it is held now. */
+  /**
+   * Takes the lease if it is free, with an epoch greater than `above`. Returns whether that
+   * succeeded.
+   */
   async take(above: number): Promise<boolean> {
     if (this.freeForMs < 0) return false;
     this.#hasEnded = false;
@@ -175,27 +202,32 @@ export class LeaderLease implements Leadership {
     return isTaken;
   }
 
-  /** Holds it for longer. False: that is not known to have worked; somebody else may have it. */
+  /**
+   * Renews the lease. Returns false if the renewal is not confirmed, in which case another node may
+   * hold it.
+   */
   async renew(): Promise<boolean> {
     this.#hearStandIn();
     this.#beat();
     return !this.#hasEnded && this.isOurs && (await this.#write(this.#seen.epoch));
   }
 
-  /** The newest claim that is known is of this process, be it over or not. */
+  /** Whether this process made the newest known claim, even if that claim has expired. */
   get isOurs(): boolean {
     return this.#seen.process === this.#process;
   }
 
   /**
-   * Ends it at once. Everything that rests on it must have ended before. `to` can take it at once;
-   * others only if it does not. Without it whoever is first has it.
+   * Releases the lease at once. All work that depends on it must have stopped. If `to` is given,
+   * that node can take the lease immediately and other nodes must wait. Otherwise the first claim
+   * wins.
    */
   async giveBack(to = ""): Promise<void> {
     this.end();
-    // While the servers store a renewal, they reject other claims and do not show it yet.
+    // Wait for a renewal in flight. While the servers store it, they reject other claims but do not
+    // return it yet.
     if (to !== "") await this.#sending;
-    // A renewal that was on its way may come first.
+    // Retry, because a renewal that was in flight may take the sequence number first.
     for (let tries = 0; this.isOurs && tries < GIVE_BACK_TRIES; tries++) {
       const { epoch: last, holdMs } = this.#seen;
       const isStored = await this.#publish({ ...noClaim, node: to, epoch: last, holdMs });
@@ -203,7 +235,9 @@ export class LeaderLease implements Leadership {
     }
   }
 
-  /** Nothing is answered from now on; others find out by time. */
+  /**
+   * Gives up the lease locally, so that the node stops serving. Other nodes wait for it to expire.
+   */
   end(): void {
     this.#hasEnded = true;
     this.#ends++;
@@ -211,7 +245,7 @@ export class LeaderLease implements Leadership {
     this.#beat();
   }
 
-  /** Not while the stream seems to have lost claims. */
+  /** Whether the lease may be renewed. It may not while the stream appears to have lost claims. */
   get #isRenewable(): boolean {
     return !this.#hasEnded && this.isOurs && this.#shortSince === undefined;
   }
@@ -234,7 +268,10 @@ export class LeaderLease implements Leadership {
     this.#grant(renewal.sent);
   }
 
-  /** Also when the answer is late: what counts is when the claim was sent. */
+  /**
+   * Records a successful claim. The lease counts from when the claim was sent, however late the
+   * response is.
+   */
   #grant(sent: Moment): void {
     assert(!this.#hasEnded, "A lease that has ended must be taken again");
     if (sent.monotonic >= (this.#granted?.monotonic ?? 0)) this.#granted = sent;
@@ -252,16 +289,17 @@ export class LeaderLease implements Leadership {
     const sending = within(clock, this.#deadlines.timeoutMs, writing);
     this.#sending = sending.catch(() => undefined);
     const isStored = (await sending) === true;
-    // Somebody's message is in its place, or ours, whose answer was lost.
+    // The sequence may hold another node's claim, or this claim if only the response was lost.
     if (!isStored) await this.look().catch(() => undefined);
     return isStored;
   }
 
-  /** Tells whether the claim is known to be stored. */
+  /** Publishes a claim, and returns whether it is known to be stored. */
   async #publish(given: Claim): Promise<boolean> {
     const { stream, databaseId } = this.#options;
     const claim = { ...given, database: databaseId?.() ?? this.#seen.database };
-    // The condition on the sequence would say nothing about the claim before.
+    // If the stream has lost claims, a matching sequence would not prove that the previous claim
+    // was seen.
     if (this.#shortSince !== undefined) return false;
     assert(claim.epoch >= this.#seen.epoch, "The epoch of the lease must never go back");
     const sequence = this.#seen.sequence + 1;

@@ -34,7 +34,7 @@ async function leaders() {
   return { clock, start, meta: await start(0, "a", 1), other: await start(1, "b", 1) };
 }
 
-test("LeaderNetwork gives a leader nothing while its lease does not hold", async () => {
+test("LeaderNetwork delivers nothing to a leader whose lease has expired", async () => {
   const { clock, meta, other } = await leaders();
   const channel = await other.dial();
   meta.state.holdsLease = false;

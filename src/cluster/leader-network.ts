@@ -1,10 +1,11 @@
 /**
- * Channels between the leaders of shards, on whichever nodes those are. An address is the number of
- * a shard. The bytes go over NATS, as streams (node-streams.ts): no further port, the same TLS.
+ * Connects the leaders of shards to each other, on whichever nodes they run. An address is a shard
+ * number. Channels are streams over NATS (node-streams.ts), so they need no extra port and share
+ * its TLS.
  *
- * A channel belongs to two epochs, and ends when a shard has a newer one. A leader takes nothing
- * from its channels while its lease does not hold: it could tell of a transaction that it was never
- * committed, after the next leader has done just that.
+ * A channel is bound to the epochs of both leaders, and closes when either shard has a newer epoch.
+ * A leader does not read from its channels while its lease is expired. Otherwise it could report
+ * that a transaction was never committed, after the next leader has committed it.
  */
 import { CronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -29,14 +30,14 @@ export interface LeaderNetworkParts {
   readonly peers: Peers;
   readonly roster: Roster;
   readonly own: () => ShardReplica;
-  /** Whether this process leads its shard, and its lease holds. */
+  /** Returns whether this process leads its shard and has a valid lease. */
   readonly holdsLease: () => boolean;
 }
 
 export class LeaderNetwork implements Network {
   readonly #parts: LeaderNetworkParts;
   readonly #streams: NodeStreams;
-  /** With who is at the other end. */
+  /** The open streams, each with the shard and epoch of its remote end. */
   readonly #open = new Map<NodeStream, Leadership>();
   #accept: ((channel: Channel) => void) | undefined;
 

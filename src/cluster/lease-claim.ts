@@ -1,31 +1,34 @@
-/** A message in the stream of the lease (leader-lease.ts). */
+/** The format of a claim, which is a message in the lease stream (leader-lease.ts). */
 import { epoch } from "../base/ids.ts";
 import type { Epoch } from "../base/ids.ts";
 
-/** Of claims that do not say it: earlier versions wrote them. */
+/** The duration of claims from earlier versions, which do not state one. */
 const OLD_HOLD_MS = 5_000;
 
 export interface Claim {
-  /** Name of the node; "" when the lease was given back. */
+  /** The name of the node, or "" if the lease was released without a successor. */
   readonly node: string;
   /**
-   * The process of that node: one that is started again does not go on with its lease. "" when the
-   * lease was given to the node, which has not taken it yet.
+   * A random id of the node's process, so that a restarted node does not inherit the lease. It is
+   * "" if the lease was handed to the node and not taken yet.
    */
   readonly process: string;
   readonly epoch: Epoch;
   readonly holdMs: number;
-  /** The id of the database; absent in its first seconds, and in claims of earlier releases. */
+  /**
+   * The id of the database. It is absent in a new database's first seconds and in claims of earlier
+   * releases.
+   */
   readonly database?: string | undefined;
 }
 
-/** A moment by both clocks of the main thread. */
+/** A point in time according to the main thread's monotonic clock and the wall clock. */
 export interface Moment {
   readonly monotonic: number;
   readonly wall: number;
 }
 
-/** A claim of this process, as its two threads report it to each other. */
+/** A claim of this process, as exchanged between the main thread and the lease renewal thread. */
 export interface Renewal extends Pick<Claim, "process" | "epoch"> {
   readonly sequence: number;
   readonly sent: Moment;
@@ -33,9 +36,12 @@ export interface Renewal extends Pick<Claim, "process" | "epoch"> {
 
 /** Renews the lease while the event loop is blocked: see stall-watch.ts. */
 export interface StandIn {
-  /** To be called with each renewal; with undefined when the lease has ended. */
+  /**
+   * Signals that the main thread is running. Call it at each renewal, and with undefined when the
+   * lease ends.
+   */
   beat(held: Renewal | undefined): void;
-  /** Its newest renewal since the last call. */
+  /** Returns the newest renewal that the other thread has made since the last call, if any. */
   renewed(): Renewal | undefined;
 }
 

@@ -4,7 +4,7 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import { leaveCutOffBrokers } from "./leave-broker.ts";
 
-test("a connection leaves its server only for one that answers when that does not", async () => {
+test("a connection switches servers only if its server fails and another one works", async () => {
   const clock = new SimulatedClock();
   const state = { current: "a" as string | undefined, answering: "abc", running: "abc" };
   let isInMinority = false;
@@ -50,7 +50,7 @@ test("a connection leaves its server only for one that answers when that does no
   await watching;
 });
 
-test("a connection does not move to a cut-off leader that answers a moment longer", async () => {
+test("a connection does not move to a cut-off stream leader that briefly still responds", async () => {
   const clock = new SimulatedClock();
   let current: string | undefined = "a";
   const watching = leaveCutOffBrokers(

@@ -1,36 +1,39 @@
 /**
- * Moves a node's connection away from a NATS server that is cut off from the others. Such a server
- * keeps its clients, but knows no leader of the streams that has a quorum. The node moves only to a
- * server that does, so it stays where it is during an election. If it cannot even connect to most
- * of the servers, there will be no election on its side, which it reports.
+ * Moves a node's connection away from a NATS server that is cut off from the other servers. Such a
+ * server keeps its clients, but cannot reach a stream leader with a quorum. The node switches only
+ * to a server that can, so it stays connected during an ordinary election. It also reports when
+ * most servers are unreachable, because no election can then succeed on its side of the partition.
  */
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 
 const LOOK_MS = 2_000;
 
-/** "connects": it takes connections, but the lease's stream does not work there. */
+/**
+ * The result of probing a server. "connects" means that it accepts connections but cannot serve the
+ * lease stream.
+ */
 export type BrokerState = "answers" | "connects" | "unreachable";
 
 export interface BrokerChoice {
-  /** "host:port" of each. */
+  /** The "host:port" of each server. */
   readonly servers: readonly string[];
-  /** The one that the connection uses; undefined when it is closed. */
+  /** Returns the server that the connection uses, or undefined if the connection is closed. */
   current(): string | undefined;
-  /** Whether the connection reaches a leader of the lease's stream that has a quorum. */
+  /** Returns whether the connection reaches a leader of the lease stream that has a quorum. */
   answers(): Promise<boolean>;
-  /** Asks over a new connection. */
+  /** Checks a server over a new connection. */
   probe(server: string): Promise<BrokerState>;
   moveTo(server: string): Promise<void>;
 }
 
 export interface BrokerReports {
   readonly warn?: ((message: string) => void) | undefined;
-  /** Called after each look: whether most servers are unreachable. */
+  /** Called after each check with whether most servers are unreachable. */
   readonly onMinority: (isInMinority: boolean) => void;
 }
 
-/** Resolves when the connection is closed. */
+/** Monitors the connection until it is closed. */
 export async function leaveCutOffBrokers(
   brokers: BrokerChoice,
   clock: Clock,
@@ -51,7 +54,8 @@ export async function leaveCutOffBrokers(
     onMinority(better === undefined && unreachable > servers.length / 2);
     // An election may have ended meanwhile, or the client may have moved by itself.
     if (better === undefined || (await brokers.answers())) continue;
-    // If the other one is the cut-off leader, it had not yet missed its peers at the first probe.
+    // Probe again. The other server may be a cut-off stream leader that had not noticed the
+    // partition at the first probe.
     if ((await brokers.probe(better)) !== "answers" || brokers.current() !== current) continue;
     warn?.(`NATS server ${current} cannot reach the streams: switching to ${better}, which can`);
     await brokers.moveTo(better).catch(() => undefined);

@@ -17,7 +17,7 @@ async function linked(serve: LinkHost["serve"]) {
   return { host, heard, link: new Link(await host.connect("a"), { ...parts, time }) };
 }
 
-test("Link sends all of a turn in one frame, in order, with its time", async () => {
+test("Link sends all messages of a tick in one frame, in order, with its time", async () => {
   const served: unknown[] = [];
   const { link, heard } = await linked((name, args) => served.push(name) && args);
   const values = [Buffer.alloc(100_000, 1), 5n, "\xff", undefined];
@@ -40,7 +40,7 @@ test("an error keeps its code, its message and plain details", async () => {
   });
 });
 
-test("a call whose link ends says that nobody knows", async () => {
+test("a call whose link closes fails with an unknown outcome", async () => {
   const { link, host } = await linked(() => new Promise(() => {}));
   const call = link.call("any", []);
   host.cut();

@@ -1,14 +1,15 @@
 /**
- * Calls and notices between two processes, in order. All that one of them says in a turn of the
- * event loop is one frame: a write costs as much as dozens of messages.
+ * An ordered RPC connection between two processes, with calls and one-way notices. All messages of
+ * one tick of the event loop are sent as one frame, because a write costs as much as dozens of
+ * messages.
  *
- *   frame    0  4  bytes of the rest, little-endian
- *            4  n  [time of the sender's shard, message …] as V8 serializes it
+ *   frame    0  4  length of the rest, little-endian
+ *            4  n  [time of the sender's shard, messages], in V8's serialization format
  *
- * Nodes of a cluster may run different releases: a change of this, or of a call's meaning, needs
- * another LINK_VERSION, which rules out a rolling upgrade. A call that the other side does not know
- * only fails. A call is never sent again: when the link ends before its answer, nobody knows
- * whether it has run.
+ * Nodes of a cluster may run different releases. Changing this format or the meaning of a call
+ * requires a new LINK_VERSION, which rules out a rolling upgrade. Adding a call does not, because
+ * an unknown call simply fails. Calls are never resent: if the link closes before the response, the
+ * outcome is unknown.
  */
 import { DefaultDeserializer, DefaultSerializer } from "node:v8";
 import { isBytes } from "../base/any-realm.ts";
@@ -20,7 +21,7 @@ import type { Channel } from "../ports/network.ts";
 
 export const LINK_VERSION = 4;
 
-/** Not taken by the other process, above which it counts as gone. */
+/** The link is closed when this many sent bytes are waiting for the other process to read them. */
 const WAITING_BYTES_MAX = 512 * 1024 * 1024;
 const LENGTH_BYTES = 4;
 
@@ -35,7 +36,10 @@ type Message =
   | readonly [typeof RESULT, id: number, result: unknown]
   | readonly [typeof FAILURE, id: number, ErrorCode, text: string, CronosError["details"]];
 
-/** The time of the shard at this end. An effect must not seem older than its cause. */
+/**
+ * The local shard's clock. Each frame advances it to the sender's time, so that an effect never
+ * appears older than its cause.
+ */
 export interface SharedTime {
   readonly now: number;
   notBefore(time: number): void;
@@ -44,11 +48,14 @@ export interface SharedTime {
 export interface LinkHost {
   readonly clock: Clock;
   readonly time: SharedTime;
-  /** Does what the other end has asked or told. */
+  /** Handles a call or a notice from the other process. */
   serve(name: string, args: readonly unknown[]): unknown;
-  /** What the caller gets of an error: its code, its message, and details that are plain. */
+  /**
+   * Converts an error for the remote caller, which receives its code, its message and its primitive
+   * details.
+   */
   describe(error: unknown): CronosError;
-  /** Called with what a notice has thrown. */
+  /** Called with the error if handling a notice throws. */
   failed(error: unknown): void;
   /** Called once, before the calls in progress fail. */
   closed(): void;
@@ -65,7 +72,7 @@ export class Link {
   readonly #callers = new Map<number, Caller>();
   #lastId = 0;
   #outgoing: Message[] = [];
-  /** Of a frame that has not arrived as a whole. */
+  /** The received chunks of an incomplete frame. */
   #pieces: Buffer[] = [];
   #piecesBytes = 0;
   #neededBytes = 0;
@@ -77,7 +84,10 @@ export class Link {
     channel.read({ data: (bytes) => this.#arrived(bytes), closed: () => this.close() });
   }
 
-  /** Arguments must not change until the turn ends. Rejects with a CronosError. */
+  /**
+   * Calls the other process, and rejects with a CronosError on failure. The arguments are
+   * serialized at the end of the tick, and must not change before that.
+   */
   call(name: string, args: readonly unknown[]): Promise<unknown> {
     if (this.#isClosed) return Promise.reject(lostAnswer());
     return new Promise((resolve, reject) => {
@@ -90,7 +100,7 @@ export class Link {
     this.#send([NOTICE, name, args]);
   }
 
-  /** Harmless when repeated. */
+  /** Closes the link and fails the calls in progress. It is safe to call more than once. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

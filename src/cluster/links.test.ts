@@ -23,7 +23,7 @@ function processes() {
   return { clock, start };
 }
 
-test("Links serves the own process at once, and dials until the other listens", async () => {
+test("Links serves local calls at once, and dials until the other process listens", async () => {
   const { clock, start } = processes();
   const second = await start(1);
   assert.equal(await second.service.call(1, "who"), "1 asks 1");
@@ -37,7 +37,7 @@ test("Links serves the own process at once, and dials until the other listens", 
   assert.deepEqual([first.links.others, first.links.to(1) === before], [[1], false]);
 });
 
-test("requests wait for a process that starts again, but not for ever", async () => {
+test("requests wait for a restarting process, up to a timeout", async () => {
   const { clock, start } = processes();
   const first = await start(0);
   const second = await start(1);

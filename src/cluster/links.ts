@@ -1,9 +1,10 @@
 /**
- * The links of one process to the others of its database. A process has the number of its shard,
- * and dials those with lower numbers, again whenever a link has ended.
+ * Manages the links from one process to the other processes of a sharded database. A process is
+ * identified by its shard number. It dials the processes with lower numbers, and redials whenever a
+ * link closes.
  *
- * All processes offer the same services, each a few calls with plain arguments. What one keeps for
- * another belongs to their link: see onDown().
+ * All processes offer the same services, each a set of calls with serializable arguments. State
+ * that one process keeps for another lasts only as long as their link (see onDown()).
  */
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
@@ -16,16 +17,16 @@ import type { SharedTime } from "./link.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
 
 const REDIAL_MS = 50;
-/** At first, because requests wait for the link during a handover. */
+/** The first redials are fast, because requests wait for the link during a handover. */
 const FAST_REDIAL = { failures: 40, ms: 10 };
-/** With `mayBeAbsent`, after so many failures in a row. */
+/** With `mayBeAbsent`, redialling slows down after this many consecutive failures. */
 const SLOW_REDIAL = { failures: 130, ms: 1_000 };
 const HEARD_MS_MAX = 2_000;
-/** How long after a process has ended requests wait for the next one. */
+/** How long requests wait for a process to restart after it has exited. */
 export const RESTART_MS_MAX = 10_000;
 
 export interface LinksParts {
-  /** The number of this process. */
+  /** The shard number of this process. */
   readonly own: number;
   readonly network: Network;
   readonly addressOf: (shard: number) => string;
@@ -33,16 +34,22 @@ export interface LinksParts {
   readonly time: SharedTime;
   readonly onFault: (error: unknown) => void;
   readonly olderNode?: () => string | undefined;
-  /** Some shards may have no process for good. */
+  /** Whether some shards may permanently have no process. */
   readonly mayBeAbsent?: boolean;
-  /** Why this process must not make a call, if so. A notice is dropped then. */
+  /**
+   * Returns an error if this process must not make the given call. A refused notice is dropped
+   * silently.
+   */
   readonly refusal?: (name: string, args: readonly unknown[]) => CronosError | undefined;
 }
 
 type Arguments<Call> = Call extends (...args: infer Args) => unknown ? Args : never;
 type Result<Call> = Call extends (...args: never) => infer Value ? Awaited<Value> : never;
 
-/** The calls of a service, each with the number of the caller before its arguments. */
+/**
+ * The implementations of a service's calls. Each receives the caller's shard number before the
+ * arguments.
+ */
 export type Handlers<Calls> = {
   readonly [Name in keyof Calls]: (
     from: number,
@@ -51,13 +58,16 @@ export type Handlers<Calls> = {
 };
 
 export interface Service<Calls> {
-  /** The own number is served at once. Rejects with UNAVAILABLE if there is no link. */
+  /**
+   * Calls the process of a shard, directly if it is the local shard. Rejects with UNAVAILABLE if
+   * there is no link.
+   */
   call<Name extends keyof Calls & string>(
     shard: number,
     name: Name,
     ...args: Arguments<Calls[Name]>
   ): Promise<Result<Calls[Name]>>;
-  /** Without an answer; nothing happens if there is no link. */
+  /** Sends a one-way notice, which is dropped if there is no link. */
   tell<Name extends keyof Calls & string>(
     shard: number,
     name: Name,
@@ -67,28 +77,30 @@ export interface Service<Calls> {
 
 type Handler = (from: number, ...args: readonly unknown[]) => unknown;
 
-/** Decides whether a link comes up. Both ends must come to the same result. */
+/** The handshake that decides whether a link is accepted. Both ends must reach the same result. */
 export interface Doorman {
-  /** Plain; what the other end gets. */
+  /** Returns the serializable value that is passed to admits() at the other end. */
   greeting(other: number): unknown;
   admits(other: number, greeting: unknown): boolean;
 }
 
-/** The time without a link. */
+/** A period during which there is no link to a process. */
 interface Gap {
-  /** Resolves when it is over, or requests have waited long enough; then it is undefined. */
+  /**
+   * Resolves when the link is back or the wait has timed out. The field is undefined after that.
+   */
   over: Promise<void> | undefined;
   end(): void;
 }
 
 export class Links {
   readonly own: number;
-  /** See LinkHost. */
+  /** Converts an error before it is sent to a remote caller. See LinkHost. */
   describe: (error: unknown) => CronosError = toCronosError;
   doorman: Doorman | undefined;
   readonly #parts: LinksParts;
   readonly #links: (Link | undefined)[] = [];
-  /** Those that are not up yet. */
+  /** The links whose handshake is not complete. */
   readonly #waiting = new Set<Link>();
   readonly #gaps: (Gap | undefined)[] = [];
   readonly #handlers = new Map<string, Handler>([["ping", () => {}]]);
@@ -110,14 +122,14 @@ export class Links {
     return this.#isClosed;
   }
 
-  /** The other processes that there is a link to. */
+  /** The shard numbers of the other processes that are currently linked. */
   get others(): readonly number[] {
     return this.#links.flatMap((link, shard) => (link === undefined ? [] : [shard]));
   }
 
   /**
-   * During a rolling upgrade: a node that runs an earlier release. It may become the leader of any
-   * shard, so nothing may be stored that it would misread.
+   * The name of a node that runs an earlier release, during a rolling upgrade. That node may become
+   * the leader of any shard, so nothing may be stored that it would misread.
    */
   get olderNode(): string | undefined {
     return this.#parts.olderNode?.();
@@ -132,14 +144,17 @@ export class Links {
   }
 
   /**
-   * Whether the linked process does not announce a service, and so must not be called. It is only
-   * for services that are newer than release 0.2.0, which announces none.
+   * Returns whether the linked process has not announced a service, which must then not be called.
+   * Use it only for services newer than release 0.2.0, because that release announces none.
    */
   lacks(shard: number, service: string): boolean {
     return this.#links[shard] !== undefined && this.#announced[shard]?.has(service) !== true;
   }
 
-  /** To be called for all services before there are links. */
+  /**
+   * Registers a service and returns its client. All services must be registered before the first
+   * link opens.
+   */
   offer<Calls>(service: string, handlers: Handlers<Calls>): Service<Calls> {
     this.#services.push(service);
     const names = new Map<string, string>();
@@ -162,24 +177,35 @@ export class Links {
     this.#ups.push(listener);
   }
 
-  /** The other process forgets what it kept for this one, or has ended. */
+  /**
+   * Registers a listener for closed links. The other process has then exited, or discards the state
+   * that it kept for this process.
+   */
   onDown(listener: (shard: number) => void): void {
     this.#downs.push(listener);
   }
 
-  /** The same object for as long as nothing was lost on the way; undefined: there is none. */
+  /**
+   * Returns a token for the current link, or undefined if there is none. No message was lost while
+   * the token stays the same.
+   */
   to(shard: number): object | undefined {
     return shard === this.own ? this : this.#links[shard];
   }
 
-  /** What to wait for before a request, because the process is starting. It may still be down. */
+  /**
+   * Returns a promise to await before a request if the process is starting. It also resolves on a
+   * timeout, when the process is still down.
+   */
   whenUp(shard: number): Promise<void> | undefined {
     const isNew = this.#gaps[shard] === undefined && this.to(shard) === undefined;
     if (isNew) this.awaitNext(shard);
     return this.#gaps[shard]?.over;
   }
 
-  /** Requests wait for the next link from now on, also while the last one is still there. */
+  /**
+   * Makes requests wait for the next link to a shard, even while the current link is still open.
+   */
   awaitNext(shard: number): void {
     if (this.#isClosed || this.#gaps[shard]?.over !== undefined) return;
     this.#beginGap(shard);
@@ -197,7 +223,7 @@ export class Links {
     if (this.#isClosed) this.#listening.close();
   }
 
-  /** Keeps a link to a process with a lower number from now on. */
+  /** Connects to a process with a lower shard number, and reconnects whenever the link closes. */
   dial(shard: number, failures = 0): void {
     const { network, addressOf } = this.#parts;
     network.connect(addressOf(shard)).then(
@@ -206,7 +232,7 @@ export class Links {
     );
   }
 
-  /** Ends the link to a process that does not answer. */
+  /** Closes the link to an unresponsive process. */
   drop(shard: number): void {
     this.#links[shard]?.close();
   }
@@ -232,7 +258,10 @@ export class Links {
     return must(this.#handlers.get(name))(from, ...args);
   }
 
-  /** Who has dialled says its number first, and the other answers. Nothing else comes before. */
+  /**
+   * Starts the handshake, which precedes all other messages: the dialling side sends its shard
+   * number, and the other side replies.
+   */
   #open(channel: Channel, dialled?: number): void {
     if (this.#isClosed) return channel.close();
     let shard = dialled ?? -1;
@@ -251,7 +280,7 @@ export class Links {
           this.#announced[shard] = new Set(args[2] as readonly string[] | undefined);
           return this.#up(shard, link);
         }
-        // Who has dialled must hear the answer, and ends the link then.
+        // The dialling side closes a rejected link, so that it receives the reply first.
         return dialled === undefined ? undefined : link.close();
       },
       closed: () => {
@@ -303,14 +332,14 @@ export class Links {
   }
 }
 
-/** Shards can be on several disks. */
+/** Adds the shard number to a DISK_FULL error, because shards can be on different disks. */
 function withShard(error: CronosError, shard: number): CronosError {
   const { code, message, details } = error;
   if (code !== "DISK_FULL" || /shard \d/i.test(message)) return error;
   return new CronosError(code, `${message} (shard ${shard})`, { details });
 }
 
-/** One for each process that there may be. */
+/** Creates an array with one value for each possible shard process. */
 export function byProcess<T>(make: () => T): T[] {
   return Array.from({ length: SHARDS_MAX }, make);
 }

@@ -1,14 +1,19 @@
-/** Those on a node who still read the log behind an old record: its backups. */
+/** Tracks the backups on a node that still need old records of the log. */
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 
-/** The log of a cluster, kept until release(), as far as the leader's limit allows. */
+/**
+ * A hold on the cluster's log. The records are retained until release(), within the leader's size
+ * limit.
+ */
 export interface HeldLog {
   readonly stream: ShardStream;
-  /** The node's rows on disk are of one moment only with the records up to this one. */
+  /** The record up to which the log must be applied to make the node's rows on disk consistent. */
   readonly wholeFrom: number;
-  /** Known to be in the log, whatever a NATS server says that is behind. */
+  /**
+   * The newest record that is known to be in the log, even if a lagging NATS server reports less.
+   */
   readonly newest: number;
-  /** The files of the store, if the log is held on another node. */
+  /** Reads the files of the store. It is present if the log is held on another node. */
   readonly readStore?: (() => StorePieces) | undefined;
   release(): void;
 }
@@ -17,7 +22,7 @@ export type StorePiece =
   | { readonly kind: "file"; readonly path: string }
   | { readonly kind: "bytes"; readonly bytes: Uint8Array };
 
-/** The store has all records up to `min`, and nothing of those after `max`. */
+/** The store contains all records up to `min`, and no data of records after `max`. */
 export interface AppliedRange {
   readonly min: number;
   readonly max: number;
@@ -28,14 +33,14 @@ export type StorePieces = AsyncGenerator<StorePiece, AppliedRange>;
 export class LogHolds {
   readonly #holds = new Set<{ readonly after: number }>();
 
-  /** Holds the records behind `after` until the result is called. */
+  /** Retains the records that follow `after`. Returns a function that releases the hold. */
   add(after: number): () => void {
     const hold = { after };
     this.#holds.add(hold);
     return () => void this.#holds.delete(hold);
   }
 
-  /** `index`, or an older record behind which the log is held. */
+  /** Returns the minimum of `index` and the positions of all holds. */
   oldest(index: number): number {
     return Math.min(index, ...Array.from(this.#holds, ({ after }) => after));
   }

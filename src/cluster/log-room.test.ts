@@ -60,7 +60,7 @@ test("a node trims the log when not even a claim of the lease fits", async () =>
   assert.equal(await write(), true);
 });
 
-test("a log that is larger than the room is trimmed, past a backup only if refused", async () => {
+test("a log larger than the free space is trimmed, past a backup only after a rejection", async () => {
   const clock = new SimulatedClock();
   const error = new CronosError("DISK_FULL", "Full");
   const stream = {

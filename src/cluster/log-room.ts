@@ -1,14 +1,14 @@
 /**
- * Keeps the NATS servers from getting full. The log is kept for missing nodes, but the lease and
- * new writes matter more: such a node can copy the rows instead.
+ * Prevents the NATS servers from filling up. The log is normally retained for absent nodes, but the
+ * lease and new writes matter more, and an absent node can copy the rows instead.
  *
- * The leader trims the log when it is larger than the room that is left, so a single log stays
- * below half of a limit, and of several the largest is trimmed first. The room is what the known
- * limits leave (broker-space.ts). An unknown limit shows in the first refusal: from then on, the
- * size that the logs of all shards had at that moment counts as one more limit.
+ * The leader trims its log when the log is larger than the remaining free space. So a single log
+ * stays below half of a limit, and among several logs the largest is trimmed first. Free space is
+ * derived from the known limits (broker-space.ts). An unknown limit is discovered when the servers
+ * first reject a message: the combined size of all logs at that moment then becomes another limit.
  *
- * If writes are faster than the trimming, records are refused here shortly before a limit. That
- * keeps room for the lease, and servers of a cluster would not recover from being full.
+ * If writes outpace trimming, records are rejected locally shortly before a limit. That leaves
+ * space for the lease, and clustered NATS servers would not recover from being full.
  */
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
@@ -20,25 +20,31 @@ import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { BrokerSpace } from "./broker-space.ts";
 
-/** After refusals for so long, the log is not kept for slow nodes and backups either. */
+/**
+ * After messages have been rejected for this long, the log is no longer retained even for slow
+ * nodes and their backups.
+ */
 const PATIENCE_MS = 10_000;
-/** A log that is smaller than this is not what fills the servers. */
+/** A log below this size is not considered the cause of full servers. */
 const BYTES_MIN = 1024 * 1024;
-/** The room is measured this often, and when an eighth of it, but at least this, has been sent. */
+/**
+ * Free space is measured every MEASURE_MS, and whenever an eighth of it (at least SENT_BYTES_MIN)
+ * has been sent.
+ */
 const MEASURE_MS = 5_000;
 const SENT_BYTES_MIN = BYTES_MIN / 8;
-/** Records leave an eighth of a limit free, but no more than this. */
+/** Records must leave an eighth of a limit free, up to this maximum. */
 const RESERVE_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface LogRoomParts {
   readonly stream: ShardStream;
   readonly clock: Clock;
   readonly brokerSpace?: BrokerSpace | undefined;
-  /** While the node leads. */
+  /** Returns the writable log while this node is the leader. */
   readonly log: () => Pick<Log, "trim"> | undefined;
-  /** The newest record that is on the node's own disk, and on those of the others that run. */
+  /** Returns the newest flushed record of this node and of each other running node. */
   readonly applied: () => { readonly own: number; readonly others: readonly number[] };
-  /** `index`, or an older record behind which a backup of this node reads the log. */
+  /** Returns `index`, or an older position from which a backup on this node reads the log. */
   readonly held: (index: number) => number;
   readonly onError?: ((error: CronosError) => void) | undefined;
 }
@@ -47,17 +53,20 @@ export class LogRoom {
   readonly #parts: LogRoomParts;
   /** The size of the logs of all shards at the first refusal. */
   #fullAtBytes: number | undefined;
-  /** Monotonic ms of the next measurement. */
+  /** The monotonic time of the next measurement. */
   #dueAtMs = -Infinity;
   #sentBytesMax = SENT_BYTES_MIN;
-  /** Since the size of the log was last asked for. */
+  /** The bytes sent since the last measurement began. */
   #sentBytes = 0;
-  /** What records may still take. */
+  /** The bytes of records that may still be sent. */
   #allowedBytes = Infinity;
   #unansweredBytes = 0;
-  /** "here": to keep the reserve. */
+  /**
+   * The source of an unhandled rejection. "here" means that this class rejected a record to protect
+   * the reserve.
+   */
   #refusedBy: "servers" | "here" | undefined;
-  /** Monotonic ms of the first and the last of the refusals that follow each other closely. */
+  /** The monotonic times of the first and the last rejection in the current burst. */
   #refusals = { first: 0, last: -Infinity };
   #isBusy = false;
   #hasWarned = false;
@@ -67,14 +76,15 @@ export class LogRoom {
     parts.brokerSpace?.onFull((logsBytes) => this.#heardFull(logsBytes));
   }
 
-  /** The same stream; its refusals are noticed. */
+  /** Wraps a stream in order to count sent bytes, enforce the reserve and observe rejections. */
   watch(stream: ShardStream): ShardStream {
     return {
       name: stream.name,
       dataBytesMax: stream.dataBytesMax,
       isClosed: () => stream.isClosed(),
       publish: (sequence, fence, data) => {
-        // Claims of the lease and fences are not written under a fence.
+        // Only records have a fence number, so lease claims and fence messages are never rejected
+        // here.
         if (fence > 0 && data.length > this.#allowedBytes) return this.#refuse(stream);
         return this.#count(data.length, stream.publish(sequence, fence, data));
       },
@@ -105,7 +115,7 @@ export class LogRoom {
     return publishing;
   }
 
-  /** To be called often. */
+  /** Measures the free space and trims the log if that is due. Call this frequently. */
   tick(): void {
     if (this.#isBusy || (this.#refusedBy === undefined && !this.#isDue)) return;
     this.#isBusy = true;
@@ -150,13 +160,14 @@ export class LogRoom {
   }
 
   async #measure(): Promise<{ readonly bytes: number; readonly freeBytes: number }> {
-    // The answer may lack what is on its way now, and what is sent meanwhile.
+    // The reported size may not include messages that are in flight now or are sent during the
+    // request.
     const countedBytes = this.#sentBytes - this.#unansweredBytes;
     const { bytes } = await this.#parts.stream.state();
     const freeBytes = await this.#freeBytes(bytes);
     const reserveBytes = Math.min((bytes + freeBytes) / 8, RESERVE_BYTES_MAX);
     this.#allowedBytes = freeBytes - reserveBytes - (this.#sentBytes - countedBytes);
-    // Under load, all the room of a small limit is used up between two ticks.
+    // Measure by volume too, because under load a small limit can be used up between two ticks.
     this.#sentBytesMax = Math.max(bytes < BYTES_MIN ? 0 : freeBytes / 8, SENT_BYTES_MIN);
     return { bytes, freeBytes };
   }
@@ -172,7 +183,8 @@ export class LogRoom {
     const logsBytes = await this.#logsBytes(bytes);
     if (logsBytes < BYTES_MIN) return;
     this.#fullAtBytes ??= logsBytes;
-    // Another shard's log may have the space, and its small claims of the lease may still fit.
+    // Notify the other shards. One of their logs may occupy the space without noticing, because its
+    // small lease claims still fit.
     this.#parts.brokerSpace?.reportFull(logsBytes);
     this.#warn(`are full, with ${inMb(logsBytes)} in the logs`);
   }
@@ -198,7 +210,7 @@ export class LogRoom {
     const { stream, clock } = this.#parts;
     const log = this.#parts.log();
     if (log !== undefined) return log.trim(logIndex(before));
-    // Nobody can take the lease, so nobody leads who could trim.
+    // Full servers reject lease claims, so there may be no leader. Purge the stream directly.
     const tail = await readTail(stream, clock);
     const runs = await runsOfTail(stream, clock, tail);
     if (runs === undefined || tail.head === undefined) return undefined;

@@ -6,7 +6,7 @@ import { LongAnswers, PIECE_BYTES } from "./long-answers.ts";
 
 const answer = Buffer.alloc(2 * PIECE_BYTES + 1, "abcdefg");
 
-test("LongAnswers gives each piece once", () => {
+test("LongAnswers returns each chunk once", () => {
   const answers = new LongAnswers(new SimulatedClock());
   const first = answers.first(answer);
   const second = must(answers.next(must(first.next)));
@@ -16,7 +16,7 @@ test("LongAnswers gives each piece once", () => {
   assert.equal(answers.next(must(first.next)), undefined);
 });
 
-test("LongAnswers keeps few answers, and not for long", async () => {
+test("LongAnswers limits the number and the age of unfinished responses", async () => {
   const clock = new SimulatedClock();
   const answers = new LongAnswers(clock);
   const names = Array.from({ length: 5 }, () => must(answers.first(answer).next));

@@ -1,24 +1,31 @@
 /**
- * Answers that do not fit one NATS message, such as a page with one large row. The node that asked
- * fetches them piece by piece, so that they never delay the lease on the same connection.
+ * Splits responses that do not fit into one NATS message, such as a page with one large row. The
+ * requesting node fetches one chunk at a time, so that a large response never delays lease renewals
+ * on the same connection.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 
-/** Fits the default `max_payload`, with headers. */
+/** The size of a chunk. Together with its headers, it fits the default `max_payload` of NATS. */
 export const PIECE_BYTES = 1000 * 1000;
-/** A node waits for one answer at a time; more are kept only for nodes that gave up. */
+/**
+ * The maximum number of unfinished responses. A node fetches one at a time, so any excess has been
+ * abandoned.
+ */
 const KEPT_MAX = 4;
 const KEPT_MS = 10_000;
 
 export interface AnswerPiece {
   readonly data: Uint8Array;
-  /** Names the next piece; undefined in the last one. */
+  /** The id of the next chunk, or undefined in the last chunk. */
   readonly next: string | undefined;
 }
 
 export class LongAnswers {
   readonly #clock: Clock;
-  /** Differs between processes, so that a node that was restarted continues no earlier answer. */
+  /**
+   * The prefix of chunk ids. It differs between processes, so that a restarted node never continues
+   * an earlier response.
+   */
   readonly #prefix: string;
   readonly #kept = new Map<string, { readonly rest: Uint8Array; readonly timer: Timer }>();
   #count = 0;
@@ -38,7 +45,7 @@ export class LongAnswers {
     return { data: answer.subarray(0, PIECE_BYTES), next };
   }
 
-  /** Undefined if the answer is no longer kept. */
+  /** Returns the chunk with this id, or undefined if the response has expired. */
   next(name: string): AnswerPiece | undefined {
     const rest = this.#take(name);
     return rest && this.first(rest);

@@ -8,7 +8,7 @@ function news(node: string, index: number, more: Partial<News> = {}): Buffer {
   return encodeNews({ node, index, applied: index, isJoining: false, ...more });
 }
 
-test("Members tells who should lead rather than this node", async () => {
+test("Members counts the nodes that are better candidates than this node", async () => {
   const clock = new SimulatedClock();
   const members = new Members(clock, "b");
   members.hear(news("a", 10));
@@ -31,7 +31,7 @@ test("Members tells who should lead rather than this node", async () => {
   assert.equal(members.betterThan(0), 0);
 });
 
-test("Members tells whether a node said lately that it leads", async () => {
+test("Members reports whether a node recently announced that it leads", async () => {
   const clock = new SimulatedClock();
   const members = new Members(clock, "b");
   members.hear(news("a", 10, { leads: true }));
@@ -41,7 +41,7 @@ test("Members tells whether a node said lately that it leads", async () => {
   assert.equal(members.isLeading("a", 100), false);
 });
 
-test("Members keeps the log for nodes that were heard of in the last hour", async () => {
+test("Members retains the log for nodes that were seen in the last hour", async () => {
   const clock = new SimulatedClock();
   const members = new Members(clock, "b");
   assert.equal(members.neededFrom, 1, "no other node may have what is trimmed");
@@ -55,7 +55,7 @@ test("Members keeps the log for nodes that were heard of in the last hour", asyn
   assert.equal(members.neededFrom, 1);
 });
 
-test("Members leaves the lead to nodes whose disks have room", () => {
+test("Members prefers candidates whose disks are not full", () => {
   const members = new Members(new SimulatedClock(), "b");
   members.hear(news("a", 5, { isFull: true }));
   members.hear(news("c", 5));

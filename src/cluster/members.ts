@@ -1,7 +1,8 @@
 /**
- * What a node knows of the others: each tells again and again how far it is. Nothing is stored,
- * and the order of writes does not depend on it. It decides who tries first to lead, how long the
- * log is kept, whom a node that joins can ask, and when a rolling upgrade is over.
+ * Tracks the other nodes of a shard through their heartbeats, in which each node reports its
+ * progress. The information is not stored, and the order of writes does not depend on it. It
+ * decides which node claims the lease first, how much log is retained, where a joining node copies
+ * from, and when a rolling upgrade is complete.
  */
 import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
@@ -9,37 +10,43 @@ import type { Clock } from "../ports/clock.ts";
 import type { ClientAddresses, NodeView } from "./cluster-view.ts";
 import { defaultDeadlines } from "./deadlines.ts";
 
-/** A node that was not heard of for so long and one timeout may be gone ... */
+/** A node counts as down when it has sent no heartbeat for this time plus one request timeout. */
 const SILENT_MS = 2_500;
-/** ... and after so long the log is not kept for it any more. */
+/** How long the log is retained for a node that sends no heartbeats. */
 const KEPT_MS = 3_600_000;
 
 /**
- * Raise this with a release that writes rows or makes calls that the previous one must not get.
- * Such features wait until no node has a lower level: see Links.olderNode.
+ * Raise this level in a release that writes rows or makes calls that the previous release cannot
+ * handle. Such features stay disabled while any node has a lower level (see Links.olderNode).
  */
 const FEATURE_LEVEL = 1;
 
-/** What a node tells. */
+/** The heartbeat that a node periodically sends to the other nodes of its shard. */
 export interface News {
   readonly node: string;
-  /** The newest record in its rows. */
+  /** The newest record that the node has applied. */
   readonly index: number;
-  /** It needs the log behind this record: the newest in its base tree, or in a backup of that. */
+  /**
+   * The record after which the node needs the log: its last flushed record, or the start of a
+   * running backup.
+   */
   readonly applied: number;
-  /** Its rows are of no use to others: it copies them, or has not compared them with the log. */
+  /**
+   * Whether the node's rows are unusable, because it is copying them or has not verified them
+   * against the log.
+   */
   readonly isJoining: boolean;
-  /** It leads, or takes over. */
+  /** Whether the node is the leader or is taking over. */
   readonly leads?: boolean;
-  /** For people and clients: see cluster-view.ts. */
+  /** The role that is shown to operators and clients (see cluster-view.ts). */
   readonly role?: NodeView["role"];
   readonly lagMs?: number;
   readonly addresses?: ClientAddresses;
-  /** Its disk is. */
+  /** Whether the node's disk is full. */
   readonly isFull?: boolean;
-  /** The nodes whose rows it knows to differ: see replica-check.ts. */
+  /** The nodes whose rows the sender knows to differ (see replica-check.ts). */
   readonly differing?: readonly string[];
-  /** Absent in release 0.1.0. */
+  /** The sender's FEATURE_LEVEL. Release 0.1.0 does not send it. */
   readonly featureLevel?: number | undefined;
 }
 
@@ -52,9 +59,9 @@ export class Members {
   readonly #node: string;
   readonly #liveMs: number;
   readonly #members = new Map<string, Member>();
-  /** Monotonic ms: when others were first known to have more. */
+  /** The monotonic time since which this node has been behind another node. */
   #behindSince: number | undefined;
-  /** The disk of this node is: another one should lead. */
+  /** Whether this node's disk is full, in which case other nodes are preferred as leader. */
   isFull = false;
 
   constructor(clock: Clock, node: string, timeoutMs = defaultDeadlines.timeoutMs) {
@@ -63,7 +70,7 @@ export class Members {
     this.#liveMs = SILENT_MS + timeoutMs;
   }
 
-  /** Takes what another node told; what cannot be read is nobody's. */
+  /** Records and returns a heartbeat. Malformed heartbeats and this node's own are ignored. */
   hear(bytes: Buffer): News | undefined {
     const news = newsOf(bytes);
     if (news === undefined || news.node === this.#node) return undefined;
@@ -71,26 +78,26 @@ export class Members {
     return news;
   }
 
-  /** How long this node, which is at `index`, has not had all records that others have. */
+  /** Returns how long this node, which is at record `index`, has been behind another node. */
   lagMs(index: number): number {
     const now = this.#clock.monotonic();
     this.#behindSince = this.newestIndex > index ? (this.#behindSince ?? now) : undefined;
     return Math.round(now - (this.#behindSince ?? now));
   }
 
-  /** The log is no longer kept for silent nodes, except for these. */
+  /** Stops retaining the log for nodes that are down, unless they are listed in `except`. */
   forgetSilent(except: readonly string[]): void {
     for (const { node, isLive } of this.all) {
       if (!isLive && !except.includes(node)) this.#members.delete(node);
     }
   }
 
-  /** The others that were heard of lately, the most advanced first. */
+  /** The other nodes with a recent heartbeat, most advanced first. */
   get live(): readonly News[] {
     return this.#heardWithin(this.#liveMs).sort((a, b) => b.applied - a.applied);
   }
 
-  /** All others that were heard of within an hour, and whether that was just now. */
+  /** All other nodes that were seen within the last hour, with the age of their last heartbeat. */
   get all(): readonly (News & { readonly isLive: boolean; readonly silentMs: number })[] {
     const live = new Set<News>(this.live);
     const now = this.#clock.monotonic();
@@ -99,7 +106,10 @@ export class Members {
     });
   }
 
-  /** A node of an earlier release. One that is down counts for an hour, because it may return. */
+  /**
+   * The name of a node that runs an earlier release, if any. A stopped node counts for an hour,
+   * because it may return.
+   */
   get older(): string | undefined {
     for (const { node, heardAt, featureLevel = 0 } of this.#members.values()) {
       if (featureLevel < FEATURE_LEVEL && this.#clock.monotonic() - heardAt <= KEPT_MS) return node;
@@ -107,12 +117,15 @@ export class Members {
     return undefined;
   }
 
-  /** Whether the node told in the last `ms` that it leads. */
+  /** Returns whether the node has announced within the last `ms` that it is the leader. */
   isLeading(node: string, ms: number): boolean {
     return this.#heardWithin(ms).some((member) => member.node === node && member.leads);
   }
 
-  /** How many others, `except` one, should lead rather than this node, which is at `index`. */
+  /**
+   * Counts the nodes, other than `except`, that are better candidates for leader than this node at
+   * record `index`.
+   */
   betterThan(index: number, except?: string): number {
     return this.live.filter((other) => {
       if (other.isJoining || other.node === except) return false;
@@ -121,23 +134,23 @@ export class Members {
     }).length;
   }
 
-  /** The newest record that any node was heard to have. */
+  /** The newest record that any other node has reported. */
   get newestIndex(): number {
-    // The rows of a node that joins may be of another history.
+    // Ignore joining nodes, whose rows may belong to a different history.
     const indexes = Array.from(this.#members.values(), (each) => (each.isJoining ? 0 : each.index));
     return Math.max(0, ...indexes);
   }
 
   /**
-   * The first record that must stay in the log. What is before it is on the disks of two nodes at
-   * least: who has not heard of any other, as after a start, needs all of it.
+   * The first record that must stay in the log. All earlier records are on the disks of at least
+   * two nodes. If no other node is known, as after a restart, the whole log must stay.
    */
   get neededFrom(): LogIndex {
     const applied = this.#heardWithin(KEPT_MS).map((member) => member.applied);
     return logIndex(applied.length === 0 ? 1 : Math.min(...applied) + 1);
   }
 
-  /** For each other node that runs and has rows: the record after which it needs the log. */
+  /** The record after which the log is needed, for each other running node with usable rows. */
   get appliedOfLive(): readonly number[] {
     return this.live.filter(({ isJoining }) => !isJoining).map(({ applied }) => applied);
   }

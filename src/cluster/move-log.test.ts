@@ -52,7 +52,7 @@ class Cluster {
     return moveLog({ own, stream, leases, node, clock, random });
   }
 
-  /** The log as who leads next sees it. */
+  /** Opens the log as the next leader would. */
   open(): Promise<Log> {
     const stream = this.connect();
     return untilSettled(clock, openStreamLog({ stream, clock, random, epoch: epoch(99) }));
@@ -65,7 +65,7 @@ async function bodies(records: AsyncIterable<LogRecord>): Promise<string> {
   return found.join(" ");
 }
 
-test("moveLog() keeps indexes, times and records, and who leads next goes on", async () => {
+test("moveLog() keeps indexes, times and records, and the next leader continues the log", async () => {
   const cluster = new Cluster();
   const own = await ownLog("a", 40);
   await untilSettled(clock, cluster.move(own, "n1"));
@@ -74,7 +74,7 @@ test("moveLog() keeps indexes, times and records, and who leads next goes on", a
   const moved = await untilSettled(clock, bodies(log.read(log.first)));
   assert.equal(moved, await bodies(own.read(own.first)));
   await untilSettled(clock, append(log, Buffer.from("next")));
-  // The cluster goes on with it: this is known, too.
+  // The log is still recognized after the cluster has appended to it.
   await untilSettled(clock, cluster.move(own, "n1"));
   assert.equal(cluster.lease("n2").claim.node, "");
 });
@@ -85,7 +85,7 @@ test("moveLog() begins a log in the middle, which a new node finds trimmed", asy
   assert.deepEqual(await untilSettled(clock, waiting.next()), []);
   const own = await ownLog("a", 3);
   await append(own, Buffer.alloc(3 * 1024 * 1024));
-  // No record is left: the time of the log must be kept all the same.
+  // The log's time must be preserved even if all records were trimmed.
   await own.trim(logIndex(own.head + 1));
   await untilSettled(clock, cluster.move(own, "n1"));
   await fill(own, "a", 2);
@@ -99,7 +99,7 @@ test("moveLog() begins a log in the middle, which a new node finds trimmed", asy
   }
 });
 
-test("moveLog() goes on where it was interrupted, and leaves other logs alone", async () => {
+test("moveLog() resumes after an interruption, and leaves other logs alone", async () => {
   const cluster = new Cluster();
   const own = await ownLog("a", 40);
   const other = await ownLog("b", 40);
@@ -118,7 +118,7 @@ test("moveLog() goes on where it was interrupted, and leaves other logs alone", 
   assert.equal(moved, await bodies(own.read(own.first)));
 });
 
-test("of two databases that are brought at once, one becomes the cluster's", async () => {
+test("if two databases are moved in at once, exactly one becomes the cluster's", async () => {
   for (let round = 0; round < 20; round++) {
     const cluster = new Cluster();
     const logs = [await ownLog("a", 5 + round), await ownLog("b", 7)];
@@ -136,7 +136,7 @@ test("of two databases that are brought at once, one becomes the cluster's", asy
   }
 });
 
-test("moveLog() is refused while another node leads, and waits for one that is gone", async () => {
+test("moveLog() is refused while another node leads, and waits for a failed leader's lease", async () => {
   const cluster = new Cluster();
   const own = await ownLog("a", 5);
   const lease = cluster.lease("n2");

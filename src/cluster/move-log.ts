@@ -1,17 +1,17 @@
 /**
- * Moves the log of a database that stood alone into the stream of a cluster: the records as they
- * are, with their indexes and checksums. So everything that names a record (positions of
- * subscriptions and continuous queries, tokens of streams) stays right.
+ * Moves the log of a standalone database into a cluster's stream. Records keep their indexes and
+ * checksums, so every reference to a record stays valid, such as stream tokens and the positions of
+ * subscriptions and continuous queries.
  *
  *   files    ... 41 | 42 43 44 45                  42 is the oldest record that is still there
- *   stream             fence: begins behind 41, whose crc is … | 42 43 44 45 | 46 ...
+ *   stream             fence: starts after 41, whose crc is … | 42 43 44 45 | 46 ...
  *
- * It can end anywhere and be done again: the checksum of a record depends on all before it, so the
- * newest one in the stream tells whether this log is in it, and how far. A log of another database
- * is never touched.
+ * The move can be interrupted and repeated. Each record's checksum covers all earlier records, so
+ * the newest record in the stream shows whether the stream contains this log, and how much of it.
+ * The log of another database is never modified.
  *
- * Who moves a log holds the lease of leadership, so nobody leads meanwhile, and of two nodes that
- * bring a database each only one does.
+ * The node holds the leader lease during the move. So there is no leader in the meantime, and if
+ * two nodes each bring a database, only one succeeds.
  */
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
@@ -30,13 +30,16 @@ import { sleep } from "../ports/sleep.ts";
 import type { Deadlines } from "./deadlines.ts";
 import { LeaderLease } from "./leader-lease.ts";
 
-/** How often the lease is renewed, and looked at while another node has it. */
+/** The interval at which the lease is renewed, or polled while another node holds it. */
 const TICK_MS = 1_000;
-/** Another node may take the stream over once, before it sees that it lacks the rows. */
+/**
+ * The move is retried because each other node may fence the stream once, before it notices that it
+ * lacks the rows.
+ */
 const ATTEMPTS_MAX = 5;
 
 export interface MoveLogOptions {
-  /** The log to move. It stays as it is. */
+  /** The local log to move. Its records are not changed or removed. */
   readonly own: SegmentLog;
   readonly stream: ShardStream;
   /** The stream of the lease. */
@@ -48,8 +51,8 @@ export interface MoveLogOptions {
 }
 
 /**
- * Resolves when all records of `own` are in the stream, or were before. Throws ALREADY_EXISTS when
- * the cluster has another database, or somebody else leads it.
+ * Resolves when all records of the local log are in the stream. Throws INVALID_ARGUMENT if the
+ * cluster has another database, and UNAVAILABLE if another node is the leader.
  */
 export async function moveLog(options: MoveLogOptions): Promise<void> {
   const { own, clock } = options;
@@ -80,7 +83,7 @@ async function takeLease(lease: LeaderLease, { own, clock }: MoveLogOptions): Pr
   for (let freeForMs = lease.freeForMs; !(await lease.take(own.headEpoch));) {
     await sleep(clock, TICK_MS);
     await lease.look();
-    // It grows with time, unless the node that has the lease renews it.
+    // `freeForMs` grows with time, unless a live leader renews the lease.
     if (lease.freeForMs < freeForMs + TICK_MS / 2) throw led(lease.claim.node);
     freeForMs = lease.freeForMs;
   }
@@ -104,12 +107,12 @@ async function append(lease: LeaderLease, options: MoveLogOptions): Promise<void
   const begin = await beginning(own);
   const log = await openStreamLog({ stream, clock, random, epoch, begin });
   try {
-    // Somebody may have been faster since the first look.
+    // Check again, because another node may have written to the stream since the first check.
     if (await isMoved(options)) return;
     let appends: Promise<void>[] = [];
     for await (const record of own.read(logIndex(log.head + 1))) {
       const appended = appendRecord(log, record);
-      // It may fail while the next one is read.
+      // Prevent an unhandled rejection while the next record is being read.
       appended.catch(() => undefined);
       appends.push(appended);
       if (appends.length < log.inFlightMax) continue;
@@ -126,18 +129,21 @@ function appendRecord(log: Log, { body, ...record }: LogRecord): Promise<void> {
   return log.append({ ...record, chunks: [body] });
 }
 
-/** The place after which the log begins in the stream. */
+/** Returns the position after which the log starts in the stream. */
 async function beginning(own: SegmentLog): Promise<LogPlace> {
   const { first } = own;
   if (first > own.head) {
-    // The newest record has the time of the log: an empty one does as well.
+    // The log's time is stored in its newest record, so a fully trimmed log needs an empty record.
     const { headTime: time, headEpoch: epoch } = own;
     await own.append({ index: first, time, epoch, chunks: [] });
   }
   return { index: first - 1, crc: await own.crcBefore(first) };
 }
 
-/** Whether all of the log is in the stream. Throws INVALID_ARGUMENT when another one is. */
+/**
+ * Returns whether the whole log is in the stream. Throws INVALID_ARGUMENT if the stream has a
+ * different log.
+ */
 async function isMoved({ own, stream, clock }: MoveLogOptions): Promise<boolean> {
   const tail = await readTail(stream, clock);
   if (tail.head === undefined) return false;

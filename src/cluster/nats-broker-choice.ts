@@ -1,4 +1,4 @@
-/** The NATS servers of a connection, for leave-broker.ts. */
+/** Implements probing and switching of NATS servers for leave-broker.ts. */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
@@ -11,7 +11,7 @@ import type { BrokerPlace } from "./broker-report.ts";
 import type { BrokerChoice } from "./leave-broker.ts";
 import { hasQuorum } from "./stream-views.ts";
 
-/** `preference` is the one that the connection was made with. */
+/** `preference` must be the object with which the connection was created. */
 export function natsBrokerChoice(
   connection: NatsConnection,
   place: BrokerPlace,

@@ -8,7 +8,7 @@ import { until } from "../../test/support/until.ts";
 import { connectNats } from "../log/jetstream/connect-nats.ts";
 import { NatsPeers } from "./nats-peers.ts";
 
-test("NatsPeers tells all nodes and asks one", async (t) => {
+test("NatsPeers broadcasts to all nodes and sends requests to one", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const cluster = await openNatsAccount(program);

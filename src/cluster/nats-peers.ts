@@ -1,12 +1,12 @@
 /**
- * Nodes talk over the NATS connection that they have for the log: no port of their own to open, and
- * the same users and TLS.
+ * Messaging between nodes over the NATS connection that they already use for the log. It needs no
+ * extra port, and shares that connection's credentials and TLS. The subjects are:
  *
- *   cronosdb.nodes.<shard>          news, to all
- *   cronosdb.nodes.<shard>.<node>   questions to one
+ *   cronosdb.nodes.<shard>                  heartbeats, to all nodes
+ *   cronosdb.nodes.<shard>.<node>           requests to one node
  *   cronosdb.nodes.<shard>.<node>.streams   frames of streams (node-streams.ts)
  *
- * A cluster with a name has `cronosdb-<name>` as the first token.
+ * A named cluster uses `cronosdb-<name>` as the first token.
  */
 import { headers } from "@nats-io/transport-node";
 import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node";
@@ -21,19 +21,28 @@ import { LongAnswers } from "./long-answers.ts";
 import type { AnswerPiece } from "./long-answers.ts";
 import type { Peers } from "./peers.ts";
 
-/** The answer to a transfer needs answers of further nodes, so it has this many timeouts. */
+/**
+ * The factor by which the timeout is extended, because answering a transfer involves requests to
+ * further nodes.
+ */
 const ANSWER_TIMEOUTS = 5;
-/** In a piece of a long answer, and in the request for the next piece. */
+/**
+ * The header with the id of the next chunk of a long response. It is also used to request that
+ * chunk.
+ */
 const nextHeader = "Cronosdb-Next";
 
 export interface PeerPlace extends InCluster {
-  /** Both: letters, digits, "-" and "_". */
+  /** The shard's name. Shard and node names consist of letters, digits, "-" and "_". */
   readonly shard: string;
   readonly node: string;
   readonly timeoutMs?: number | undefined;
 }
 
-/** The other subjects of the shard's nodes are below this one. */
+/**
+ * Returns the subject for a shard's heartbeats, which is also the prefix of its nodes' other
+ * subjects.
+ */
 export function newsSubjectOf(place: PeerPlace): string {
   return `${prefixOf(place)}.nodes.${place.shard}`;
 }
@@ -52,7 +61,7 @@ export class NatsPeers implements Peers {
   readonly #longAnswers = new LongAnswers(new RealClock());
   readonly #subscriptions: Subscription[] = [];
 
-  /** The connection is not closed from here. */
+  /** The caller keeps ownership of the connection and must close it. */
   constructor(connection: NatsConnection, place: PeerPlace) {
     this.#connection = connection;
     this.#subject = newsSubjectOf(place);
@@ -61,9 +70,10 @@ export class NatsPeers implements Peers {
   }
 
   tell(news: Uint8Array): void {
-    // A copy, because a view is passed to another thread with all of its buffer.
+    // Copy the bytes, because passing a view to another thread would copy its whole buffer.
     this.lastNews = { subject: this.#subject, data: new Uint8Array(news) };
-    // While it is closed or reconnects nobody hears it; more news come in a second.
+    // Losing a heartbeat while disconnected is harmless, because the next one follows within a
+    // second.
     if (!this.#connection.isClosed()) this.#connection.publish(this.#subject, news);
   }
 

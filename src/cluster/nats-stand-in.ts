@@ -6,9 +6,15 @@ import type { ShardStreamSettings } from "../log/jetstream/stream-config.ts";
 import type { ToldNews } from "./nats-peers.ts";
 import type { StandInConnection } from "./stall-watch.ts";
 
-/** Only data, because it is passed between threads. */
+/**
+ * The connection options of the lease renewal thread. They are plain data, so that they can be sent
+ * between threads.
+ */
 export interface StandInPlace extends ShardStreamSettings, Omit<NatsOptions, "credentials"> {
-  /** The first is that of the main thread: if that is cut off, the lease must run out. */
+  /**
+   * The servers, starting with the one that the main thread uses. The thread connects to that
+   * server, so that the lease expires if it is cut off.
+   */
   readonly servers: readonly [string, ...string[]];
   readonly login: NatsCredentials | undefined;
   readonly news: readonly ToldNews[];

@@ -4,7 +4,10 @@ import type { NatsConnection } from "@nats-io/transport-node";
 import { CronosError } from "../base/errors.ts";
 import type { StreamAdmin } from "./stream-keeper.ts";
 
-/** The servers must agree on the change before they answer. */
+/**
+ * The timeout of a change. It is long because the servers must agree on the change before they
+ * respond.
+ */
 const CHANGE_MS_MAX = 10_000;
 
 export function natsStreamAdmin(connection: NatsConnection): StreamAdmin {

@@ -1,6 +1,7 @@
 /**
- * The file `node` in the data directory of a node: its rows are here, its log is not. It tells
- * which log that is, and whether the rows are all on disk, as after a stop in order.
+ * The file `node` marks a data directory as belonging to a cluster node, which has local rows but
+ * no local log. It identifies the log stream, and records whether a clean shutdown has written all
+ * rows to disk.
  */
 import type { LogPosition } from "../log/segments/segment-format.ts";
 import type { Disk } from "../ports/disk.ts";
@@ -8,33 +9,42 @@ import { stateFile } from "./state-file.ts";
 import type { StateFile } from "./state-file.ts";
 
 /**
- * Nodes that start at once ask for the stream at once, and each request sets its time. Which of
- * these a server tells may change when it is started again.
+ * The tolerance when comparing creation times. Nodes that start together all request the stream,
+ * each with its own time, and a server may report a different one of those times after a restart.
  */
 const MADE_WITHIN_MS = 60_000;
 
 export interface NodeState {
-  /** When the stream of the log was made; see isSameLog(). */
+  /** The creation time of the log stream (see isSameLog()). */
   readonly log: string;
-  /** Absent while the node runs, and after it was killed: rows may be only in the log then. */
+  /**
+   * The position at the last clean shutdown. It is absent while the node runs and after a crash,
+   * when some rows may be only in the log.
+   */
   readonly stopped?: StoppedAt;
   /**
-   * Only in the file of shard 0, once the shards are aligned: the newest record of each. It counts
-   * while the directory has just these shards, and each store is exactly there.
+   * The newest record of each shard after the shards were aligned to a consistent cut. Only shard
+   * 0's file has it. It is valid while the directory has exactly these shards at these records.
    */
   readonly cut?: readonly number[];
-  /** In the same file: other shards may stand alone already, and must not enter the cluster. */
+  /**
+   * Set in shard 0's file during `--detach`. Other shards may already be standalone, and must not
+   * rejoin the cluster.
+   */
   readonly isDetaching?: boolean;
 }
 
 export interface StoppedAt {
-  /** The newest record in the rows. `chain` is 0 when the log could not be asked. */
+  /** The newest record in the rows. Its `chain` is 0 if the log was unreachable. */
   readonly position: LogPosition;
-  /** The newest record in the log then; undefined: it could not be asked. */
+  /** The newest record in the log at shutdown, or undefined if the log was unreachable. */
   readonly newest?: number | undefined;
 }
 
-/** Whether streams that were made at these times are one: made again later, it is another log. */
+/**
+ * Returns whether two creation times belong to the same stream. A recreated stream is a different
+ * log.
+ */
 export function isSameLog(madeAt: string, otherMadeAt: string): boolean {
   const apartMs = Math.abs(Date.parse(madeAt) - Date.parse(otherMadeAt));
   return madeAt === otherMadeAt || apartMs < MADE_WITHIN_MS;

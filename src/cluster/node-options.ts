@@ -1,4 +1,4 @@
-/** What a node of a cluster is started with. */
+/** The options of a ClusterNode. */
 import type { CronosError } from "../base/errors.ts";
 import type { OwnHistory, RecordMark } from "../log/jetstream/own-history.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
@@ -19,20 +19,20 @@ import type { Peers } from "./peers.ts";
 import type { DurableRows } from "./replica-check.ts";
 import type { StateFile } from "./state-file.ts";
 
-/** What serves while the node leads. */
+/** The database and services that run while the node is the leader. */
 export interface Leader {
-  /** Makes it short to lead after this one; it goes on. */
+  /** Does work in advance that shortens the coming handover. The leader keeps serving. */
   prepare?(): Promise<void>;
   /** Writes the rows that are in memory to the base tree. */
   flush?(): Promise<void>;
-  /** For the comparison of replicas. */
+  /** Returns the durable rows, for comparing replicas. */
   durableRows?(): DurableRows | undefined;
-  /** Ends it, with the shard and the log; the replica's base tree stays open. */
+  /** Closes the services, the shard and the log. The replica's base tree stays open. */
   close(): Promise<void>;
 }
 
 export interface ClusterNodeOptions {
-  /** Letters, digits, "-" and "_"; no other node has it. */
+  /** The node's unique name, which consists of letters, digits, "-" and "_". */
   readonly name: string;
   readonly clock: Clock;
   readonly random: Random;
@@ -42,32 +42,32 @@ export interface ClusterNodeOptions {
   readonly standIn?: StandIn | undefined;
   /** Whether most NATS servers are unreachable. */
   readonly brokers?: { readonly isInMinority: boolean };
-  /** For the claims of the lease. */
+  /** Reads the database id from the rows, so that lease claims can include it. */
   readonly databaseIdOf?: (rows: ReadView) => string | undefined;
   readonly peers: Peers;
   readonly brokerSpace?: BrokerSpace | undefined;
   readonly deadlines?: Deadlines | undefined;
-  /** Stays open when the node is closed. */
+  /** The node's base tree. Closing the node does not close it. */
   readonly base: BaseTree;
   readonly copyPlace: CopyPlaceFile;
-  /** See history.ts. */
+  /** The file that stores the index and checksum of the node's newest record (see history.ts). */
   readonly historyFile: StateFile<RecordMark>;
-  /** Keeps a copy of the base tree before it is replaced; resolves with the name of its place. */
+  /** Saves a copy of the base tree before it is replaced, and resolves with the copy's location. */
   readonly setAside: () => Promise<string>;
   readonly memtableBytesMax: number;
   readonly disk?: DiskSpace | undefined;
   /** Where clients reach this node. */
   readonly addresses?: ClientAddresses;
   readonly lead: (log: Log, parts: LeadingParts) => Promise<Leader>;
-  /** Serves what the node has while it follows. Closing it does not delay a takeover. */
+  /** Starts a server on the follower's rows. Closing that server does not delay a takeover. */
   readonly follow?: (rows: FollowedRows) => Promise<Leader>;
-  /** Given the rows when the node ends in order, for whoever has them next. */
+  /** Receives the replica at a clean shutdown, so that it can be saved for the next start. */
   readonly onRowsLeft?: (replica: Replica, history: OwnHistory) => Promise<void>;
   readonly onRole?: (role: Role) => void;
-  /** Told when a node that leads stops to answer without a lease, and when it goes on. */
+  /** Called when a leader stops serving because its lease has expired, and when it resumes. */
   readonly onPause?: (isPaused: boolean) => void;
   /** Called when the node finds that it is cut off (cut-off-watch.ts), and when that is over. */
   readonly onCutOff?: (isCutOff: boolean) => void;
-  /** Told of what went wrong; the node goes on, unless its role is "stopped" then. */
+  /** Called for background errors. The node keeps running, unless its role has become "stopped". */
   readonly onError?: (error: CronosError) => void;
 }

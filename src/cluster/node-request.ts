@@ -1,15 +1,17 @@
 /**
- * What nodes ask of each other beside rows (row-pages.ts):
+ * The control requests between the nodes of a shard. Requests for rows are in row-pages.ts.
  *
- *   ready      has the node what the leader has? Then it can lead at once
- *   lead       the lease was given to the node
- *   transfer   sent to the leader: another node is to lead
- *   index      which is its newest record?
- *   hold, hash sent to followers, and `compare` to the leader: see replica-check.ts
- *   present    has another process this name already?
+ *   ready      asks a follower to catch up with the leader, so that it can take over at once
+ *   lead       notifies a node that the lease was handed to it
+ *   transfer   asks the leader to hand over to another node
+ *   index      asks for a node's newest record
+ *   compare    asks the leader to compare a range of rows (replica-check.ts)
+ *   hold, hash are sent to the followers during that comparison
+ *   present    checks whether a running process already uses a node name
  *
- * A question is u32 0, where that for a page has the size of the page, and JSON. So is the answer,
- * without the number. An earlier version answers with a page, which is no answer here.
+ * A request is a u32 0 followed by JSON. A request for rows has the page size instead of the 0. The
+ * response is plain JSON. An earlier version responds with a page of rows, which is treated as "not
+ * supported".
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
@@ -27,14 +29,17 @@ export type NodeRequest =
   | { readonly kind: "transfer"; readonly to?: string | undefined };
 
 interface Answer {
-  /** Name of the node that answers, or that will lead; or what was asked for. */
+  /** The result of the request, usually the name of the responding node or of the next leader. */
   readonly node?: string;
   readonly error?: { readonly code: ErrorCode; readonly message: string };
 }
 
 const kindBytes = 4;
 
-/** Resolves with the name that it answers with. Throws what the other node threw, UNAVAILABLE. */
+/**
+ * Sends a request and resolves with its result. Rethrows the other node's error, and throws
+ * UNAVAILABLE if there is no valid response.
+ */
 export async function askNode(peers: Peers, node: string, request: NodeRequest): Promise<string> {
   const text = Buffer.from(JSON.stringify(request));
   const bytes = await peers.ask(node, Buffer.concat([Buffer.alloc(kindBytes), text]));
@@ -44,7 +49,10 @@ export async function askNode(peers: Peers, node: string, request: NodeRequest):
   throw new CronosError("UNAVAILABLE", `Node ${node} runs a version that cannot do this`);
 }
 
-/** Throws INVALID_ARGUMENT if another process is the node of this name. To be called before. */
+/**
+ * Throws INVALID_ARGUMENT if another process already uses this node name. Call it before starting
+ * the node.
+ */
 export async function refuseDouble(peers: Peers, node: string): Promise<void> {
   const answer = await askNode(peers, node, { kind: "present" }).catch(() => undefined);
   if (answer === undefined) return;
@@ -55,13 +63,13 @@ export async function refuseDouble(peers: Peers, node: string): Promise<void> {
   );
 }
 
-/** The request in a question; undefined: it asks for a page of rows. */
+/** Decodes a control request. Returns undefined if the message requests a page of rows. */
 export function requestOf(question: Buffer): NodeRequest | undefined {
   if (question.readUInt32LE(0) !== 0) return undefined;
   return JSON.parse(question.subarray(kindBytes).toString()) as NodeRequest;
 }
 
-/** The bytes of an answer: what `answer` gives, or why it failed. */
+/** Runs `answer` and encodes its result or its error as a response. */
 export async function answerRequest(answer: () => Promise<string>): Promise<Buffer> {
   const given: Answer = await answer().then(
     (node) => ({ node }),

@@ -1,5 +1,5 @@
 /**
- * The rows of a node, and whether they may be shown.
+ * Owns the rows of a cluster node, and tracks whether they may be served.
  *
  *   unchecked ── the stream has the same history ──> checked
  *       │  ^                                            │
@@ -16,14 +16,17 @@ import type { CopySources } from "./checked-copy.ts";
 import { History } from "./history.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 
-/** How long rows are only in memory. A node that survives its cluster has all but the newest. */
+/**
+ * The interval between flushes. If the cluster's log is lost, a node's disk lacks only the newest
+ * writes.
+ */
 const PERSIST_MS = 3_000;
 
 export class NodeRows {
   readonly history: History;
   readonly #options: ClusterNodeOptions;
   replica: Replica;
-  /** They are of the history that the stream had when it was last asked. */
+  /** Whether the rows matched the history of the log stream at the last check. */
   isChecked = false;
   #mustCopy: boolean;
   #wholeFrom = 0;
@@ -47,7 +50,7 @@ export class NodeRows {
     return this.#mustCopy;
   }
 
-  /** The rows are of one moment from this record on. */
+  /** The record that must be applied before copied rows are consistent. */
   get wholeFrom(): number {
     return this.#wholeFrom;
   }
@@ -56,19 +59,19 @@ export class NodeRows {
     return !this.#mustCopy && this.replica.index >= this.#wholeFrom;
   }
 
-  /** Other nodes and backups may copy the base tree. */
+  /** Whether other nodes and backups may copy the base tree. */
   get mayBeCopied(): boolean {
     return this.isChecked && !this.#mustCopy;
   }
 
-  /** The rows are to be replaced by those of another node, from the first key on. */
+  /** Marks the rows as unusable, so that all of them are copied again from another node. */
   async discard(): Promise<void> {
     await this.#options.copyPlace.remove();
     this.#mustCopy = true;
     this.isChecked = false;
   }
 
-  /** Goes on where an earlier call ended with an error. */
+  /** Copies the rows from other nodes, resuming an interrupted copy. */
   async copy(sources: CopySources): Promise<void> {
     assert(this.#mustCopy, "Only discarded rows may be overwritten by a copy");
     assert(!this.isChecked, "Rows must not be served while they are copied");
@@ -79,7 +82,7 @@ export class NodeRows {
     this.#mustCopy = false;
   }
 
-  /** A copy is over when the base tree has all that its pages were ahead of. */
+  /** Removes the copy's progress file once the base tree includes record `wholeFrom`. */
   async forgetCopy(): Promise<void> {
     const { base, copyPlace } = this.#options;
     if (this.#mustCopy || this.#wholeFrom === 0 || base.appliedIndex < this.#wholeFrom) return;
@@ -87,14 +90,17 @@ export class NodeRows {
     this.#wholeFrom = 0;
   }
 
-  /** Writes all rows to disk, while neither a follower nor a leader has them. */
+  /** Writes all rows to disk. No follower or leader may be using them. */
   async flush(): Promise<void> {
     const { replica, history } = this;
     const follower = new Follower({ replica, history, clock: this.#options.clock });
     await follower.flush().finally(() => follower.close());
   }
 
-  /** Has the owner of the rows write them to disk, if they have waited for long enough. */
+  /**
+   * Asks the current leader or follower to flush if there are new records and PERSIST_MS has
+   * passed.
+   */
   persist(index: number, owner: { flush?(): Promise<void> } | undefined): void {
     const now = this.#options.clock.monotonic();
     const last = this.#persisted;

@@ -4,7 +4,7 @@ import { until } from "../../test/support/until.ts";
 import { NodeStream } from "./node-stream.ts";
 import type { Frame } from "./node-stream.ts";
 
-/** Two ends that are joined, as far as `arrives` lets frames through. */
+/** Connects two stream ends. `arrives` decides which frames are delivered. */
 function pair(arrives: (frame: Frame) => boolean): readonly [NodeStream, NodeStream] {
   const ends: NodeStream[] = [];
   for (const at of [0, 1]) {
@@ -28,7 +28,7 @@ test("NodeStream sends no more than the other end reads", async () => {
   const sent = Buffer.alloc(5_000_000, "ab");
   near.end(sent);
   await until(() => bytes >= 1024 * 1024);
-  // A frame takes one turn, so more data would have been sent by then.
+  // Delivering a frame takes one tick, so any excess data would have been sent by then.
   for (let turn = 0; turn < 100; turn++) await new Promise(setImmediate);
   assert.equal(bytes, 1024 * 1024);
   const received: Buffer[] = [];
@@ -53,7 +53,7 @@ test("NodeStream breaks at both ends when a frame is missing", async () => {
   await closed;
 });
 
-test("NodeStream returns a client with the requests that were still on their way", async () => {
+test("NodeStream returns a client together with the requests that were still in flight", async () => {
   const [near, far] = pair(() => true);
   const unread = Buffer.alloc(3_000_000, "request\n");
   const state = { user: "ann" };

@@ -1,16 +1,16 @@
 /**
- * One end of a stream of bytes between two nodes, as a socket would be one. What is sent is cut
- * into frames (node-streams.ts), which arrive in order or not at all.
+ * One end of a socket-like byte stream between two nodes. Data is split into frames
+ * (node-streams.ts), which arrive in order or not at all.
  *
- * At most WINDOW_BYTES are on their way: more is sent when the other end has read.
+ * Flow control keeps at most WINDOW_BYTES in flight. The receiver grants more credit as it reads.
  */
 import { Duplex } from "node:stream";
 import type { Readable } from "node:stream";
 import { CronosError } from "../base/errors.ts";
 
-/** Sent and not read by the other end. */
+/** The maximum number of bytes that are sent but not yet read by the other end. */
 const WINDOW_BYTES = 1024 * 1024;
-/** Read bytes that are reported together. */
+/** The receiver sends a credit frame after reading this many bytes. */
 const CREDIT_BYTES = WINDOW_BYTES / 4;
 const FRAME_BYTES = 64 * 1024;
 
@@ -29,29 +29,34 @@ export type FrameKind = (typeof frameKinds)[number];
 
 export interface Frame {
   readonly kind: FrameKind;
-  /** How many frames were sent before it, those that may be missed left out. */
+  /**
+   * The sequence number: how many frames were sent before this one, not counting kinds that may be
+   * lost.
+   */
   readonly place: number;
   readonly payload: Uint8Array;
 }
 
-/** The ends of the client's connection that the stream continues. */
+/** The addresses of the client connection that a stream forwards. */
 export interface ConnectionEnds {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
   readonly localAddress?: string | undefined;
   readonly localPort?: number | undefined;
-  /** If an earlier listener has suspended the connection: its user and settings, as JSON. */
+  /**
+   * The user and settings of a connection that an earlier listener has suspended, as a JSON value.
+   */
   readonly clientState?: object | undefined;
 }
 
-/** See protocols/served-socket.ts. */
+/** A client connection that was suspended between two commands (see protocols/served-socket.ts). */
 export interface SuspendedClient {
   readonly state: object;
-  /** Requests that have not run. */
+  /** The bytes of the requests that have not run yet. */
   readonly unread: Buffer;
 }
 
-/** Of a socket, to be sent as JSON. */
+/** Copies the addresses and the client state from a socket, so that they can be sent as JSON. */
 export function plainEnds(ends: ConnectionEnds): ConnectionEnds {
   const { remoteAddress, remotePort, localAddress, localPort, clientState } = ends;
   return { remoteAddress, remotePort, localAddress, localPort, clientState };
@@ -61,7 +66,7 @@ export interface NodeStreamOptions {
   /** The node at the other end. */
   readonly node: string;
   readonly ends: ConnectionEnds;
-  /** Opened by this node, and not by the other one. */
+  /** Whether this node opened the stream. */
   readonly isOurs: boolean;
   readonly send: (frame: Frame) => void;
   readonly onClose: () => void;
@@ -75,23 +80,27 @@ export class NodeStream extends Duplex implements ConnectionEnds {
   readonly localAddress: string | undefined;
   readonly localPort: number | undefined;
   readonly clientState: object | undefined;
-  /** The other end has called allowReturn(). */
+  /** Whether the other end has called allowReturn(). */
   isReturnable = false;
-  /** Set before the end, if the other end has called giveBack(). */
+  /**
+   * The client that the other end has returned with giveBack(). It is set before the "end" event.
+   */
   returned: SuspendedClient | undefined;
-  /** What has arrived of that. */
+  /** The data of a returned client that has arrived so far. */
   #returning: Buffer[] | undefined;
   readonly #options: NodeStreamOptions;
-  /** Frames sent and received: one that is missing makes the stream useless. */
+  /** The counts of sent and received frames. They detect a lost frame, which breaks the stream. */
   #sent = 0;
   #received = 0;
   #room = WINDOW_BYTES;
-  /** Bytes that the other end does not know to be read. */
+  /** The number of received bytes for which no credit was sent yet. */
   #unreported = 0;
   #isReading = false;
   #sendRest: (() => void) | undefined;
   #tellTaken: (isTaken: boolean) => void = () => {};
-  /** Whether a server has taken it; resolves with false if it broke before. */
+  /**
+   * Resolves with true when a server accepts the stream, or with false if the stream breaks first.
+   */
   readonly isTaken = new Promise<boolean>((resolve) => {
     this.#tellTaken = resolve;
   });
@@ -115,7 +124,7 @@ export class NodeStream extends Duplex implements ConnectionEnds {
     });
   }
 
-  /** Takes a frame from the other end. */
+  /** Handles a frame from the other end. */
   receive({ kind, place, payload }: Frame & { readonly payload: Buffer }): void {
     if (this.destroyed) return;
     if (kind !== "reset" && place !== this.#received) {
@@ -154,24 +163,26 @@ export class NodeStream extends Duplex implements ConnectionEnds {
       case "open":
       case "reset":
         this.#isReset = true;
-        // A server that has ended in order: its last answers must still be read.
+        // If the server has ended the stream gracefully, its last replies must still be read.
         if (this.isOurs && this.#hasEnded && !this.readableEnded) {
           this.once("end", () => this.destroy());
         } else this.destroy(this.#hasEnded && this.writableFinished ? undefined : lost(this.node));
     }
   }
 
-  /** Sends a frame that may be missed, and shows the other end whether it misses others. */
+  /** Sends a keep-alive frame, whose sequence number also lets the other end detect lost frames. */
   tellAlive(): void {
     this.#send("alive", nothing);
   }
 
-  /** A server has taken it here. */
+  /** Notifies the other end that a local server has accepted the stream. */
   taken(): void {
     this.#send("taken", nothing);
   }
 
-  /** Sends nothing more of what is piped into it; what is on its way is still answered. */
+  /**
+   * Stops forwarding piped data and half-closes the stream. Requests in flight are still answered.
+   */
   finish(): void {
     this.#source?.unpipe(this);
     this.end();
@@ -181,7 +192,9 @@ export class NodeStream extends Duplex implements ConnectionEnds {
     this.#send("returnable", nothing);
   }
 
-  /** Returns the client to the other end, with all that is unread or still on its way here. */
+  /**
+   * Returns the client to the other end, together with all data that is unread or still in flight.
+   */
   giveBack(): Promise<void> {
     this.write(nothing, () => {
       this.#send("return", nothing);
@@ -191,7 +204,7 @@ export class NodeStream extends Duplex implements ConnectionEnds {
     return new Promise((resolve) => this.once("close", resolve));
   }
 
-  /** What sockets have, for those who take one. */
+  /** This method and the following ones exist for code that expects a net.Socket. */
   setNoDelay(): this {
     return this;
   }
@@ -200,7 +213,7 @@ export class NodeStream extends Duplex implements ConnectionEnds {
     return this;
   }
 
-  /** A client that is idle is noticed where it is connected. */
+  /** Does nothing, because the node that holds the client's socket detects idle clients. */
   setTimeout(): this {
     return this;
   }
@@ -277,12 +290,17 @@ export class NodeStream extends Duplex implements ConnectionEnds {
 
 const nothing = Buffer.alloc(0);
 
-/** Whether the stream is useless without this frame. */
+/**
+ * Returns whether this kind of frame advances the sequence number, so that losing it breaks the
+ * stream.
+ */
 function isCounted(kind: FrameKind): boolean {
   return kind === "data" || kind === "end" || kind === "credit" || kind === "return";
 }
 
-/** What cannot be read just ends the connection. */
+/**
+ * Decodes a returned client. Malformed data gives undefined, which simply closes the connection.
+ */
 function readReturned(bytes: Buffer): SuspendedClient | undefined {
   const end = bytes.indexOf("\n");
   try {

@@ -30,7 +30,7 @@ class End {
     const bytes = Buffer.alloc(size, String(random.below(10)));
     this.sent += bytes.toString("latin1");
     this.stream.write(bytes);
-    // A reader that takes its time.
+    // Simulate a slow reader.
     if (random.below(4) === 0) this.stream.pause();
     else this.stream.resume();
   }
@@ -55,7 +55,7 @@ async function run(seed: number, cuts: number): Promise<void> {
   });
   const [a] = ports as [NodeStreams, NodeStreams];
   const opened = Array.from({ length: 8 }, (_, at) => {
-    // One of them is to itself.
+    // One of the streams goes from a node to itself.
     return new End(a.open(at === 0 ? "a" : "b", { port: String(at), ends: { remotePort: at } }));
   });
   for (let step = 0; step < 200; step++) {
@@ -81,7 +81,7 @@ async function run(seed: number, cuts: number): Promise<void> {
       const isWhole = from.sent === to.received;
       assert.ok(isWhole || cuts > 0, `seed ${seed}: stream ${at} lost bytes`);
       assert.ok(from.sent.startsWith(to.received), `seed ${seed}: stream ${at} has other bytes`);
-      // Whoever is told that it was all has all.
+      // A reader that sees a clean end must have received all bytes.
       assert.ok(isWhole || !to.hasEnded, `seed ${seed}: stream ${at} ended too early`);
     }
   }
@@ -99,7 +99,7 @@ test("streams between nodes break when messages are lost, at both ends", async (
   for (const seed of seeds(8)) await run(seed, 4);
 });
 
-test("a stream that nobody takes is closed", async () => {
+test("a stream that no server accepts is closed", async () => {
   const clock = new SimulatedClock();
   const random = new SeededRandom(1);
   const network = new SimulatedNetwork(random);

@@ -1,23 +1,24 @@
 /**
- * Streams of bytes between nodes, over the messages that they exchange anyway: a node that follows
- * passes its clients' connections on to the one that leads, wherever that is.
+ * Multiplexes byte streams over the messages between nodes. A follower uses them to forward its
+ * clients' connections to the leader.
  *
- *   frame: kind u8 | end u8 | id of the stream, 12 random bytes | place u32 | payload
+ *   frame: kind u8 | side u8 | stream id, 12 random bytes | sequence u32 | payload
  *
- *   kind    payload
- *   open    JSON: the node that opens it, the port that is asked for, the client's ends
- *   taken   nothing: a server at the other node has taken it
- *   data    bytes
- *   end     nothing follows, as a half-closed connection
- *   credit  u32: so many bytes were read, and may be sent again
- *   reset   the stream is useless
- *   alive   nothing: sent every few seconds
- *   returnable   nothing: the node that opened it can take the client back
- *   return  nothing: the data that follows is a line with the client's state, and its unread bytes
+ *   kind        meaning and payload
+ *   open        opens a stream; JSON with the node, the requested port and the client's addresses
+ *   taken       a server has accepted the stream
+ *   data        carries bytes
+ *   end         half-closes the stream
+ *   credit      allows more data; u32 number of bytes that were read
+ *   reset       aborts the stream
+ *   alive       a keep-alive, sent every few seconds
+ *   returnable  the opening node can take the client back
+ *   return      the following data is a line with the client's state, and then its unread bytes
  *
- * `end` is that of the receiver, 0 for who opened the stream: a node may open one to itself.
- * `place` counts the frames of data, end, credit and return before this one. A message may be lost
- * when a node reconnects: a stream that misses one breaks at both ends, as a connection would.
+ * The side identifies the receiving end, and is 0 for the end that opened the stream. It is needed
+ * because a node may open a stream to itself. The sequence counts the earlier data, end, credit and
+ * return frames. Messages can be lost when a node reconnects. A stream that loses one breaks at
+ * both ends, like a connection.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
@@ -30,14 +31,14 @@ const ID_AT = 2;
 const PLACE_AT = ID_AT + ID_BYTES;
 const HEADER_BYTES = PLACE_AT + 4;
 const ALIVE_MS = 4_000;
-/** A stream whose other end was silent for so long is gone. */
+/** A stream is closed if its other end has sent nothing for this long. */
 const SILENT_MS = 3 * ALIVE_MS;
 
 const FINISH_MS = 5_000;
 
-/** What a stream is opened for. */
+/** The parameters for opening a stream. */
 export interface StreamRequest {
-  /** Name of the port of the other node: "http". */
+  /** The name of the port on the other node, such as "http". */
   readonly port: string;
   readonly ends: ConnectionEnds;
 }
@@ -47,7 +48,7 @@ export interface NodeStreamsOptions {
   readonly random: Random;
   readonly peers: Pick<Peers, "send" | "onMessage">;
   readonly node: string;
-  /** Takes a stream that another node has opened; false: nobody takes it. */
+  /** Called with each stream that another node opens. It returns false to reject the stream. */
   readonly onStream: (port: string, stream: NodeStream) => boolean;
 }
 
@@ -72,7 +73,10 @@ export class NodeStreams {
     return this.#open.size;
   }
 
-  /** Opens a stream to a node. It can be written to at once; it breaks if nobody is there. */
+  /**
+   * Opens a stream to a node. It is writable at once, and breaks later if the node does not
+   * respond.
+   */
   open(node: string, { port, ends }: StreamRequest): NodeStream {
     const id = Buffer.from(this.#options.random.bytes(ID_BYTES)).toString("latin1");
     const stream = this.#add(id, { node, ends, isOurs: true });
@@ -81,12 +85,15 @@ export class NodeStreams {
     return stream;
   }
 
-  /** Breaks streams, for instance those to a node that does not lead any more. */
+  /** Destroys the streams that match, such as all streams to a former leader. */
   breakThose(isMeant: (stream: NodeStream) => boolean): void {
     for (const { stream } of this.#open.values()) if (isMeant(stream)) stream.destroy();
   }
 
-  /** Ends those that this node has opened, with the answers to what was sent. */
+  /**
+   * Gracefully ends the streams that this node opened, and waits up to FINISH_MS for the remaining
+   * replies.
+   */
   async finish(): Promise<void> {
     const ours = [...this.#open.values()].filter(({ stream }) => stream.isOurs);
     const finishing = ours.map(({ stream }) => {
@@ -113,7 +120,7 @@ export class NodeStreams {
       send: (frame) => this.#send(node, keyOf(!isOurs, id), frame),
       onClose: () => this.#open.delete(key),
     });
-    // "close" follows.
+    // Errors need no handling here, because a "close" event always follows.
     stream.on("error", () => {});
     this.#open.set(key, { stream, heardAt: this.#options.clock.monotonic() });
     this.#timer ??= this.#options.clock.after(ALIVE_MS, () => this.#look());
@@ -153,7 +160,7 @@ export class NodeStreams {
   }
 
   #send(node: string, key: string, { kind, place, payload }: Frame): void {
-    // A copy: the payload may be used again while the message is on its way.
+    // Copy the payload, because the caller may reuse it while the message is in flight.
     const message = Buffer.allocUnsafe(HEADER_BYTES + payload.length);
     message[0] = frameKinds.indexOf(kind);
     message.write(key, 1, "latin1");
@@ -163,7 +170,7 @@ export class NodeStreams {
   }
 }
 
-/** One end of a stream: the byte that tells which, and the stream's id. */
+/** Returns the key of one end of a stream: the side byte followed by the stream id. */
 function keyOf(isOurs: boolean, id: string): string {
   return `${isOurs ? "\0" : "\u0001"}${id}`;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeViews } from "./node-views.ts";
 
-test("nodeViews() shows one leader, which has everything", () => {
+test("nodeViews() shows one leader, which has all records", () => {
   const own = { name: "n2", role: "following", index: 9, recordsBehind: 0, lagMs: 0 } as const;
   const news = { silentMs: 0, applied: 0, isJoining: false, role: "leading", leads: true } as const;
   const all = [

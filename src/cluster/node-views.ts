@@ -1,8 +1,8 @@
-/** The nodes of a cluster as one of them sees them: itself, and what the others told lately. */
+/** Builds the status of all nodes from this node's state and the other nodes' heartbeats. */
 import type { NodeView } from "./cluster-view.ts";
 import type { Members } from "./members.ts";
 
-/** Ordered by name. `leader` holds the lease, as far as is known. */
+/** Returns the nodes sorted by name. `leader` is the known holder of the lease. */
 export function nodeViews(
   own: NodeView,
   members: Pick<Members, "all" | "newestIndex">,
@@ -11,12 +11,12 @@ export function nodeViews(
   const newest = Math.max(own.role === "diverged" ? 0 : own.index, members.newestIndex);
   const others = members.all.map((other): NodeView => {
     const { node: name, isLive, leads, role = "following", isFull = false } = other;
-    // What is gone falls behind by the time.
+    // The lag of a node that is down grows with the time since its last heartbeat.
     const lagMs = (other.lagMs ?? 0) + (isLive ? 0 : other.silentMs);
     const { addresses = {} } = other;
-    // What the leader told is older than what others have of it.
+    // The leader has all records, even if its last heartbeat is older than a follower's.
     const index = leads === true && isLive && name === leader ? newest : other.index;
-    // The last news of a leader may be from before another one took over.
+    // A former leader's last heartbeat may predate the takeover.
     const shown = role === "leading" && name !== leader ? "paused" : role;
     const recordsBehind = Math.max(0, newest - index);
     const about = { index, recordsBehind, lagMs, addresses, isFull };

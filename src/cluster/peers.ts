@@ -1,16 +1,19 @@
 /**
- * The way from node to node. Two implementers: nats-peers.ts, over the connection that the log has
- * anyway, and test/support/simulated-peers.ts.
+ * The interface for messaging between nodes. nats-peers.ts implements it over the log's NATS
+ * connection, and test/support/simulated-peers.ts for simulations.
  */
 export interface Peers {
-  /** Tells every other node. It may arrive late, twice or never. */
+  /** Broadcasts a heartbeat to all other nodes. It may arrive late, twice or never. */
   tell(news: Uint8Array): void;
   onNews(listener: (news: Buffer) => void): void;
-  /** Asks one node. Throws UNAVAILABLE when there is no answer. */
+  /** Sends a request to one node. Throws UNAVAILABLE if there is no response. */
   ask(node: string, question: Uint8Array): Promise<Buffer>;
-  /** A question whose answer fails gets none. */
+  /** Registers the request handler. If the handler rejects, no response is sent. */
   onQuestion(answer: (question: Buffer) => Promise<Uint8Array>): void;
-  /** Sends to one node. What arrives is in order; some of it may be missing after a reconnect. */
+  /**
+   * Sends a one-way message to one node. Messages arrive in order, but some may be lost during a
+   * reconnect.
+   */
   send(node: string, message: Uint8Array): void;
   onMessage(listener: (message: Buffer) => void): void;
   close(): void;

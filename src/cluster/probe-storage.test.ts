@@ -30,7 +30,7 @@ function withRoom(freeBytes: number) {
   });
 }
 
-test("probeFreeBytes() is at most a tenth below the room, with few requests", async () => {
+test("probeFreeBytes() is at most a tenth below the free space, with few requests", async () => {
   for (const freeBytes of [MB, 24 * MB, 1_000 * MB, 2_047 * MB]) {
     const { probe, calls } = withRoom(freeBytes);
     const found = (await probeFreeBytes(probe, 2_048 * MB)) ?? NaN;
@@ -47,7 +47,7 @@ test("probeFreeBytes() removes the stream if five servers have created it", asyn
   assert.deepEqual(calls, [`add ${MB}`, "delete"]);
 });
 
-test("probeFreeBytes() takes neither an account's limit nor an election for the room", async () => {
+test("probeFreeBytes() does not mistake an account limit or an election for a full server", async () => {
   const limited = serversThat(() => refusal(10047, "insufficient storage resources available"));
   assert.equal(await probeFreeBytes(limited.probe, 2_048 * MB), undefined);
   const electing = serversThat(() => refusal(10008, "temporarily unavailable"));

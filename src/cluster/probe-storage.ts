@@ -1,20 +1,20 @@
 /**
- * Estimates what is left of `max_file_store` on the fullest server of a NATS cluster, for nodes
- * that know no monitoring port. No request returns that figure, and the servers must not reach it:
- * full servers neither elect a leader nor replicate a purge, until their limit is raised.
+ * Estimates the unused part of `max_file_store` on the fullest server of a NATS cluster, for nodes
+ * without a monitoring port. No request returns that value, yet the servers must not reach the
+ * limit: full servers neither elect a leader nor replicate a purge until it is raised.
  *
- * So the node asks for a stream with more copies than there are servers. Nothing is created, and
- * the refusal says whether a server also lacks the room for the stream's `max_bytes`.
+ * So the node requests a stream with more copies than there are servers. The request fails, and its
+ * error shows whether a server also lacks the space for the stream's `max_bytes`.
  */
 import { JetStreamApiError } from "@nats-io/jetstream";
 import type { StreamAPI } from "@nats-io/jetstream";
 import { isDenied } from "../log/jetstream/ensure-stream.ts";
 
-/** No suitable peers for placement. */
+/** JetStream's error code for "no suitable peers for placement". */
 const noPeersCode = 10005;
-/** JetStream system temporarily unavailable. */
+/** JetStream's error code for "system temporarily unavailable". */
 const electingCode = 10008;
-/** The most that JetStream allows. */
+/** The highest number of copies that JetStream allows. */
 const REPLICAS = 5;
 const BYTES_MIN = 1024 * 1024;
 /** The search ends when its bounds differ by no more than this factor. */
@@ -22,20 +22,21 @@ const PRECISION = 1.1;
 
 export interface StorageProbe {
   readonly streams: Pick<StreamAPI, "add" | "delete">;
-  /** Of the stream that is asked for. */
+  /** The name of the stream that the probe requests. */
   readonly name: string;
   readonly subject: string;
 }
 
 /**
- * Infinity if `enoughBytes` fit. Undefined if these servers do not tell: there are five or more,
- * or a permission or a limit of the account refuses the request first. Rejects without an answer.
+ * Returns the estimated free space, or Infinity if `enoughBytes` fit. Returns undefined if probing
+ * does not work, because there are five or more servers, or because a permission or an account
+ * limit rejects the request first. Rejects if the servers do not respond.
  */
 export async function probeFreeBytes(
   probe: StorageProbe,
   enoughBytes: number,
 ): Promise<number | undefined> {
-  // The smallest comes first, in case the stream is created.
+  // Probe the smallest size first, in case the stream is actually created.
   const hasSome = await fits(probe, BYTES_MIN);
   if (hasSome !== true) return hasSome === false ? 0 : undefined;
   const hasEnough = await fits(probe, enoughBytes);
@@ -59,7 +60,7 @@ async function fits(probe: StorageProbe, bytes: number): Promise<boolean | undef
     if (!(error instanceof JetStreamApiError) || error.code === electingCode) throw error;
     return error.code === noPeersCode ? !error.message.includes("insufficient storage") : undefined;
   }
-  // It does no harm if it has to stay.
+  // The empty stream is harmless if it cannot be deleted.
   await streams.delete(name).catch(() => undefined);
   return undefined;
 }

@@ -1,9 +1,14 @@
-/** The hash of the rows from a key on. Replicas with equal rows end at the same key. */
+/**
+ * Hashes a bounded range of rows, starting at a given key. On replicas with equal rows, the range
+ * ends at the same key.
+ */
 import { createHash } from "node:crypto";
 import type { Key } from "../base/key.ts";
 import type { ReadView } from "../store/base-tree.ts";
 
-/** A range is hashed in one turn of the event loop: about 10 ms. */
+/**
+ * These limits keep the time for hashing one range, which blocks the event loop, at about 10 ms.
+ */
 const ROWS_MAX = 4_000;
 const BYTES_MAX = 1024 * 1024;
 
@@ -21,7 +26,7 @@ export function hashRange(view: ReadView, start: Key): RangeHash {
   let bytes = 0;
   for (const [key, value] of view.range(start, undefined)) {
     if (rows >= ROWS_MAX || bytes >= BYTES_MAX) {
-      // With the next key, so that a row between two ranges cannot hide.
+      // Include the next key in the hash, so that an extra row between two ranges is detected.
       return { hash: hash.update(key, "latin1").digest("hex"), rows, next: key };
     }
     hash.update(`${key.length} ${value.length} ${key}`, "latin1").update(value);

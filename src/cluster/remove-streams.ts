@@ -7,17 +7,17 @@ import { streamNameOf } from "../log/jetstream/stream-config.ts";
 import type { NodePlace } from "./connect-node.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
 
-/** Servers take a moment to remove the files of a long log. */
+/** The request timeout, which allows for deleting the files of a long log. */
 const REQUEST_MS = 30_000;
 
 /**
- * Resolves with the names of the streams that ever had a message, of all shards. They are removed
- * unless `isDryRun`. Throws UNAVAILABLE.
+ * Removes the streams of all shards that have ever had a message, and returns their names. With
+ * `isDryRun` it only lists them. Throws UNAVAILABLE if a request fails.
  */
 export async function removeStreams(place: NodePlace, isDryRun: boolean): Promise<string[]> {
   const connection = await connectNats(place.servers, place);
   try {
-    // The check would need a permission that nodes do not.
+    // `checkAPI` would require a permission that nodes do not otherwise need.
     const options = { timeout: REQUEST_MS, checkAPI: false };
     const { streams } = await jetstreamManager(connection, options);
     const names = Array.from({ length: SHARDS_MAX }, (_, shard) => {

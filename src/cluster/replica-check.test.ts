@@ -5,7 +5,7 @@ import type { Machine } from "../../test/simulation/cluster-world.ts";
 import { must } from "../base/assert.ts";
 import { verifyReplicas } from "./verify-replicas.ts";
 
-/** A cluster whose rows are two ranges. */
+/** Creates a cluster with enough rows for two hash ranges. */
 async function filled() {
   const world = await ClusterWorld.start();
   const { engine } = await world.when(() => world.leader);
@@ -52,7 +52,7 @@ test("replicas are found equal while they are written to", async () => {
   assert.deepEqual(world.errors, []);
 });
 
-test("a node that does not answer is named as not compared", async () => {
+test("a node that does not respond is reported as not compared", async () => {
   const { world, follower } = await filled();
   follower.kill();
   await world.time.advance(5_000);
@@ -70,7 +70,7 @@ test("a changed row is an alarm on all nodes, until the node has been copied aga
   const alarm = new RegExp(`CORRUPTION .* ${follower.name} has different rows`);
   assert.match(must(world.errors[0]), alarm);
 
-  // The majority decides, also when that node leads.
+  // The majority decides, even if the changed node is the leader.
   await world.until(follower.node?.transfer(follower.name));
   await world.when(() => world.leader === follower);
   await world.time.advance(30_000);

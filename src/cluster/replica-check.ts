@@ -1,10 +1,10 @@
 /**
- * Compares the rows of all nodes at the same record, one range of keys at a time. The leader holds
- * the followers where they are (apply-gate.ts), hashes a range at its own newest record, and has
- * them do the same when they get there. Nothing is written.
+ * Compares the rows of all nodes as of the same record, one key range at a time. The leader pauses
+ * the followers (apply-gate.ts), hashes a range at its own newest record, and asks them to hash it
+ * when they reach that record. Nothing is written.
  *
- * A node whose hash is not that of the majority *differs* until it was equal for a whole pass over
- * the keys. Without a majority, the leader's hash counts.
+ * A node whose hash disagrees with the majority is reported as differing until it has matched for a
+ * whole pass over the keys. Without a majority, the leader's hash decides.
  */
 import { assert, must } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
@@ -19,11 +19,14 @@ import type { NodeRequest } from "./node-request.ts";
 import type { Peers } from "./peers.ts";
 import { hashRange } from "./range-hash.ts";
 
-/** Between two ranges in the background: about 700 MB or 3 million rows an hour. */
+/**
+ * The interval between ranges in the background check. It covers about 700 MB or 3 million rows per
+ * hour.
+ */
 const RANGE_EVERY_MS = 5_000;
 const LOOK_MS = 2;
 
-/** The rows that are durable, to be read in this turn of the event loop. */
+/** A node's durable rows. The view is valid only in the current tick of the event loop. */
 export interface DurableRows {
   readonly index: number;
   readonly view: ReadView;
@@ -33,7 +36,7 @@ export interface RangeComparison {
   readonly rows: number;
   /** The first key of the next range; absent after the last row. */
   readonly next?: Key | undefined;
-  /** Names of the nodes whose rows are those of the majority, and of those whose rows are not. */
+  /** The nodes whose rows match the majority. */
   readonly equal: readonly string[];
   readonly differing: readonly string[];
 }
@@ -44,9 +47,11 @@ export interface ReplicaCheckParts {
   readonly peers: Peers;
   readonly members: Pick<Members, "live">;
   readonly timeoutMs: number;
-  /** Undefined unless the node leads. */
+  /** Returns the leader's rows, or undefined if this node is not the leader. */
   readonly rows: () => DurableRows | undefined;
-  /** Undefined unless it follows, and has all rows. */
+  /**
+   * Returns the follower's rows, or undefined unless this node is a follower with complete rows.
+   */
   readonly followed: () => DurableRows | undefined;
   readonly leader: () => string | undefined;
   readonly onError?: ((error: CronosError) => void) | undefined;
@@ -56,14 +61,18 @@ export class ReplicaCheck {
   readonly gate: ApplyGate;
   readonly #parts: ReplicaCheckParts;
   #differing = new Set<string>();
-  /** Where the pass in the background goes on, and the nodes that were equal in all its ranges. */
+  /**
+   * The state of the background pass: its next key, and the nodes that have matched in all ranges
+   * so far.
+   */
   #pass: { readonly next: Key; readonly equal?: readonly string[] } = { next: "" };
   #rangeAt: number;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(parts: ReplicaCheckParts) {
     this.#parts = parts;
-    // The leader waits for one timeout until all are held, and then for the hashes.
+    // A follower is paused for up to two timeouts: one for pausing all followers, and one for the
+    // hashes.
     const { clock, timeoutMs, followed } = parts;
     this.gate = new ApplyGate(clock, 2 * timeoutMs, () => followed()?.index ?? -1);
     this.#rangeAt = parts.clock.monotonic() + RANGE_EVERY_MS;
@@ -73,7 +82,10 @@ export class ReplicaCheck {
     return [...this.#differing];
   }
 
-  /** To be called often. A follower takes the leader's findings over, for when it leads itself. */
+  /**
+   * Advances the background check, and must be called frequently. A follower copies the leader's
+   * findings instead, so that they survive a takeover.
+   */
   tick(): void {
     const { clock, members, rows } = this.#parts;
     if (rows() === undefined) {
@@ -87,7 +99,9 @@ export class ReplicaCheck {
     }
   }
 
-  /** Has the leader compare the range that begins at `start`. Throws UNAVAILABLE. */
+  /**
+   * Asks the leader to compare the range that starts at `start`. Throws UNAVAILABLE if it cannot.
+   */
   async compare(start: Key): Promise<RangeComparison> {
     const { name, peers } = this.#parts;
     const leader = this.#parts.leader();
@@ -98,7 +112,7 @@ export class ReplicaCheck {
     throw new CronosError("UNAVAILABLE", `Node ${leader} runs a version that cannot compare rows`);
   }
 
-  /** Answers another node; undefined if the request is about something else. */
+  /** Handles a request from another node. Returns undefined if it is not part of a comparison. */
   answer(request: NodeRequest): Promise<string> | undefined {
     if (request.kind === "hold") return marked(async () => this.#hold());
     if (request.kind === "compare") {
@@ -120,7 +134,7 @@ export class ReplicaCheck {
   }
 
   #inTurn(start: Key): Promise<RangeComparison> {
-    // A follower is held for one range at a time.
+    // Comparisons are serialized, because a follower can be paused for only one range at a time.
     const comparing = this.#last.then(() => this.#compare(start));
     this.#last = comparing.catch(() => undefined);
     return comparing;
@@ -148,7 +162,7 @@ export class ReplicaCheck {
     );
     const wanted = Math.max(0, ...Array.from(held.values(), Number));
     const until = clock.monotonic() + timeoutMs;
-    // A follower may see a record before its writer gets the answer.
+    // A follower may apply a record before the leader receives its acknowledgement.
     while (this.#rows().index < wanted && clock.monotonic() < until) await sleep(clock, LOOK_MS);
     const { index, view } = this.#rows();
     const asking = this.#askAll([...held.keys()], { kind: "hash", index, start });
@@ -157,7 +171,7 @@ export class ReplicaCheck {
     const [equal = [], ...others] = groupsOf(hashes);
     const differing = others.flat();
     for (const node of differing) this.#report(node, { index, start, equal });
-    // With nobody to compare with, a node is not known to be equal.
+    // A single node has nothing to be compared with, so it does not count as equal.
     return { rows, next, equal: hashes.size > 1 ? equal : [], differing };
   }
 
@@ -167,7 +181,7 @@ export class ReplicaCheck {
     return rows;
   }
 
-  /** The answers of those that give one in time. */
+  /** Sends a request to the nodes, and returns the responses that arrive in time. */
   async #askAll(nodes: readonly string[], request: NodeRequest): Promise<Map<string, string>> {
     const { clock, peers, timeoutMs } = this.#parts;
     const asked = nodes.map(async (node) => {
@@ -189,7 +203,10 @@ export class ReplicaCheck {
   }
 }
 
-/** Earlier releases answer every request with their name, which has no "=". */
+/**
+ * Prefixes a response with "=" to distinguish it from earlier releases, which answer every request
+ * with their node name.
+ */
 async function marked(answer: () => Promise<string | number>): Promise<string> {
   return `=${await answer()}`;
 }
@@ -198,7 +215,7 @@ function answerIn(text: string | undefined): string | undefined {
   return text?.startsWith("=") === true ? text.slice(1) : undefined;
 }
 
-/** The nodes with equal hashes, the largest group first; among equals, that of the first node. */
+/** Groups the nodes by hash, largest group first. In a tie, the first node's group comes first. */
 function groupsOf(hashes: ReadonlyMap<string, string>): string[][] {
   const groups = new Map<string, string[]>();
   for (const [node, hash] of hashes) groups.set(hash, [...(groups.get(hash) ?? []), node]);

@@ -17,7 +17,7 @@ const clusters = fc.record({
   pin: fc.option(fc.constantFrom(...names), { freq: 2 }),
 });
 
-test("nextHolders() ends with zones apart and even nodes, and removes no holder early", () => {
+test("nextHolders() converges to separate zones and balanced nodes, and removes no holder early", () => {
   fc.assert(
     fc.property(clusters, ({ replicas, zones, first, dead, drained, pin }) => {
       const zoneOf = (node: string) => zones?.[names.indexOf(node)];

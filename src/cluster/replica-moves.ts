@@ -1,11 +1,11 @@
 /**
- * Decides the next change of the shards' holders. A move is two such changes: a holder is added,
- * and later the least suitable holder is removed. Nothing else is stored about a move, so any
- * leader of the meta shard can continue it.
+ * Plans the next change to the holders of each shard, which are the nodes that store it. A move
+ * takes two changes: a holder is added, and later the least suitable holder is removed. No other
+ * state is stored, so any leader of the meta shard can continue a move.
  *
- * A holder is removed only while `replicas` other holders are current. Missing replicas are added
- * at once. Other moves run one at a time, and each one that is not an operator's lowers the number
- * of replicas that share a zone, or else evens out the nodes, so the moves come to an end.
+ * A holder is removed only while `replicas` other holders are up to date. Missing replicas are
+ * added at once, and other moves run one at a time. Every automatic move either reduces the number
+ * of replicas that share a zone or improves the balance between nodes, so the moves terminate.
  */
 import type { Holders } from "./assignment.ts";
 import { leaderAmong } from "./roster.ts";
@@ -15,18 +15,20 @@ import { firstShards, META } from "./slot-map.ts";
 export interface ReplicaWishes {
   readonly replicas: number;
   readonly holders: Holders;
-  /** The number of shards, and how many of them may have data. */
+  /** The number of shards. Only the first `stored` of them may have data. */
   readonly count: number;
   readonly stored: number;
   readonly drained: readonly string[];
   readonly pinned: readonly (readonly [shard: number, node: string])[];
-  /** Clients wait for a handover, so no move begins that would compete with it. */
+  /** Whether a handover is running. Clients wait for it, so no competing move is started. */
   readonly isHandingOver?: boolean;
-  /** Whether the replica has been down for so long that it is replaced. */
+  /** Returns whether the replica has been down long enough to be replaced. */
   readonly isLost: (shard: number, node: string) => boolean;
 }
 
-/** Equal to `wishes.holders` if nothing can be done now. */
+/**
+ * Returns the holders after the next step. They equal `wishes.holders` if nothing can be done now.
+ */
 export function nextHolders(running: readonly ShardReplica[], wishes: ReplicaWishes): Holders {
   return new Step(running, wishes).run();
 }
@@ -60,12 +62,16 @@ class Step {
     if (this.#wishes.isHandingOver === true) return this.#holders;
     const isMoving = copyable.some((shard) => this.#of(shard).length > replicas);
     if (isMoving || copyable.some((shard) => this.#moveOnRequest(shard))) return this.#holders;
-    // The zone of a node that is down is not known, and its replicas may be replaced soon.
+    // Rebalance only while all holders run. A stopped node's zone is unknown, and its replicas may
+    // soon be replaced.
     if (this.#holders.flat().every((node) => this.#nodes.has(node))) this.#improve(copyable);
     return this.#holders;
   }
 
-  /** The former leader has probably died, and its replicas only look current until they expire. */
+  /**
+   * Whether the meta shard has just failed over. The old leader has probably died, but its replicas
+   * appear current until their heartbeats expire.
+   */
   get #isAfterFailover(): boolean {
     const leading = [...this.#nodes.values()].filter(({ role }) => role === "leading");
     return new Set(leading.map(({ epoch }) => epoch)).size > 1;
@@ -98,7 +104,7 @@ class Step {
     }
   }
 
-  /** Returns whether a move has begun. */
+  /** Starts a move that a drain or a pin requires. Returns whether it started one. */
   #moveOnRequest(shard: number): boolean {
     const isDraining = this.#of(shard).some((node) => this.#wishes.drained.includes(node));
     const pin = this.#pinOf(shard);
@@ -153,13 +159,18 @@ class Step {
     return worst;
   }
 
-  /** Draining a node that is down replaces it without the wait. */
+  /**
+   * Returns whether a replica must be replaced. Draining a node that is down skips the usual delay.
+   */
   #isLost(shard: number, node: string): boolean {
     const { drained, isLost } = this.#wishes;
     return isLost(shard, node) || (drained.includes(node) && !this.#nodes.has(node));
   }
 
-  /** How many other nodes share its zone. A node without a zone shares none. */
+  /**
+   * Counts the other nodes in `nodes` that are in the same zone as `node`, or returns 0 if it has
+   * no zone.
+   */
   #inZoneOf(node: string, nodes: readonly string[]): number {
     const zone = this.#nodes.get(node)?.zone;
     if (zone === undefined) return 0;
@@ -192,7 +203,7 @@ class Step {
   }
 }
 
-/** Highest first, by the first criterion that differs. */
+/** Sorts the items in descending order by the first criterion in which they differ. */
 function ranked<T>(items: readonly T[], criteria: (item: T) => readonly (number | boolean)[]): T[] {
   return items
     .map((item) => ({ item, rank: criteria(item).map(Number) }))

@@ -42,7 +42,7 @@ function twoShards() {
   return { clock, network, held, soon, node, start, meta: start(0), other: start(1) };
 }
 
-test("ReplicaProcess holds a log until it is released, or the asker is gone", async () => {
+test("ReplicaProcess holds a log until it is released, or the requester disappears", async () => {
   const { clock, network, held, soon, meta } = twoShards();
   const log = await soon(meta.holdLog(1, 4));
   await clock.advance(100_000);
@@ -56,7 +56,7 @@ test("ReplicaProcess holds a log until it is released, or the asker is gone", as
   assert.equal(held.size, 0);
 });
 
-test("ReplicaProcess passes refusals on, and leaves the roster when its node stops", async () => {
+test("ReplicaProcess forwards errors, and leaves the roster when its node stops", async () => {
   const { clock, soon, meta, other } = twoShards();
   await clock.advance(500);
   const [, replica] = meta.roster.replicas;

@@ -1,13 +1,15 @@
 /**
- * The process of one shard on one node, as those of all shards know it: it is on the roster, has
- * links while it leads, and answers these questions.
+ * Represents one replica (one shard on one node) to the processes of all shards. It announces
+ * itself on the roster, provides the network for links while it is the leader, and handles these
+ * requests:
  *
- *   transfer   let another node lead
+ *   transfer   hand leadership over to another node
  *   compare    compare a range of the shard's rows on all nodes
- *   hold       keep the log for a backup; to be asked again and again
- *   read       the next piece of the store's files, for the backup that has this hold
+ *   hold       retain the log for a backup; the hold expires unless it is renewed
+ *   read       return the next piece of the store's files to the backup that owns a hold
+ *   release    end a hold
  *
- * An answer is JSON; bytes follow it after a line feed.
+ * A response is JSON, optionally followed by a line feed and raw bytes.
  */
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
@@ -66,14 +68,17 @@ export interface ReplicaParts {
     | ("role" | "epoch" | "index" | "holdsLease" | "storage" | "olderNode")
     | ("transfer" | "holdLog" | "keepLogFor")
   > & { readonly check: Pick<ReplicaCheck, "differing" | "compare"> };
-  /** Those of all shards. */
+  /** The messaging with the processes of all shards. */
   readonly peers: Peers;
   readonly clock: Clock;
   readonly random: Random;
   readonly zone?: string | undefined;
   readonly mongo?: string | undefined;
   readonly readStore?: () => StorePieces;
-  /** Called once, when other nodes have replaced this replica: it is to be closed and removed. */
+  /**
+   * Called once when other nodes have replaced this replica, which should then be closed and
+   * deleted.
+   */
   readonly onSurplus?: (() => void) | undefined;
 }
 
@@ -83,7 +88,7 @@ export class ReplicaProcess {
   readonly #parts: ReplicaParts;
   readonly #holds = new Map<string, Hold>();
   readonly #progress: ReplicaProgress;
-  /** The newest announcement of a leader of the meta shard. */
+  /** The newest replica assignment that a leader of the meta shard has announced. */
   #announced: Pick<ShardReplica, "epoch" | "index" | "assignment"> = { epoch: 0, index: 0 };
   #isStopping = false;
 
@@ -106,13 +111,13 @@ export class ReplicaProcess {
     });
   }
 
-  /** For the links of this shard, while it leads. */
+  /** The dependencies that this shard's Links need while this process is the leader. */
   get linkParts(): Pick<LinksParts, "network" | "addressOf" | "olderNode"> {
     const olderNode = (): string | undefined => this.#parts.node.olderNode;
     return { network: this.network, addressOf: String, olderNode };
   }
 
-  /** The roles of the nodes, by the roster, for processes of other shards than the meta shard. */
+  /** The meta shard's cluster view, reconstructed from the roster for processes of other shards. */
   get metaView(): ClusterView {
     const replicas = this.roster.replicas.filter(({ shard }) => shard === META);
     const nodes = replicas.map(({ node: name, role, index, mongo, isFull = false }) => {
@@ -123,23 +128,29 @@ export class ReplicaProcess {
     return { node: this.#parts.name, leader, epoch, leaseAgeMs: 0, nodes };
   }
 
-  /** Undefined until a leader of the meta shard has announced it. */
+  /** The replica assignment, or undefined until a leader of the meta shard has announced it. */
   get assignment(): Assignment | undefined {
     return this.#announced.assignment;
   }
 
-  /** For the leader of the meta shard, with the durable plan. */
+  /** Announces the assignment of the durable plan. Only the leader of the meta shard calls this. */
   announce({ replicas, holders }: Assignment): void {
     const { epoch, index, holdsLease } = this.#parts.node;
     if (holdsLease) this.#announced = { epoch, index, assignment: { replicas, holders } };
   }
 
-  /** Resolves when the other node is ready to lead. Throws UNAVAILABLE, INVALID_ARGUMENT. */
+  /**
+   * Asks `leader` to hand over to node `to`, and resolves when that node is ready. Throws like
+   * ClusterNode.transfer().
+   */
   async transfer(leader: ShardReplica, to: string): Promise<void> {
     await this.#ask(leader, { kind: "transfer", to });
   }
 
-  /** The node to ask about a shard: this one if it has the rows, else preferably a follower. */
+  /**
+   * Returns the node from which to read a shard: this node if it has the rows, and otherwise
+   * preferably a follower.
+   */
   sourceOf(shard: number): string {
     const { name } = this.#parts;
     const all = this.roster.replicas.filter((each) => {
@@ -152,12 +163,15 @@ export class ReplicaProcess {
       leaderAmong(all, shard) ??
       all[0];
     if (source !== undefined) return source.node;
-    // Its process may have started a moment ago.
+    // The shard's local process may have just started, and not be on the roster yet.
     if (isHolder(this.assignment ?? {}, shard, name)) return name;
     throw new CronosError("UNAVAILABLE", `No running node has shard ${shard}`);
   }
 
-  /** As ClusterNode.holdLog(), of a node's process for another shard. */
+  /**
+   * Calls ClusterNode.holdLog() in the process of another shard, and renews the hold until it is
+   * released.
+   */
   async holdLog(
     shard: number,
     after?: number,
@@ -168,7 +182,7 @@ export class ReplicaProcess {
     const ask = (kind: "hold" | "release") => this.#ask({ shard, node }, { kind, id, after });
     const { held = { wholeFrom: 0, newest: 0 } } = await ask("hold");
     let timer = clock.after(HOLD_AGAIN_MS, function again() {
-      // If the log is trimmed, the backup says so.
+      // Ignore a failed renewal. If the log is trimmed as a result, the backup reports that.
       ask("hold").catch(() => {});
       timer = clock.after(HOLD_AGAIN_MS, again);
     });
@@ -180,14 +194,14 @@ export class ReplicaProcess {
     return { ...held, release, readStore };
   }
 
-  /** As ReplicaCheck.compare(), for any shard. */
+  /** Calls ReplicaCheck.compare() in a process of the given shard. */
   async compare(shard: number, start: string): Promise<RangeComparison> {
     const node = this.sourceOf(shard);
     const answer = await this.#ask({ shard, node }, { kind: "compare", start });
     return must(answer.compared);
   }
 
-  /** The node is about to stop: no shard is to be given to it. */
+  /** Announces that the node is about to stop, so that no shard is handed over to it. */
   stopping(): void {
     this.#isStopping = true;
     this.roster.tell();
@@ -220,7 +234,10 @@ export class ReplicaProcess {
     };
   }
 
-  /** Only a replica that knows that it stays counts, so two never leave for each other. */
+  /**
+   * Whether this replica is up to date and knows that it is a holder. The second condition prevents
+   * two replicas from each leaving because the other exists.
+   */
   get #isCurrent(): boolean {
     const { shard, name, node } = this.#parts;
     const { assignment } = this;
@@ -244,7 +261,10 @@ export class ReplicaProcess {
     onSurplus?.();
   }
 
-  /** The plan alone is not enough: the holders may have failed since this replica left it. */
+  /**
+   * Returns whether this replica can be deleted. Being removed from the plan is not enough, because
+   * the remaining holders may have failed since.
+   */
   #isSurplus(holders: readonly string[], wanted: number): boolean {
     const { shard, name, node } = this.#parts;
     if (this.#isStopping || holders.includes(name) || this.#holds.size > 0) return false;
@@ -272,7 +292,8 @@ export class ReplicaProcess {
   async #readStore(id: string, piece: number): Promise<Answer> {
     const { shard, name, readStore } = this.#parts;
     const hold = this.#holds.get(id);
-    // After a restart, or a hold that expired, the files would begin again.
+    // Check the piece number, because after a restart or an expired hold the files would start
+    // over.
     if (hold?.piecesRead === piece) {
       hold.piecesRead++;
       const next = await (hold.store ??= must(readStore)()).next();
@@ -313,7 +334,7 @@ export class ReplicaProcess {
     this.#holds.delete(id);
     timer?.cancel();
     log?.release();
-    // This closes the files; nobody reads the result.
+    // End the generator to close its files. The return value is not used.
     store?.return({ min: 0, max: 0 }).catch(() => {});
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Whether a follower keeps up with its leader. Under load it never has the leader's newest record,
- * so it is enough that it has a record that was the newest a moment ago.
+ * Tracks whether a follower keeps up with its leader. Under load a follower never has the newest
+ * record, so it only needs a record that was the newest within the last LAG_MS_MAX.
  */
 import type { Clock } from "../ports/clock.ts";
 
@@ -9,7 +9,10 @@ const LAG_MS_MAX = 3_000;
 export class ReplicaProgress {
   readonly #clock: Clock;
   readonly #index: () => number;
-  /** The oldest announcement of the leader that the follower has not reached; monotonic ms. */
+  /**
+   * The oldest index announced by the leader that the follower has not reached, and its monotonic
+   * time.
+   */
   #target: { readonly index: number; readonly at: number } | undefined;
   #reachedAt = -Infinity;
 
@@ -25,7 +28,8 @@ export class ReplicaProgress {
 
   leaderIsAt(index: number): void {
     this.#look();
-    // A lower index: the log has lost records, and the old target may never be reached.
+    // A lower index replaces the target, because the log has then lost records and may never reach
+    // it.
     if (index < (this.#target?.index ?? Infinity)) {
       this.#target = { index, at: this.#clock.monotonic() };
     }

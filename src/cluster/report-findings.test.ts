@@ -4,7 +4,7 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { BrokerFinding } from "./broker-findings.ts";
 import { FindingsReporter } from "./report-findings.ts";
 
-test("FindingsReporter reports each finding once for as long as it is so", async () => {
+test("FindingsReporter reports each finding once for as long as it persists", async () => {
   const clock = new SimulatedClock();
   const warnings: string[] = [];
   let findings: readonly BrokerFinding[] = [

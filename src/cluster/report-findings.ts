@@ -1,6 +1,7 @@
 /**
- * Reports what is weak about the NATS servers: at the start of a node, and when it changes. A copy
- * that is behind for a moment, or an election, is normal: these are reported when seen twice.
+ * Logs problems of the NATS servers when a node starts and whenever they change. Transient
+ * conditions, such as a lagging copy or an election, are logged only if two consecutive checks find
+ * them.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { BrokerFinding } from "./broker-findings.ts";
@@ -11,7 +12,7 @@ const passingKinds = new Set<BrokerFinding["kind"]>([
   "late copies",
   "no leader",
   "server cut off",
-  // The streams of a shard that is just starting.
+  // The streams of a shard are briefly missing while it starts.
   "streams lost",
 ]);
 
@@ -21,7 +22,7 @@ export class FindingsReporter {
   readonly #warn: (message: string) => void;
   #timer: Timer | undefined;
   #isClosed = false;
-  /** Texts of the last look, and of those that were reported. */
+  /** The texts of the previous check's findings. */
   #before = new Set<string>();
   #reported = new Set<string>();
 
@@ -42,7 +43,7 @@ export class FindingsReporter {
   }
 
   async #look(): Promise<void> {
-    // Without an answer the node has more to say about it than this report.
+    // Ignore failures, because the node logs unreachable servers elsewhere.
     const report = await this.#report().catch(() => undefined);
     if (this.#isClosed) return;
     this.#timer = this.#clock.after(LOOK_MS, () => void this.#look());

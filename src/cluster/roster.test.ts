@@ -5,7 +5,7 @@ import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { leaderAmong, missingShard, Roster } from "./roster.ts";
 
-test("Roster knows who runs, takes the newest leader, and passes over old news", async () => {
+test("Roster tracks running processes, picks the newest leader, and ignores old heartbeats", async () => {
   const clock = new SimulatedClock();
   const network = new SimulatedNetwork(new SeededRandom(1));
   const join = (node: string, epoch: number): Roster => {
@@ -24,7 +24,7 @@ test("Roster knows who runs, takes the newest leader, and passes over old news",
   old.close();
 });
 
-test("missingShard() is one that has a leader, and that the node does not follow yet", () => {
+test("missingShard() returns a shard that has a leader and that the node does not follow yet", () => {
   const replica = (node: string, shard: number, role: "leading" | "following" | "joining") => {
     return { node, shard, role, epoch: 1, index: 1 };
   };

@@ -1,6 +1,7 @@
 /**
- * Which processes a cluster of several shards has: one for each replica. All announce their state
- * again and again. The order of writes does not depend on it, but the removal of a replica does.
+ * The roster lists the running processes of a sharded cluster, one for each replica. Every process
+ * periodically broadcasts its state. The order of writes does not depend on the roster, but the
+ * removal of a replica does.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import { isHolder } from "./assignment.ts";
@@ -10,31 +11,34 @@ import type { Role } from "./cluster-view.ts";
 import type { Peers } from "./peers.ts";
 
 const TELL_MS = 400;
-/** A process that was not heard of for so long may be gone. */
+/** A process counts as down when it has sent no heartbeat for this long. */
 const LIVE_MS = 3_500;
 
 export interface ShardReplica {
   readonly shard: number;
   readonly node: string;
   readonly role: Role;
-  /** That of the shard's leader, as far as it knows. */
+  /** The epoch of the shard's leader, as known to this replica. */
   readonly epoch: number;
-  /** The newest record that it has. */
+  /** The newest record that the replica has. */
   readonly index: number;
-  /** Nodes whose rows of this shard differ, as far as it knows. */
+  /** The nodes that this replica knows to have differing rows for the shard. */
   readonly differing?: readonly string[];
-  /** It is a holder, has all rows and keeps up with the leader. Absent in earlier releases. */
+  /**
+   * Whether the replica is a holder, has all rows and keeps up with the leader. Earlier releases
+   * omit this field.
+   */
   readonly isCurrent?: boolean;
-  /** Its disk is full. */
+  /** Whether the replica's disk is full. */
   readonly isFull?: boolean;
   readonly zone?: string | undefined;
-  /** From the meta shard: where clients reach MongoDB's port of the node. */
+  /** The address of the node's MongoDB port. Only replicas of the meta shard send it. */
   readonly mongo?: string | undefined;
-  /** From the leader of the meta shard. */
+  /** The replica assignment. Only the leader of the meta shard sends it. */
   readonly assignment?: Assignment | undefined;
 }
 
-/** Its name among the peers. */
+/** Returns the name under which a replica's process receives messages. */
 export function peerName({ shard, node }: Pick<ShardReplica, "shard" | "node">): string {
   return `${shard}-${node}`;
 }
@@ -55,7 +59,7 @@ export class Roster {
     this.tell();
   }
 
-  /** Those that run, this one included. */
+  /** The running replicas, including this one. */
   get replicas(): readonly ShardReplica[] {
     const since = this.#clock.monotonic() - LIVE_MS;
     const live = [...this.#others.values()].filter(({ at }) => at >= since);
@@ -63,7 +67,7 @@ export class Roster {
     return all.filter(({ role }) => role !== "stopped");
   }
 
-  /** The highest that any process of the shard has told. */
+  /** Returns the highest epoch that any other process of the shard has announced. */
   epochOf(shard: number): number {
     let highest = 0;
     for (const { replica } of this.#others.values()) {
@@ -76,7 +80,7 @@ export class Roster {
     this.#listeners.push(listener);
   }
 
-  /** Now, and from time to time. */
+  /** Broadcasts this replica's state now, and then periodically. */
   tell(): void {
     this.#timer?.cancel();
     this.#peers.tell(Buffer.from(JSON.stringify(this.#own())));
@@ -95,20 +99,25 @@ export class Roster {
   }
 }
 
-/** One that another has replaced may not know it yet. */
+/** Returns the shard's leader in its newest epoch. A replaced leader may still claim to lead. */
 export function leaderAmong(replicas: readonly ShardReplica[], shard: number) {
   const own = replicas.filter((replica) => replica.shard === shard);
   const newest = Math.max(...own.map(({ epoch }) => epoch));
   return own.find(({ role, epoch }) => role === "leading" && epoch === newest);
 }
 
-/** The number of shards that have a process on any node, or holders. */
+/**
+ * Returns the number of shards, as derived from the running processes and the announced assignment.
+ */
 export function shardCountOf(replicas: readonly ShardReplica[] = []): number {
   const counts = replicas.map(({ shard, assignment }) => assignment?.holders?.length ?? shard + 1);
   return Math.max(1, ...counts);
 }
 
-/** A shard of the node that has a leader and that it cannot take over, if it runs shards at all. */
+/**
+ * Returns a shard that has a leader and is assigned to `node`, but whose rows that node lacks.
+ * Returns undefined if there is none, or if the node is not on the roster.
+ */
 export function missingShard(
   replicas: readonly ShardReplica[],
   node: string,
@@ -122,7 +131,7 @@ export function missingShard(
   return own.length === 0 ? undefined : replicas.find(isMissing)?.shard;
 }
 
-/** What cannot be read is nobody's. */
+/** Decodes a heartbeat. Returns undefined if it is malformed. */
 function replicaOf(news: Buffer): ShardReplica | undefined {
   try {
     const replica = JSON.parse(news.toString()) as ShardReplica;

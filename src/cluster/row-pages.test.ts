@@ -29,7 +29,7 @@ test("pages hold every row once, and a row that is larger than a page", async ()
   assert.deepEqual(puts, rows);
 });
 
-test("a page that was changed on its way is refused", () => {
+test("a page that was corrupted in transit is rejected", () => {
   const base = openMemoryTree(new MemoryTreeStorage());
   const page = pageOf(base, Buffer.from([0, 0, 1, 0]));
   assert.deepEqual(readPage(page, new Memtable()), { from: 1, next: undefined, bytes: 2 });

@@ -1,15 +1,16 @@
 /**
- * A node's rows as pages, for a node that copies them. A page is a record like those of the log,
- * with its checksum: it deletes a range of keys and puts the rows that are there.
+ * Encodes a node's rows as pages for another node to copy. A page has the format of a log record,
+ * including its checksum. It deletes a key range and then puts the rows of that range.
  *
- *   question   u32 bytes wanted, then the key that the page begins with
- *   answer     record: index = the first one that these rows need from the log
- *              time and chain = index and checksum of the newest record that the node has seen
- *                       (history.ts); 0 from earlier releases
- *              body   = deleteRange(start, next) or deleteToLast(start), put, put, ...
+ *   request    u32 page size in bytes, then the first key of the page
+ *   response   index          the first record that these rows need from the log
+ *              time, chain    index and checksum of the newest record that the node has seen
+ *                             (history.ts); 0 from earlier releases
+ *              body           deleteRange(start, next) or deleteToLast(start), put, put, ...
  *
- * Read from the base tree alone: it holds only what is durable, whoever leads, and nothing is kept
- * between two pages. A flush may be under way, so some rows may be newer; the log makes it right.
+ * Pages are read only from the base tree, which contains only durable data, and no state is kept
+ * between pages. A running flush may make some rows newer than `index`, which replaying the log
+ * corrects.
  */
 import { CronosError } from "../base/errors.ts";
 import { epoch, logIndex } from "../base/ids.ts";
@@ -24,7 +25,7 @@ import type { DecodedRecord } from "../log/record.ts";
 import type { BaseTree, Row } from "../store/base-tree.ts";
 import type { Memtable } from "../store/memtable.ts";
 
-/** Bytes of rows in a page, unless its only row is larger. */
+/** The maximum size of the rows in a page. A single larger row gets a page of its own. */
 const PAGE_BYTES = 512 * 1024;
 
 export function pageQuestion(start: Key): Buffer {
@@ -33,7 +34,7 @@ export function pageQuestion(start: Key): Buffer {
   return Buffer.concat([bytes, keyToBytes(start)]);
 }
 
-/** The page that was asked for. Throws CORRUPTION when a row cannot be read. */
+/** Builds the requested page. Throws CORRUPTION if a row cannot be read. */
 export function pageOf(base: BaseTree, question: Buffer, seen?: LogPlace): Buffer {
   const bytesMax = question.readUInt32LE(0);
   const start = keyFromBytes(question.subarray(4));
@@ -60,15 +61,15 @@ export function pageOf(base: BaseTree, question: Buffer, seen?: LogPlace): Buffe
 }
 
 export interface RowPage {
-  /** The first record that is not whole in the rows. */
+  /** The first record that the page's rows do not fully include. */
   readonly from: LogIndex;
-  /** Where the next page begins; undefined: this was the last. */
+  /** The first key of the next page, or undefined for the last page. */
   readonly next: Key | undefined;
-  /** Bytes of keys and values. */
+  /** The encoded size of the page's rows. */
   readonly bytes: number;
 }
 
-/** Puts the rows of a page into `rows`. Throws CORRUPTION when it is not one. */
+/** Applies a page to `rows`. Throws CORRUPTION if the page is damaged. */
 export function readPage(page: Buffer, rows: Memtable): RowPage {
   const decoded = decodePage(page);
   const state: { next: Key | undefined } = { next: undefined };
@@ -83,7 +84,10 @@ export function readPage(page: Buffer, rows: Memtable): RowPage {
   return { from: decoded.record.index, next: state.next, bytes: decoded.record.body.length };
 }
 
-/** The newest record that the rows of the page may have. Throws CORRUPTION. */
+/**
+ * Returns the newest record that the page's rows may include. Throws CORRUPTION if the page is
+ * damaged.
+ */
 export function historyOfPage(page: Buffer): LogPlace | undefined {
   const { record, chain } = decodePage(page);
   return record.time === 0 ? undefined : { index: record.time, crc: chain };

@@ -6,7 +6,7 @@ import type { StoredMap } from "./slot-map.ts";
 
 const spread = (map: SlotMap, count: number) => map.towards(map.evenlyOver(firstShards(count)));
 
-test("evenlyOver() gives equal shares, and moves only what a shard has too much", () => {
+test("evenlyOver() gives equal shares, and moves only each shard's surplus", () => {
   let map = new SlotMap();
   for (const count of [4, 5, 2, 7, 64, 3, 1]) {
     const next = spread(map, count);

@@ -1,6 +1,6 @@
 /**
- * Which shard has the keys of each slot. A slot that *moves* has its new owner already, and a
- * source, from which the owner takes the keys that it does not have yet.
+ * Maps each slot to the shard that owns its keys. A moving slot already belongs to its new owner,
+ * and also has a source shard, from which the owner fetches the keys that it does not have yet.
  *
  *   settled ── towards(): a new version ──▶ moving ── settled(): the same version ──▶ settled
  */
@@ -8,25 +8,25 @@ import { assert } from "../base/assert.ts";
 import { SLOTS } from "../base/crc16.ts";
 
 export const SHARDS_MAX = 64;
-/** The shard that has everything but keys, and some of these. */
+/** The number of the meta shard, which stores users and catalogs in addition to its own slots. */
 export const META = 0;
 const NONE = -1;
 
-/** Slots from the first to the last; with a source while they move. */
+/** An inclusive range of slots and their owner. It has a source while the slots are moving. */
 export type SlotRange = readonly [first: number, last: number, owner: number, source?: number];
 
-/** As it is stored. */
+/** The stored form of a SlotMap. */
 export interface StoredMap {
   readonly version: number;
   readonly ranges: readonly SlotRange[];
 }
 
 export class SlotMap {
-  /** Grows whenever a slot gets another owner. */
+  /** The version of the map, which increases whenever a slot changes its owner. */
   readonly version: number;
-  /** The shards that may have keys, from 0 on. */
+  /** The shards that may have keys, numbered consecutively from 0. */
   readonly shards: readonly number[];
-  /** Those that slots move away from. */
+  /** The shards that slots are moving away from. */
   readonly sources: readonly number[];
   readonly ranges: readonly SlotRange[];
   readonly #owners = new Int8Array(SLOTS);
@@ -53,7 +53,7 @@ export class SlotMap {
     return this.#owners[slot] as number;
   }
 
-  /** Undefined: the slot does not move. */
+  /** Returns the shard that the slot is moving from, or undefined if it is not moving. */
   sourceOf(slot: number): number | undefined {
     const source = this.#sources[slot] as number;
     return source === NONE ? undefined : source;
@@ -64,14 +64,17 @@ export class SlotMap {
     return own.reduce((sum, [first, last]) => sum + last - first + 1, 0);
   }
 
-  /** Those that own slots. */
+  /** The shards that own at least one slot. */
   get owners(): readonly number[] {
     return this.shards.filter((shard) => this.slotCountOf(shard) > 0);
   }
 
-  /** Settled: these shards have equal shares, and as few slots have another owner as possible. */
+  /**
+   * Returns a settled map that gives these shards equal shares and reassigns as few slots as
+   * possible.
+   */
   evenlyOver(shards: readonly number[]): SlotMap {
-    // Otherwise the shares do not add up, and the search for an owner below never ends.
+    // With an empty list or duplicates, the search for an owner below would never end.
     assert(shards.length > 0, "Slots must have at least one shard");
     assert(new Set(shards).size === shards.length, "A shard must have only one share");
     const lacking = new Map(
@@ -91,14 +94,17 @@ export class SlotMap {
     });
   }
 
-  /** Settled: a shard owns the slots from the first to the last, and the others stay. */
+  /** Returns a settled map that assigns the slots from `first` to `last` to `shard`. */
   giving([first, last]: readonly [number, number], shard: number): SlotMap {
     return this.#withOwners((slot) => (slot >= first && slot <= last ? shard : this.ownerOf(slot)));
   }
 
-  /** Of a settled map: the next version, whose slots move to the owners of another; or itself. */
+  /**
+   * Returns the next version of this settled map, in which slots are moving to their owners in
+   * `wanted`. Returns this map if no slot has to move.
+   */
   towards(wanted: SlotMap): SlotMap {
-    // A slot has one source: keys that are still at an earlier one would be lost.
+    // A slot can have only one source, so keys that are still on an earlier source would be lost.
     assert(!this.isMoving, "A move of slots must end before the next one begins");
     const ranges = rangesOf((slot) => {
       const owner = wanted.ownerOf(slot);
@@ -109,12 +115,12 @@ export class SlotMap {
     return next.isMoving ? next : this;
   }
 
-  /** Whether all slots are with the owners of another map. */
+  /** Returns whether no slot is moving and all owners match `wanted`. */
   hasReached(wanted: SlotMap): boolean {
     return !this.isMoving && String(this.ranges) === String(wanted.ranges);
   }
 
-  /** The same owners, when all keys have arrived. */
+  /** Returns the map with the same owners and no sources, for when all keys have moved. */
   settled(): SlotMap {
     return this.#withOwners((slot) => this.ownerOf(slot));
   }
@@ -139,7 +145,7 @@ function rangesOf(placeOf: (slot: number) => readonly [number, number?]): SlotRa
   return ranges;
 }
 
-/** Shard 0 and those after it. */
+/** Returns the shard numbers from 0 to `count` - 1. */
 export function firstShards(count: number): number[] {
   return Array.from({ length: count }, (_, shard) => shard);
 }

@@ -64,7 +64,7 @@ class World {
     this.faults = faults;
   }
 
-  /** The first one holds the lease. */
+  /** Creates the nodes, of which the first holds the lease. */
   async start(): Promise<[Node, Node]> {
     const a = new Node(this, "a");
     const b = new Node(this, "b");
@@ -110,7 +110,7 @@ for (const [name, takeoverMs, begin] of stalls) {
 }
 
 for (const seed of seeds(5)) {
-  test(`with stand-ins, two nodes never hold the lease at once, seed ${seed}`, async () => {
+  test(`with renewal threads, two nodes never hold the lease at once, seed ${seed}`, async () => {
     const faults = { ...noFaults, lostMessage: 0.1, lostAnswer: 0.1, staleRead: 0.1 };
     const world = new World(seed, { ...faults, delayMsMax: 100 });
     const nodes = await world.start();

@@ -1,12 +1,13 @@
 /**
- * Renews a leader's lease from another thread while its event loop is blocked, as by a large
- * transaction or by the start of its database. Otherwise such work would depose a healthy leader.
+ * Renews a leader's lease from another thread while the main event loop is blocked, for example by
+ * a large transaction or by opening the database. Such work would otherwise depose a healthy
+ * leader. The main thread signals that it is running by calling beat().
  *
  *   main thread   beat  beat  beat ─────── blocked ───────── beat  beat
  *   this thread                       renew  renew  renew
  *
- * A claim that directly follows the same claim extends the lease, whichever thread writes it. A
- * process that is frozen, waits for a hung disk, or loops for ever still loses the lease.
+ * Repeating the newest claim extends the lease, whichever thread writes it. A process that is
+ * frozen, waits for a hung disk or loops for ever still loses the lease.
  */
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
@@ -14,24 +15,30 @@ import { sleep } from "../ports/sleep.ts";
 import { claimOf } from "./lease-claim.ts";
 import type { Renewal } from "./lease-claim.ts";
 
-/** Beats come every 400 ms. */
+/**
+ * The main thread counts as blocked after this long without a beat. Beats normally arrive every 400
+ * ms.
+ */
 const BLOCKED_MS = 700;
 const RENEW_MS = 400;
 export const BLOCKED_MS_MAX = 30_000;
-/** The share of a processor below which the process waits instead of working. */
+/**
+ * Below this processor usage, the process counts as hung rather than busy, and the lease is not
+ * renewed.
+ */
 const BUSY_SHARE_MIN = 0.05;
 
-/** A connection of this thread. */
+/** The renewal thread's own connection to NATS. */
 export interface StandInConnection {
   readonly leases: ShardStream;
-  /** Repeats the node's last news, so that the others do not take it for gone. */
+  /** Repeats the node's last heartbeat, so that the other nodes do not consider it down. */
   tell(): void;
   close(): Promise<void>;
 }
 
 export interface StallWatchParts {
   readonly clock: Clock;
-  /** Of the whole process. */
+  /** Returns the processor time that the whole process has used. */
   readonly processorMs: () => number;
   readonly connect: () => Promise<StandInConnection>;
   readonly onRenewed: (renewal: Renewal) => void;
@@ -46,14 +53,17 @@ export class StallWatch {
     this.#parts = parts;
   }
 
-  /** The main thread runs, and holds this claim; undefined: it holds none. */
+  /**
+   * Records that the main thread is running. `held` is its claim, or undefined if it holds no
+   * lease.
+   */
   beat(held: Renewal | undefined): void {
     const { clock, processorMs } = this.#parts;
     this.#timer?.cancel();
     const beat = held && { held, at: clock.monotonic(), processorMs: processorMs() };
     this.#beat = beat;
     if (beat === undefined) return;
-    // Without a connection the lease runs out, which the main thread reports.
+    // If this thread cannot connect, the lease expires, and the main thread reports that.
     this.#timer = clock.after(BLOCKED_MS, () => void this.#standIn(beat).catch(() => undefined));
   }
 
@@ -68,7 +78,7 @@ export class StallWatch {
           connection ??= await connect();
           await this.#renew(connection, beat).catch(() => undefined);
         }
-        // What this thread has used itself does not count.
+        // Exclude the processor time that this thread has just used for the renewal.
         last = { ...now, processorMs: processorMs() };
         await sleep(clock, Math.max(RENEW_MS / 2, now.at + RENEW_MS - clock.monotonic()));
       }
@@ -86,7 +96,8 @@ export class StallWatch {
     if (newest === null || this.#beat !== beat) return;
     const { process, epoch } = claimOf(newest.data);
     if (process !== held.process || epoch !== held.epoch) return;
-    // The threads' clocks are not compared. The beat took a while, so these times are too early.
+    // Add the elapsed time instead of comparing the threads' clocks. The beat took time to arrive,
+    // so the result is slightly early, which is safe.
     const passedMs = clock.monotonic() - beat.at;
     const sent = { monotonic: held.sent.monotonic + passedMs, wall: held.sent.wall + passedMs };
     const sequence = lastSequence + 1;
@@ -98,7 +109,7 @@ export class StallWatch {
 
 interface Beat {
   readonly held: Renewal;
-  /** By the clock of this thread. */
+  /** The time at which the beat arrived, by this thread's monotonic clock. */
   readonly at: number;
   readonly processorMs: number;
 }

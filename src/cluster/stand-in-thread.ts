@@ -1,10 +1,15 @@
-/** The main thread's side of the thread that runs a StallWatch (server/lease-thread.ts). */
+/**
+ * Starts and controls the worker thread that renews the lease during stalls
+ * (server/lease-thread.ts).
+ */
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 import type { MessagePort } from "node:worker_threads";
 import type { Renewal, StandIn } from "./lease-claim.ts";
 import type { StandInPlace } from "./nats-stand-in.ts";
 
-/** What the thread gets with each beat; null when the lease has ended. */
+/**
+ * The message that the renewal thread receives with each beat. It is null when the lease has ended.
+ */
 export type BeatMessage = { readonly held: Renewal; readonly place: StandInPlace } | null;
 
 export class StandInThread implements StandIn {
@@ -13,7 +18,8 @@ export class StandInThread implements StandIn {
   readonly #place: () => StandInPlace;
 
   constructor(program: string, place: () => StandInPlace, warn?: (message: string) => void) {
-    // It has no listener: renewals must be read before the event loop gets to any other message.
+    // The port is polled and has no listener, because after a stall renewals must be read before
+    // any other event.
     const { port1, port2 } = new MessageChannel();
     this.#port = port1;
     this.#place = place;

@@ -1,18 +1,18 @@
-/** A small state of a node in a file: JSON, replaced as a whole. */
+/** Stores a small piece of node state in a JSON file that is replaced atomically. */
 import { systemCode } from "../base/any-realm.ts";
 import type { Disk } from "../ports/disk.ts";
 import { changeAndSync, readWholeFile } from "../ports/whole-file.ts";
 
 export interface StateFile<T> {
-  /** Undefined when there is none. */
+  /** Returns the state, or undefined if the file does not exist. */
   read(): Promise<T | undefined>;
-  /** It is durable when this resolves. */
+  /** Replaces the state, and resolves when it is durable. */
   write(state: T): Promise<void>;
-  /** Harmless when there is none. */
+  /** Removes the file if it exists. */
   remove(): Promise<void>;
 }
 
-/** The file `name` in `directory`, which exists. */
+/** Returns the state file `name` in `directory`. The directory must exist. */
 export function stateFile<T>(disk: Disk, directory: string, name: string): StateFile<T> {
   const path = `${directory}/${name}`;
   return {

@@ -1,13 +1,17 @@
 /**
- * A node that stops asks the NATS servers several things in turn: for a successor, about appends in
- * doubt, to take the lease back, where the log ends. Without answers their timeouts add up to more
- * than a service manager allows (10 s in Docker). This is one limit for all of them.
+ * Limits the shutdown time when the NATS servers do not respond. A stopping node makes several
+ * requests in sequence: it finds a successor, resolves uncertain appends, releases the lease and
+ * reads the end of the log. Their timeouts would add up to more than a service manager allows (10 s
+ * in Docker).
  */
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep, within } from "../ports/sleep.ts";
 
-/** Unanswered requests in a row. They are counted, so that a stall of this process is only one. */
+/**
+ * The number of consecutive unanswered probes after which the node gives up. Probes are counted
+ * instead of time, so that a stall of this process counts only once.
+ */
 const UNANSWERED_MAX = 3;
 const PAUSE_MS = 200;
 
@@ -15,7 +19,7 @@ export interface StopPatienceOptions {
   readonly clock: Clock;
   readonly leases: Pick<ShardStream, "state">;
   readonly timeoutMs: number;
-  /** Called once: is to make all requests fail. */
+  /** Called at most once. It must make all pending and future requests fail. */
   readonly giveUp: () => void;
 }
 
@@ -27,7 +31,7 @@ export class StopPatience {
     this.#options = options;
   }
 
-  /** Further calls have no effect. */
+  /** Starts probing the servers. Further calls have no effect. */
   begin(): void {
     if (this.#state !== "idle") return;
     this.#state = "watching";
@@ -42,7 +46,8 @@ export class StopPatience {
     const { clock, leases, timeoutMs, giveUp } = this.#options;
     for (let unanswered = 0; this.#state === "watching";) {
       if (unanswered === UNANSWERED_MAX) return giveUp();
-      // Servers that elect refuse at once, and get the same time.
+      // During an election the servers reject requests at once, so wait a full timeout after a
+      // failure too.
       const answer = leases.state().catch(() => sleep(clock, timeoutMs));
       const isAnswered = (await within(clock, timeoutMs, answer)) !== undefined;
       unanswered = isAnswered ? 0 : unanswered + 1;

@@ -1,10 +1,13 @@
-/** Where a node of a cluster was stopped: its rows can be copied only then. */
+/**
+ * Reads the log position at which a cluster node was shut down. Its directory can be copied only
+ * after a clean shutdown.
+ */
 import { CronosError } from "../base/errors.ts";
 import type { Disk } from "../ports/disk.ts";
 import { nodeFile } from "./node-file.ts";
 import type { StoppedAt } from "./node-file.ts";
 
-/** Throws INVALID_ARGUMENT while the node with the directory `dataDir` runs. */
+/** Throws INVALID_ARGUMENT if the node that owns `dataDir` is running or was killed. */
 export async function whereStopped(disk: Disk, dataDir: string): Promise<StoppedAt> {
   const state = await nodeFile(disk, dataDir).read();
   if (state?.stopped === undefined) throw notStopped(dataDir);

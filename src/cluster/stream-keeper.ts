@@ -1,17 +1,20 @@
 /**
- * Keeps the copies of the streams on NATS servers that run. JetStream never replaces the copy of a
- * server that is gone, so the loss of a second server would stop the stream.
+ * Replaces stream copies that are on lost NATS servers. JetStream never does this by itself, so
+ * losing a second server would stop the stream.
  */
 import { toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { BrokerFacts, StreamCopies } from "./broker-findings.ts";
 
-/** A report connects to every server. */
+/**
+ * The longest interval between checks. Checks are infrequent because each one connects to every
+ * server.
+ */
 const LOOK_MS_MAX = 60_000;
 
 export interface StreamAdmin {
-  /** JetStream chooses the server of the new copy. */
+  /** Removes the stream's copy from `server`. JetStream chooses the server for the new copy. */
   replaceCopy(stream: string, server: string): Promise<void>;
   setCopies(stream: string, count: number): Promise<void>;
 }
@@ -20,18 +23,18 @@ export interface StreamKeeperParts {
   readonly clock: Clock;
   readonly admin: StreamAdmin;
   readonly report: () => Promise<BrokerFacts>;
-  /** Undefined: the streams are left to the operator. */
+  /** Returns the wanted number of copies, or undefined if the operator manages the streams. */
   readonly replicas: () => number | undefined;
   readonly replaceAfterMs: number;
   readonly isClosed: () => boolean;
   readonly warn: (message: string) => void;
 }
 
-/** Resolves when it is closed. */
+/** Checks and repairs the streams periodically, until `isClosed` returns true. */
 export async function keepStreams(parts: StreamKeeperParts): Promise<void> {
   const { clock, replaceAfterMs, isClosed } = parts;
   const lookMs = Math.min(replaceAfterMs / 4, LOOK_MS_MAX);
-  /** Monotonic ms, by the name of the server. */
+  /** The monotonic time since which each server has been down, by server name. */
   const downSince = new Map<string, number>();
   for (; !isClosed(); await sleep(clock, lookMs)) {
     const replicas = parts.replicas();
@@ -68,7 +71,7 @@ async function repair(
   { admin, warn }: StreamKeeperParts,
 ): Promise<void> {
   const spare = up.filter((name) => copies.every(({ server }) => server !== name)).length;
-  // An empty copy has a vote, so it joins only while all remaining copies have every record.
+  // A new, empty copy can vote, so add one only while all remaining copies have every record.
   const isSound = copies.every(({ server, state }) => state === "current" || isLost(server));
   const lost = copies.filter(({ server }) => isLost(server));
   if (spare === 0 || !isSound || 2 * lost.length >= copies.length) return;

@@ -15,7 +15,7 @@ test("agreedView() ignores a server that the others contradict", () => {
   }
 });
 
-test("hasQuorum() counts the servers that the leader has just heard, current or not", () => {
+test("hasQuorum() counts the servers that recently answered the leader, current or not", () => {
   const heardAgo = (...ms: number[]) => {
     const peer = { name: "b", current: true, offline: false, lag: 0 };
     return hasQuorum({ replicas: ms.map((each) => ({ ...peer, active: each * 1e6 })) });

@@ -1,7 +1,7 @@
 /**
- * The copies of a stream, from what each NATS server says about it. One server is not enough: one
- * that is cut off answers nothing, or still takes itself for the stream's leader and reports the
- * healthy servers as missing. So an answer counts only if most of the servers give it.
+ * Determines the state of a stream's copies by asking every NATS server. A cut-off server either
+ * does not respond, or still considers itself the stream's leader and reports the healthy servers
+ * as missing. So a response counts only if a majority of the servers agree with it.
  */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { ClusterInfo, PeerInfo } from "@nats-io/jetstream";
@@ -9,15 +9,21 @@ import type { NatsConnection } from "@nats-io/transport-node";
 import { isStreamMissing } from "../log/jetstream/ensure-stream.ts";
 import type { StreamCopies, StreamCopy } from "./broker-findings.ts";
 
-/** The servers of a stream answer its leader once a second. */
+/**
+ * A server counts as silent after this time. Healthy servers answer the stream's leader once a
+ * second.
+ */
 const SILENT_NS = 2_500_000_000;
-/** Under load, a healthy copy lacks the messages that are on their way. */
+/**
+ * The number of messages by which a current copy may lag, since some are always in flight under
+ * load.
+ */
 const LAG_MAX = 8;
 
-/** Undefined: the server does not answer, or knows no leader of the stream. */
+/** One server's view of a stream, or undefined if it does not respond or knows no stream leader. */
 export type StreamView = StreamCopies | undefined;
 
-/** What the server of this connection says. */
+/** Returns the stream's state according to the server of this connection. */
 export async function readStreamView(
   connection: NatsConnection,
   stream: string,
@@ -28,7 +34,7 @@ export async function readStreamView(
   if (info === true) return { stream, wanted: 0, isMissing: true, copies: [] };
   if (info === false) return undefined;
   const { config, cluster, state } = info;
-  // A server without a cluster names no leader.
+  // A standalone server reports no leader.
   const sole = config.num_replicas === 1 ? connection.info?.server_name : undefined;
   const leader = cluster?.leader ?? sole;
   if (!leader) return undefined;
@@ -43,7 +49,10 @@ function copyOf(peer: PeerInfo): StreamCopy {
   return { server: peer.name, state: peer.offline ? "offline" : isCurrent ? "current" : "behind" };
 }
 
-/** A leader that is cut off goes on answering for up to 20 s, although it can store nothing. */
+/**
+ * Returns whether the stream's leader is in contact with a majority. A cut-off leader keeps
+ * responding for up to 20 s, although it cannot store anything.
+ */
 export function hasQuorum({ replicas = [] }: ClusterInfo = {}): boolean {
   return 2 * (1 + replicas.filter(isHeard).length) > 1 + replicas.length;
 }
@@ -53,7 +62,7 @@ function isHeard({ active }: PeerInfo): boolean {
   return active > 0 && active < SILENT_NS;
 }
 
-/** The view whose leader more than half of the servers name. */
+/** Returns a view on whose leader more than half of the servers agree, if there is one. */
 export function agreedView(views: readonly StreamView[]): StreamView {
   return views.find((view) => {
     return views.filter((other) => haveSameLeader(view, other)).length > views.length / 2;

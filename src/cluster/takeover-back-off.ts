@@ -1,9 +1,9 @@
 /**
- * After a failed takeover a node leaves the lease to others for a while: it may be unable to lead,
- * and would otherwise take the lease again and again.
+ * Keeps a node from claiming the lease for a while after a failed takeover. A node that is unable
+ * to lead would otherwise take the lease again and again.
  *
- * A takeover also fails when the lease runs out or another node takes it meanwhile, as happens on a
- * busy machine. That says nothing about the node, unless it happens twice in a row.
+ * A takeover also fails if the lease expires or another node takes it, which happens on a busy
+ * machine. Such a failure causes a back-off only if the previous takeover failed too.
  */
 import type { Clock } from "../ports/clock.ts";
 
@@ -11,7 +11,7 @@ const BACK_OFF_MS = 10_000;
 
 export class TakeoverBackOff {
   readonly #clock: Clock;
-  /** Monotonic ms. */
+  /** The monotonic time at which the back-off ends. */
   #until = 0;
   #hasLastFailed = false;
 
@@ -19,7 +19,7 @@ export class TakeoverBackOff {
     this.#clock = clock;
   }
 
-  /** How long the node must not lead; 0: it may. */
+  /** The remaining back-off time, or 0 if the node may claim the lease. */
   get leftMs(): number {
     return Math.max(0, this.#until - this.#clock.monotonic());
   }

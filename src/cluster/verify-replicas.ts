@@ -8,27 +8,33 @@ import type { NodeView } from "./cluster-view.ts";
 import type { RangeComparison } from "./replica-check.ts";
 
 const STEP_MS = 1_000;
-/** A busy node may miss a range. */
+/** The number of attempts per range, since a busy node may miss a comparison. */
 const TRIES_MAX = 3;
 
 export interface Verification {
   readonly rows: number;
-  /** Names of nodes; with several shards also the shard, as in "n2, shard 1". */
+  /**
+   * The nodes whose rows differ. With several shards an entry includes the shard, as in "n2, shard
+   * 1".
+   */
   readonly differing: readonly string[];
   readonly notCompared: readonly string[];
-  /** To be passed as `after`; absent at the end. */
+  /** The token to pass as `after` in the next step. It is absent after the last step. */
   readonly next?: string;
 }
 
 export interface VerifyParts {
   readonly clock: Clock;
   readonly shardCount: number;
-  /** All that should have the rows of a shard. */
+  /** Returns the nodes that should have the rows of a shard. */
   readonly nodesOf: (shard: number) => readonly string[];
   readonly compare: (shard: number, start: Key) => Promise<RangeComparison>;
 }
 
-/** A node that is gone and whose replicas were replaced is not expected to have any shard. */
+/**
+ * Returns the nodes that should have a shard. A node that is down and whose replicas were replaced
+ * is left out.
+ */
 export function expectedNodes(nodes: readonly NodeView[], assignment: Assignment, shard: number) {
   const isMember = ({ name, role }: NodeView): boolean => {
     return role !== "gone" || (assignment.holders?.flat().includes(name) ?? true);
@@ -36,7 +42,10 @@ export function expectedNodes(nodes: readonly NodeView[], assignment: Assignment
   return holdersOf(assignment, shard) ?? nodes.filter(isMember).map(({ name }) => name);
 }
 
-/** Throws INVALID_ARGUMENT, UNAVAILABLE. */
+/**
+ * Runs one step. Throws INVALID_ARGUMENT for a malformed `after`, and UNAVAILABLE if a shard cannot
+ * be compared.
+ */
 export async function verifyReplicas(parts: VerifyParts, after = "0:"): Promise<Verification> {
   const { clock, shardCount, nodesOf, compare } = parts;
   const until = clock.monotonic() + STEP_MS;

@@ -4,7 +4,10 @@ import type { NatsConnection } from "@nats-io/transport-node";
 import type { Clock } from "../ports/clock.ts";
 import { accountInfoSubject, permissionsAdvice } from "./check-permissions.ts";
 
-/** An error comes again with each message or attempt, so it is logged once in this time. */
+/**
+ * Each distinct error is logged once in this interval, because it recurs with every message or
+ * attempt.
+ */
 const REPEAT_MS = 60_000;
 const ERRORS_MAX = 20;
 
@@ -29,7 +32,7 @@ export async function watchConnection(
     }
     const { error } = status;
     if (error instanceof PermissionViolationError && error.subject === accountInfoSubject) continue;
-    // The subjects of replies end in random tokens.
+    // Ignore the random tokens in reply subjects when comparing errors.
     const kind = error.message.replaceAll(/[0-9A-Za-z]{22}/g, "");
     if (logged.has(kind) || logged.size === ERRORS_MAX) continue;
     logged.add(kind);

@@ -1,21 +1,26 @@
 /**
- * How long a node leaves a free lease to others: to the node that held it, while that goes on and
- * only could not renew it, and to those that have more of the log. Nothing depends on it but who
- * leads.
+ * Computes how long a node waits before it claims an expired lease. The delay favours a running
+ * leader that was only late to renew, and then the nodes with the most records. It affects only
+ * which node becomes the leader, never correctness.
  */
 import type { LeaderLease } from "./leader-lease.ts";
 import type { Members } from "./members.ts";
 
-/** Pause of each node behind the one that should lead rather. */
+/** The additional delay for each node that is a better candidate. */
 const TURN_MS = 300;
-/** A leader that told nothing for so long may have ended, or stands still. */
+/** A leader that has sent no heartbeat for this long is assumed to have stopped or stalled. */
 const SILENT_MS = 1_500;
-/** How long others wait for one that is heard of: on a busy machine renewals may be late ... */
+/**
+ * The extra time for a leader that still sends heartbeats, since renewals can be late on a busy
+ * machine.
+ */
 const LATE_MS = 4_000;
-/** ... and while the servers elect a leader there are none, but soon after. */
+/** The time that such a leader gets to renew after a NATS election, during which it cannot. */
 const RENEWAL_MS = 1_500;
 
-/** For how long the lease must have been free before this node, at record `index`, takes it. */
+/**
+ * Returns how long the lease must have been free before this node, at record `index`, claims it.
+ */
 export function turnMs(lease: LeaderLease, members: Members, index: number): number {
   if (lease.isGivenToUs) return 0;
   const { node } = lease.claim;

@@ -17,11 +17,11 @@
  *
  *   - Call freeze(index) at a record boundary, when the active memtable has no writes of records
  *     after `index`. That record need not be durable yet: flush() skips the layer until it is.
- *   - Read a view only in the tick of the event loop in which view() was called. For later reads use
+ *   - Read a view only in the tick of the event loop that called view(). For later reads use
  *     snapshot(), which pins the base tree.
  *   - A flush puts newer rows underneath older marks. So a mark that is older than a layer whose
- *     flush has begun cannot be viewed or rolled back to. The newest durable mark is never that old.
- *   - A mark keeps its memtable in memory. Freeze before marking, so that a long-lived mark does not
+ *     flush has begun cannot be viewed or rolled back to. The newest durable mark is always usable.
+ *   - A mark keeps its memtable in memory. Freeze first, so that a long-lived mark does not
  *     retain flushed rows.
  *
  * Each write gets the next version number. Marks and frozen layers carry the version of their
