@@ -10,7 +10,7 @@
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import { InOrder } from "../../common/in-order.ts";
-import { stoppedError } from "./continuous-runner.ts";
+import { queryStoppedError } from "./continuous-runner.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { FedPoints } from "../results/series-feed.ts";
@@ -131,7 +131,7 @@ class CopyingQuery extends FeedConsumer<ContinuousContent> {
   runNow(span: TimeSpan): Promise<void> {
     return this.#copies.run(async () => {
       const refusal = this.#options.refusal?.(this.definition);
-      if (refusal !== undefined) throw stoppedError(refusal);
+      if (refusal !== undefined) throw queryStoppedError(refusal);
       const refused = await this.#plan.copySpan(span);
       if (refused !== undefined) throw new CronosError("INVALID_ARGUMENT", refused);
     });

@@ -10,12 +10,8 @@ import { noteRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import {
-  ContinuousRunner,
-  LATE_DELAY_MS,
-  LATE_REST_MS_MAX,
-  RETRY_MS,
-} from "./continuous-runner.ts";
+import { LATE_DELAY_MS, RECOMPUTE_PAUSE_MS_MAX, RETRY_MS } from "./continuous-results.ts";
+import { ContinuousRunner } from "./continuous-runner.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 
@@ -212,8 +208,8 @@ test("ContinuousRunner limits the delay of late points after a slow run, and rep
   await runSlowly();
   await each.write(2);
   await each.pass(0);
-  await each.pass(LATE_REST_MS_MAX - 1);
-  assert.deepEqual([each.taken(), each.lagMs("q")], [[], LATE_REST_MS_MAX - 1]);
+  await each.pass(RECOMPUTE_PAUSE_MS_MAX - 1);
+  assert.deepEqual([each.taken(), each.lagMs("q")], [[], RECOMPUTE_PAUSE_MS_MAX - 1]);
   await each.pass(1);
   assert.deepEqual([each.taken(), each.lagMs("q")], [["0-60"], 0]);
   await runSlowly();

@@ -1,0 +1,305 @@
+/**
+ * Computes the results of continuous queries and keeps them up to date. A window is recomputed when
+ * it receives late points, when its source points are retracted, or when the target rejected it.
+ *
+ * No point is missed. A run sees everything that is durable when it begins, and from that moment
+ * new points in its windows count as late. Those windows are recomputed LATE_DELAY_MS later, so
+ * that one run covers many late writes.
+ */
+import { maxOf, minOf } from "../../../base/bigints.ts";
+import { CronosError } from "../../../base/errors.ts";
+import type { LogIndex } from "../../../base/ids.ts";
+import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
+import type { Removal } from "../../../models/series/points/removal-note.ts";
+import type { Timer } from "../../../ports/clock.ts";
+import { lateBefore, mergeSpans } from "./continuous-schedule.ts";
+import type { ContinuousPlan, RunState } from "./continuous-plan.ts";
+import type { TimeSpan } from "./continuous-schedule.ts";
+import type { ContinuousContent } from "../state/definition-contents.ts";
+import { firstSecond, LateGroups, lateSpans, readSpans, storedSpans } from "./late-groups.ts";
+import { LateRemovals } from "./late-removals.ts";
+import { LateWatch } from "./late-watch.ts";
+import type { Rejection } from "./rejection.ts";
+import { RejectedGroups } from "./rejected-groups.ts";
+import { continuousQueryKey } from "./continuous-query-set.ts";
+import type {
+  ContinuousQueryId,
+  ContinuousQuerySet,
+  ContinuousRunnerOptions,
+} from "./continuous-query-set.ts";
+
+/** How long late points are collected before their windows are recomputed. */
+export const LATE_DELAY_MS = 1000;
+/**
+ * The pause after a recomputation, as a multiple of its duration. It leaves time for scheduled
+ * runs.
+ */
+const RECOMPUTE_PAUSE_FACTOR = 4;
+export const RECOMPUTE_PAUSE_MS_MAX = 30_000;
+/** The retry delay after a transient failure, such as a full disk. */
+export const RETRY_MS = 10_000;
+/**
+ * The interval at which rejected results are retried. They are also retried after any definition
+ * changes.
+ */
+export const REJECTED_RETRY_MS = 60_000;
+/**
+ * The maximum number of windows in one run, so that a long backfill does not starve other queries.
+ */
+export const WINDOWS_PER_RUN_MAX = 10_000n;
+const PARTLY_EXPIRED_MESSAGE =
+  "groups keep their results when retention has removed some of their points";
+
+export class ContinuousResults {
+  readonly #options: ContinuousRunnerOptions;
+  readonly #queries: ContinuousQuerySet;
+  readonly #late = new LateGroups();
+  readonly #removals = new LateRemovals();
+  readonly #watch: LateWatch;
+  readonly #rejected = new RejectedGroups();
+  #lateTimer: Timer | undefined;
+  #rejectedTimer: Timer | undefined;
+  /** The monotonic time before which late windows are not recomputed. */
+  #pausedUntil = 0;
+
+  constructor(options: ContinuousRunnerOptions, queries: ContinuousQuerySet) {
+    this.#options = options;
+    this.#queries = queries;
+    this.#watch = new LateWatch({
+      ...options,
+      // A query that has computed nothing yet cannot have late points.
+      kept: () =>
+        this.#queries.list().flatMap(({ content }) => (content.done ? [content.seen] : [])),
+      keep: () => this.#savePositions(),
+      note: ({ batches, removals, index }) => {
+        for (const batch of batches) this.#markLateWindows(batch, index);
+        for (const removal of removals)
+          this.#markLateWindows(batchOfRemoval(removal), index, removal);
+      },
+    });
+    for (const query of this.#queries.list()) {
+      this.#late.add(continuousQueryKey(query), readSpans(query.content.late));
+    }
+  }
+
+  /** Must be called with the keys of all queries when definitions or permissions have changed. */
+  changed(keys: ReadonlySet<string>): void {
+    this.#late.keepOnly(keys);
+    this.#removals.keepOnly(keys);
+    this.#rejected.keepOnly(keys);
+    if (keys.size > 0) this.#watch.start();
+    else this.#watch.stop();
+    if (!this.#late.isEmpty) this.#armLate();
+    // Retry rejected results soon, because the change may have fixed their target.
+    this.#rejectedTimer?.cancel();
+    this.#rejectedTimer = undefined;
+    this.#armRejected(LATE_DELAY_MS);
+  }
+
+  close(): void {
+    this.#lateTimer?.cancel();
+    this.#rejectedTimer?.cancel();
+    this.#watch.stop();
+  }
+
+  /** Computes a span, and resolves with whether the target accepted all results. */
+  async compute(
+    query: ContinuousQueryId,
+    plan: ContinuousPlan,
+    { span, known }: { readonly span: TimeSpan; readonly known: bigint },
+  ): Promise<boolean> {
+    const part = plan.wholePart(span, known);
+    const rejection = await plan.run(span, this.#runState(query, known));
+    this.#recordRejection(query, span, rejection);
+    const kept = part?.from === span.from ? undefined : `dropped points: ${PARTLY_EXPIRED_MESSAGE}`;
+    if (rejection !== undefined)
+      this.#queries.reportProblem(query, `could not write all: ${rejection.message}`);
+    // While earlier results are still rejected, keep reporting that error.
+    else if (this.#queries.stateOf(query).rejectedSince === undefined)
+      this.#queries.reportProblem(query, kept);
+    return rejection === undefined;
+  }
+
+  /** Like compute(), but throws problems to the caller instead of logging them. */
+  async computeOrThrow(
+    query: ContinuousQueryId,
+    plan: ContinuousPlan,
+    wanted: TimeSpan,
+  ): Promise<void> {
+    const part = plan.wholePart(wanted, wanted.to);
+    if (part === undefined) throw new CronosError("INVALID_ARGUMENT", PARTLY_EXPIRED_MESSAGE);
+    const rejection = await plan.run(part, this.#runState(query, part.to));
+    this.#recordRejection(query, part, rejection);
+    if (rejection !== undefined) throw new CronosError("INVALID_ARGUMENT", rejection.message);
+  }
+
+  /** Saves a query's progress in its row, unless the query was dropped or replaced. */
+  async saveProgress(query: ContinuousQueryId, change: Partial<ContinuousContent>): Promise<void> {
+    const { shard, definitions } = this.#options;
+    await shard.execute((tx) => {
+      const content = definitions.get(query.databaseId, query.name);
+      if (content === undefined || content.text !== (change.text ?? content.text)) return;
+      // `late` must cover all late points up to `seen`, and all rejected results.
+      const key = continuousQueryKey(query);
+      const late = storedSpans(mergeSpans([...this.#late.of(key), ...this.#rejected.of(key)]));
+      const seen = this.#removals.settledUpTo(key, this.#watch.seen);
+      definitions.put(tx, { ...query, content: { ...content, ...change, seen, late } });
+    });
+    this.#queries.clearBackgroundError();
+  }
+
+  #savePositions(): void {
+    void this.#queries.enqueueInBackground(async () => {
+      for (const { databaseId, name, content } of this.#queries.list()) {
+        if (content.done !== "") await this.saveProgress({ databaseId, name }, {});
+      }
+    });
+  }
+
+  /**
+   * Marks the computed windows that a batch affects. If `removal` is given, the batch stands for
+   * retracted points.
+   */
+  #markLateWindows(batch: WriteBatch, index: LogIndex, removal?: Removal): void {
+    const first = firstSecond(batch);
+    for (const query of this.#queries.list()) {
+      const { ran, done } = query.content;
+      const key = continuousQueryKey(query);
+      const { inProgress, counted } = this.#queries.findState(key) ?? {};
+      const upTo = inProgress?.done ?? (done === "" ? undefined : BigInt(done));
+      if (upTo === undefined || first >= upTo) continue;
+      try {
+        const plan = this.#queries.plan(query, query.content);
+        const at = inProgress?.ran ?? (ran === "" ? undefined : BigInt(ran));
+        // During a backfill there is no `ran` yet, and the next run continues after `done`.
+        let before = at === undefined ? upTo : lateBefore(plan.intervals, { ran: at, done: upTo });
+        if (counted !== undefined && index <= counted.index) before = minOf(before, counted.from);
+        // Scheduled runs cannot find groups that have lost all points, so a retraction always
+        // counts as late.
+        const spans = lateSpans(batch, plan, removal === undefined ? before : upTo);
+        if (spans.length === 0) continue;
+        this.#late.add(key, spans);
+        if (removal !== undefined && !this.#removals.add(key, removal, index)) {
+          this.#queries.reportProblem(
+            query,
+            "keeps results of points that were rolled back: there are too many",
+          );
+        }
+        this.#queries.stateOf(query).lateSince ??= this.#options.clock.now();
+        this.#armLate();
+      } catch {
+        // The query cannot be planned now. The error is reported when it runs.
+      }
+    }
+  }
+
+  #armLate(leastMs = LATE_DELAY_MS): void {
+    if (this.#queries.isClosed) return;
+    const { clock } = this.#options;
+    this.#lateTimer ??= clock.after(
+      Math.max(leastMs, this.#pausedUntil - clock.monotonic()),
+      () => {
+        this.#lateTimer = undefined;
+        void this.#queries.enqueueInBackground(() => this.#runLate());
+      },
+    );
+  }
+
+  async #runLate(): Promise<void> {
+    const { clock, definitions, refusal } = this.#options;
+    const started = clock.monotonic();
+    let hasFailed = false;
+    for (const { databaseId, name } of this.#queries.list()) {
+      const query = { databaseId, name };
+      const content = definitions.get(databaseId, name);
+      // The late windows of a stopped query are kept until it may run again.
+      if (content === undefined || refusal?.(query) !== undefined) continue;
+      const spans = [...this.#late.take(continuousQueryKey(query))];
+      if (spans.length === 0) continue;
+      const taken = clock.now();
+      const { length: removals } = this.#removals.of(continuousQueryKey(query));
+      await this.#queries.reportingFailure(query, () => this.#runSpans(query, content, spans));
+      if (spans.length === 0) this.#removals.settle(continuousQueryKey(query), removals);
+      hasFailed ||= spans.length > 0;
+      const runs = this.#queries.stateOf(query);
+      if (spans.length > 0) runs.lateSince ??= taken;
+      else runs.lateSince = this.#late.of(continuousQueryKey(query)).length > 0 ? taken : undefined;
+      this.#late.add(continuousQueryKey(query), spans);
+      await this.saveProgress(query, { text: content.text });
+    }
+    const ended = clock.monotonic();
+    this.#pausedUntil =
+      ended + Math.min((ended - started) * RECOMPUTE_PAUSE_FACTOR, RECOMPUTE_PAUSE_MS_MAX);
+    if (!this.#late.isEmpty) this.#armLate(hasFailed ? RETRY_MS : LATE_DELAY_MS);
+  }
+
+  /** Recomputes spans, and removes each from `spans` once it is written. */
+  async #runSpans(
+    query: ContinuousQueryId,
+    content: ContinuousContent,
+    spans: TimeSpan[],
+  ): Promise<void> {
+    const plan = this.#queries.plan(query, content);
+    for (let [span] = spans; span !== undefined && !this.#queries.isClosed; [span] = spans) {
+      const most = span.from + WINDOWS_PER_RUN_MAX * plan.intervals.interval;
+      const to = most < span.to ? most : span.to;
+      await this.compute(query, plan, { span: { from: span.from, to }, known: to });
+      if (to < span.to) spans[0] = { from: to, to: span.to };
+      else spans.shift();
+    }
+  }
+
+  #armRejected(delayMs: number): void {
+    if (this.#queries.isClosed || this.#rejected.isEmpty) return;
+    this.#rejectedTimer ??= this.#options.clock.after(delayMs, () => {
+      this.#rejectedTimer = undefined;
+      void this.#queries
+        .enqueueInBackground(() => this.#runRejected())
+        .then(() => {
+          this.#armRejected(REJECTED_RETRY_MS);
+        });
+    });
+  }
+
+  async #runRejected(): Promise<void> {
+    const { definitions, refusal } = this.#options;
+    for (const { databaseId, name } of this.#queries.list()) {
+      const query = { databaseId, name };
+      const key = continuousQueryKey(query);
+      const content = definitions.get(databaseId, name);
+      if (content === undefined || refusal?.(query) !== undefined) continue;
+      if (this.#rejected.of(key).length === 0) continue;
+      await this.#queries.reportingFailure(query, () => {
+        const plan = this.#queries.plan(query, content);
+        const most = { interval: plan.intervals.interval, groupsMax: WINDOWS_PER_RUN_MAX };
+        return this.#rejected.retry(key, most, async (span) => {
+          return (
+            !this.#queries.isClosed && (await this.compute(query, plan, { span, known: span.to }))
+          );
+        });
+      });
+      await this.saveProgress(query, { text: content.text });
+    }
+  }
+
+  #recordRejection(
+    query: ContinuousQueryId,
+    span: TimeSpan,
+    rejection: Rejection | undefined,
+  ): void {
+    const key = continuousQueryKey(query);
+    if (rejection?.canPass === true) this.#rejected.add(key, span);
+    else this.#rejected.remove(key, span);
+    const runs = this.#queries.stateOf(query);
+    const isAny = this.#rejected.of(key).length > 0;
+    runs.rejectedSince = isAny ? (runs.rejectedSince ?? this.#options.clock.now()) : undefined;
+    this.#armRejected(REJECTED_RETRY_MS);
+  }
+
+  #runState(query: ContinuousQueryId, known: bigint): RunState {
+    const { done = "" } = this.#options.definitions.get(query.databaseId, query.name) ?? {};
+    const removals = this.#removals.of(continuousQueryKey(query));
+    return { known: done === "" ? known : maxOf(known, BigInt(done)), removals };
+  }
+}
