@@ -12,10 +12,8 @@ import { openSeriesModels } from "../../src/engine/series/state/series-models.ts
 import type { SeriesModels } from "../../src/engine/series/state/series-models.ts";
 import { QueryMemory } from "../../src/engine/series/results/query-memory.ts";
 import { QueryService } from "../../src/engine/series/statements/query-service.ts";
-import type {
-  QueryRequest,
-  SelectExecutor,
-} from "../../src/engine/series/statements/query-service.ts";
+import type { SelectExecutor } from "../../src/engine/series/statements/select-statements.ts";
+import type { QueryRequest } from "../../src/engine/series/statements/statement-run.ts";
 import type { QueryLimits } from "../../src/engine/common/settings.ts";
 import { statisticsOf } from "../../src/engine/series/show/server-figures.ts";
 import { SeriesWriteService } from "../../src/engine/series/results/write-service.ts";

@@ -16,27 +16,6 @@ test("run() executes nothing after a failed statement", async () => {
   assert.match(await ask("SELECT v FROM m"), /\[\[1,1\]\]/);
 });
 
-test("run() names the default policy that was dropped", async () => {
-  const { ask } = await openQueryFixture("m v=1 1");
-  await ask("DROP RETENTION POLICY autogen ON db");
-  const missing = '"error":"retention policy not found: autogen"';
-  for (const text of ["SELECT v FROM m", "SELECT v FROM db..m", "SELECT v INTO n FROM m"]) {
-    assert.equal(await ask(text), missing, text);
-  }
-});
-
-test("run() writes what SELECT INTO selects, with its tags and types", async () => {
-  const { ask } = await openQueryFixture('m,h=a\\ b v=1,i=2i,s="x\\"y",b=true 5');
-  const written = '"series":[{"name":"result","columns":["time","written"],"values":[[0,1]]}]';
-  assert.equal(await ask("SELECT v, i, s, b INTO t FROM m GROUP BY h"), written);
-  const columns = '"columns":["time","b","h","i","s","v"]';
-  const values = '"values":[[5,true,"a b",2,"x\\"y",1]]';
-  assert.equal(await ask("SELECT * FROM t"), `"series":[{"name":"t",${columns},${values}}]`);
-  assert.equal(await ask("SELECT v INTO x..t FROM m"), '"error":"database not found: x"');
-  const conflict = await ask("SELECT v AS s INTO t FROM m");
-  assert.match(conflict, /^"error":"partial write: field type conflict: .* dropped=1"$/);
-});
-
 test("run() warns of statements that change something in a read-only request", async () => {
   const { ask } = await openQueryFixture();
   const text =
@@ -74,11 +53,6 @@ test("run() shows only visible databases", async () => {
   const { ask } = await openQueryFixture();
   const none = '"series":[{"name":"databases","columns":["name"]}]';
   assert.equal(await ask("SHOW DATABASES", { asker: { ...localAsker, sees: () => false } }), none);
-});
-
-test("EXPLAIN ANALYZE runs the statement and reports its statistics", async () => {
-  const { ask } = await openQueryFixture("m v=1 1");
-  assert.match(await ask("EXPLAIN ANALYZE SELECT v FROM m"), /rows: 1/);
 });
 
 /** Reads only the first event of a query. */

@@ -1,0 +1,216 @@
+/**
+ * Executes SELECT, SELECT INTO and EXPLAIN for clients' queries. It opens the snapshots that they
+ * read, and applies the query limits.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import { must } from "../../../base/assert.ts";
+import type { SelectStatement, Statement } from "../../../influxql/ast.ts";
+import { printStatement } from "../../../influxql/print-statement.ts";
+import type { SelectContext, SelectLimits, SeriesChunk } from "../../../influxql/result.ts";
+import type { SelectData } from "../../../influxql/select-data.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Random } from "../../../ports/random.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { QueryLimits } from "../../common/settings.ts";
+import type { Defining } from "./define.ts";
+import { explainLines } from "../show/explain.ts";
+import { writeInto, writtenTable } from "../results/into.ts";
+import type { WriteLines } from "../results/into.ts";
+import { ReadCounters } from "../results/read-counters.ts";
+import type { ResultSeries } from "../results/query-result.ts";
+import { table } from "../results/query-result.ts";
+import { warnOfNames } from "./warn-of-names.ts";
+import type { SeriesModels } from "../state/series-models.ts";
+import { openToSelect, storedData } from "../state/open-to-select.ts";
+import { TagCache } from "../state/stored-select-data.ts";
+import type { StoredSelectData } from "../state/stored-select-data.ts";
+import { statementPace } from "./statement-run.ts";
+import type { QueryRequest, StatementRun } from "./statement-run.ts";
+
+export type SelectExecutor = (
+  statement: SelectStatement,
+  context: SelectContext,
+) => AsyncIterable<SeriesChunk>;
+
+export interface SelectStatementParts {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly models: SeriesModels;
+  readonly select: SelectExecutor;
+  readonly write: WriteLines;
+  readonly limits: QueryLimits;
+}
+
+export class SelectStatementRunner {
+  readonly #options: SelectStatementParts;
+  readonly #tags: TagCache;
+  #limits: QueryLimits;
+
+  constructor(options: SelectStatementParts) {
+    this.#options = options;
+    this.#limits = options.limits;
+    this.#tags = new TagCache(options.models.index);
+  }
+
+  changeLimits(limits: QueryLimits): void {
+    this.#limits = limits;
+  }
+
+  select(statement: SelectStatement, run: StatementRun): AsyncIterable<ResultSeries> {
+    if (statement.into !== undefined) return this.#selectInto(statement, run);
+    return this.#chunks(statement, run, { rowsMax: this.#limits.rowsMax });
+  }
+
+  /**
+   * EXPLAIN reports what is known without running the query; ANALYZE runs it and reports the
+   * result.
+   */
+  async *explain(
+    { select, isAnalyze }: Extract<Statement, { kind: "explain" }>,
+    run: StatementRun,
+  ): AsyncGenerator<ResultSeries, void, undefined> {
+    if (!isAnalyze) {
+      const lines = await this.#plan(select, run);
+      yield table(
+        ["QUERY PLAN"],
+        lines.map((line) => [line]),
+      );
+      return;
+    }
+    const { clock } = this.#options;
+    const started = clock.monotonic();
+    await this.#plan(select, run);
+    const planned = clock.monotonic();
+    const counters = new ReadCounters();
+    let rows = 0;
+    let series = 0;
+    for await (const chunk of this.#chunks(select, run, { counters })) {
+      rows += chunk.rows.length;
+      if (!chunk.isPartial) series++;
+    }
+    const ended = clock.monotonic();
+    const lines = [
+      ".",
+      "└── select",
+      `    ├── execution_time: ${(ended - planned).toFixed(3)}ms`,
+      `    ├── planning_time: ${(planned - started).toFixed(3)}ms`,
+      `    ├── total_time: ${(ended - started).toFixed(3)}ms`,
+      "    ├── read",
+      `    │   ├── statement: ${printStatement(select)}`,
+      `    │   ├── series: ${counters.series}`,
+      `    │   ├── batches: ${counters.batches}`,
+      `    │   └── points: ${counters.points}`,
+      "    └── answer",
+      `        ├── series: ${series}`,
+      `        └── rows: ${rows}`,
+    ];
+    yield table(
+      ["EXPLAIN ANALYZE"],
+      lines.map((line) => [line]),
+    );
+  }
+
+  /**
+   * Warns about unknown names in continuous queries. They are not errors, because their data may be
+   * written later.
+   */
+  addDefinitionWarnings(statement: Defining, run: StatementRun): void {
+    const { shard, models } = this.#options;
+    const data = storedData({ shard, models, tags: this.#tags });
+    try {
+      for (const text of warnOfNames(statement, models, this.#contextOf(run, data))) {
+        run.messages.push({ level: "warning", text });
+      }
+    } finally {
+      data.release();
+    }
+  }
+
+  async *#selectInto(
+    statement: SelectStatement,
+    run: StatementRun,
+  ): AsyncGenerator<ResultSeries, void, undefined> {
+    const into = must(statement.into);
+    const database = into.database === "" ? run.request.database : into.database;
+    this.#options.models.catalog.needDatabase(database);
+    const chunks = this.#chunks(statement, run);
+    const target = { ...statement, into: { ...into, database } };
+    const { count, message } = await writeInto(chunks, target, this.#options.write);
+    if (message !== undefined) throw new CronosError("INVALID_ARGUMENT", message);
+    yield writtenTable(count);
+  }
+
+  /** Yields the result of a SELECT. Fails after more than `rowsMax` rows, unless that is 0. */
+  async *#chunks(
+    statement: SelectStatement,
+    run: StatementRun,
+    { counters, rowsMax = 0 }: { readonly counters?: ReadCounters; readonly rowsMax?: number } = {},
+  ): AsyncGenerator<SeriesChunk, void, undefined> {
+    const { shard, models } = this.#options;
+    const opening = openToSelect(
+      { shard, models, tags: this.#tags },
+      statementPace(run, this.#options.clock),
+    );
+    const { data, shards, release } = opening instanceof Promise ? await opening : opening;
+    try {
+      const context = this.#contextOf(
+        run,
+        counters?.over(data) ?? data,
+        shards && (counters?.overShards(shards) ?? shards),
+      );
+      let rows = 0;
+      for await (const chunk of this.#options.select(statement, context)) {
+        rows += chunk.rows.length;
+        if (rowsMax > 0 && rows > rowsMax) {
+          const message = `max-select-rows limit exceeded: (${rows}/${rowsMax})`;
+          throw new CronosError("TOO_LARGE", message);
+        }
+        yield chunk;
+      }
+    } finally {
+      release();
+    }
+  }
+
+  async #plan(select: SelectStatement, run: StatementRun): Promise<readonly string[]> {
+    const { shard, models } = this.#options;
+    const views = await models.points.views(statementPace(run, this.#options.clock));
+    let data: StoredSelectData | undefined;
+    try {
+      data = storedData({ shard, models, tags: this.#tags });
+      const policies = models.catalog.databases.flatMap((database) => database.policies);
+      const windowHours = (policyId: number): number =>
+        must(policies.find(({ id }) => id === policyId)).windowHours;
+      const context = this.#contextOf(run, data);
+      return await explainLines(select, { select: context, views, windowHours });
+    } finally {
+      data?.release();
+      views.release();
+    }
+  }
+
+  #contextOf(run: StatementRun, data: SelectData, shards?: SelectContext["shards"]): SelectContext {
+    const { request, memory, messages } = run;
+    const { clock, random } = this.#options;
+    return {
+      signal: run.query.signal,
+      pause: run.pause,
+      clock: () => clock.monotonic(),
+      data,
+      shards,
+      database: request.database,
+      policy: request.policy,
+      now: BigInt(clock.now()) * 1_000_000n,
+      limits: this.#limitsOf(request),
+      memory,
+      random: () => random.next(),
+      warn: (text) => messages.push({ level: "info", text }),
+    };
+  }
+
+  #limitsOf({ chunkRows }: QueryRequest): SelectLimits {
+    const { seriesMax, pointsMax, bucketsMax, heldMax } = this.#limits;
+    return { seriesMax, pointsMax, bucketsMax, heldMax, chunkRows };
+  }
+}

@@ -1,0 +1,49 @@
+/** An InfluxQL request, and the state of one of its statements while that statement runs. */
+import type { CancelSignal } from "../../../base/cancellation.ts";
+import type { Statement } from "../../../influxql/ast.ts";
+import type { HeldMemory } from "../../../influxql/held-memory.ts";
+import type { Pace } from "../../../influxql/select/plan/pacer.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { QueryAsker } from "../results/query-asker.ts";
+import type { RunningQuery } from "../results/query-registry.ts";
+import type { Message } from "../results/query-result.ts";
+
+export interface QueryRequest {
+  readonly statements: readonly Statement[];
+  /** The text as it was sent, for SHOW QUERIES. */
+  readonly text: string;
+  /** The default database, or "" if none was given. */
+  readonly database: string;
+  /** The retention policy of sources that name none, or "" for the default policy. */
+  readonly policy: string;
+  /** Whether the request was sent with GET. Statements that change data then add a warning. */
+  readonly isReadOnly: boolean;
+  /** The number of rows in one chunk of the result. */
+  readonly chunkRows: number;
+  /**
+   * Whether the whole response is buffered before it is sent. Its rows then count as query memory.
+   */
+  readonly isGathered?: boolean;
+  /** A signal that is aborted when the client disconnects. */
+  readonly signal?: CancelSignal;
+  /** The caller. It defaults to this process, which has all permissions. */
+  readonly asker?: QueryAsker;
+}
+
+export interface StatementRun {
+  readonly request: QueryRequest;
+  readonly query: RunningQuery;
+  readonly memory: HeldMemory;
+  /** Yields to the event loop until the query's next time slice. */
+  readonly pause: () => Promise<void>;
+  readonly statementId: number;
+  readonly messages: Message[];
+}
+
+/** Returns the hooks through which long work pauses and notices that its query was aborted. */
+export function statementPace(
+  { query, pause }: Pick<StatementRun, "query" | "pause">,
+  clock: Clock,
+): Pace {
+  return { signal: query.signal, pause, clock: () => clock.monotonic() };
+}
