@@ -59,7 +59,10 @@ export function findVectors(
       found.push({ score, document });
       return "more";
     },
-    clear: () => void ([found, bytes] = [[], 0]),
+    clear: () => {
+      found = [];
+      bytes = 0;
+    },
   });
   return reading === undefined ? found : reading.then(() => found);
 }

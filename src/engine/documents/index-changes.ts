@@ -61,8 +61,8 @@ export class IndexChanges {
         const now = changed(index, change);
         const { buckets } = this.#parts;
         buckets.catalog.save(tx, withIndex(bucket, now));
-        const told = { kind: "modify", was: { index }, is: { index: now } } as const;
-        buckets.noteDefinition(tx, { namespace: context.namespace, bucket }, told);
+        const modification = { kind: "modify", was: { index }, is: { index: now } } as const;
+        buckets.noteDefinition(tx, { namespace: context.namespace, bucket }, modification);
       });
     };
     const isKnownUnique = place.index.isUnique && !hasDuplicates(place.index);
@@ -99,7 +99,10 @@ export class IndexChanges {
       groups.at(-1)?.push(id);
       return "more";
     };
-    const clear = (): void => void ([groups, bytes] = [[], 0]);
+    const clear = (): void => {
+      groups = [];
+      bytes = 0;
+    };
     await new StepReader<Duplicate>({ ...this.#parts, context, open }).read({ take, clear });
     if (groups.length === 0) return;
     const violations = groups.map((ids): BsonDocument => new Map([["ids", ids]]));

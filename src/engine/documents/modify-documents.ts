@@ -113,7 +113,7 @@ function modifyUnlocked(
   context: CallContext,
   modification: Modification,
 ): MaybePromise<number> {
-  const isLasting = !context.isAutocommit;
+  const isInTransaction = !context.isAutocommit;
   try {
     return writeOrForget(parts, { context, modification }, (tx) => {
       const bucket = parts.buckets.findIn(tx, modification.namespace, modification.bucket);
@@ -122,11 +122,11 @@ function modifyUnlocked(
       const { clock } = parts;
       // An atomic call cannot yield, so it runs until it is done or reaches maxTimeMs.
       const { maxTimeMs = 0 } = modification;
-      const patience = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
-      const deadline = clock.monotonic() + (context.isAtomic ? patience : SLICE_MS);
+      const timeoutMs = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
+      const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : SLICE_MS);
       const isLate = (): boolean => clock.monotonic() > deadline;
       const isTooMuch = (count: number, bytes: number): boolean => {
-        return !isLasting && (count > PART_DOCUMENTS || bytes > PART_BYTES);
+        return !isInTransaction && (count > PART_DOCUMENTS || bytes > PART_BYTES);
       };
       const find = (): readonly Buffer[] => {
         return collect(modification, prepared.selection.documents(tx), { isLate, isTooMuch });
@@ -137,13 +137,15 @@ function modifyUnlocked(
       return change(parts, tx, { modification, bucket, prepared, matches });
     });
   } catch (error) {
-    const isTooLarge = !isLasting && modification.isMulti && isOfOperation(error);
+    const isTooLarge = !isInTransaction && modification.isMulti && isOfOperation(error);
     if (!(error instanceof TooLong) && !isTooLarge) throw error;
     if (context.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
   return context.interruptions.during((checkInterrupt) => {
     const later = new LongModification(parts, context, { ...modification, checkInterrupt });
-    return isLasting ? later.inTransaction() : parts.shard.longWrites.run(() => later.inParts());
+    return isInTransaction
+      ? later.inTransaction()
+      : parts.shard.longWrites.run(() => later.inParts());
   });
 }
 

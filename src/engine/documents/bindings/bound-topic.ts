@@ -155,9 +155,9 @@ export class BoundTopic {
         session.write((tx) => this.#acknowledge(tx, delivery));
       });
     } catch (error) {
-      const isAway = isBucketAway(error);
-      if (isAway || mongoCodeOf(error) === mongoCodes.MaxTimeMSExpired) {
-        const slow = isAway ? this.#writeAway(delivery) : this.#writeSlowly(delivery, 1);
+      const isRemote = isBucketAway(error);
+      if (isRemote || mongoCodeOf(error) === mongoCodes.MaxTimeMSExpired) {
+        const slow = isRemote ? this.#writeAway(delivery) : this.#writeSlowly(delivery, 1);
         return slow.catch((late) => this.#fail(delivery, late));
       }
       return this.#fail(delivery, error);
@@ -233,10 +233,10 @@ export class BoundTopic {
   #fail(delivery: Delivery, thrown: unknown): Promise<void> | undefined {
     if (!delivery.isOut || delivery.isSettling || this.#isStopped) return undefined;
     const failure = toCronosError(thrown);
-    const isItsOwn = failure.kind === "request" || isCronosError(thrown, "TIMEOUT");
+    const isCausedByEvent = failure.kind === "request" || isCronosError(thrown, "TIMEOUT");
     const outcome = { ok: false, error: failureText(failure) } as const;
     const postponed = { ...outcome, delayMs: PAUSE_MS, isPostponed: true };
-    this.#member.settle(delivery, isItsOwn ? outcome : postponed);
+    this.#member.settle(delivery, isCausedByEvent ? outcome : postponed);
     if (failure.code !== "LIMIT_EXCEEDED") return undefined;
     this.#warnings.tell("quota", `waits: ${failure.message}`);
     return sleep(this.#options.clock, QUOTA_PAUSE_MS);

@@ -20,7 +20,8 @@ export function searchVectorsCall(
   request: BucketRequest,
 ): MaybePromise<Buffer> {
   const { options } = args;
-  const [given, count = LIMIT] = [args.array("vector"), options.amount("limit")];
+  const given = args.array("vector");
+  const count = options.amount("limit") ?? LIMIT;
   const vector = vectorOfValue(given);
   if (vector === undefined) {
     throw invalidArgument("bucket.searchVectors() vector", given, "a list of numbers");

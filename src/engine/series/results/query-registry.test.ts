@@ -80,10 +80,9 @@ test("start() evicts the longest-idle query when all slots are taken", async () 
   const clock = new SimulatedClock();
   const registry = new QueryRegistry(clock, { timeoutMs: 0, concurrentMax: 3 });
   const dropped: string[] = [];
-  const [first, second, third] = ["first", "second", "third"].map((text) => {
-    return registry.start({ ...asked, text });
-  });
-  assert.ok(first && second && third);
+  const first = registry.start({ ...asked, text: "first" });
+  const second = registry.start({ ...asked, text: "second" });
+  const third = registry.start({ ...asked, text: "third" });
   second.waits(() => dropped.push("second"));
   await clock.advance(1000);
   first.waits(() => dropped.push("first"));

@@ -42,9 +42,8 @@ export class QueryTurns {
     this.#clock.soon(() => {
       this.#isWoken = false;
       const isForOthers = ++this.#turns % OTHERS_EVERY === 0;
-      const [first, second] = isForOthers
-        ? [this.#others, this.#young]
-        : [this.#young, this.#others];
+      const first = isForOthers ? this.#others : this.#young;
+      const second = isForOthers ? this.#young : this.#others;
       (first.shift() ?? second.shift())?.();
       if (this.#young.length + this.#others.length > 0) this.#wake();
     });

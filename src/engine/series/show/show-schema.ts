@@ -99,7 +99,7 @@ function* measurementRows(
   condition: Expression | undefined,
   state: ShowState,
 ): RowGroups {
-  const tellsAbout = measurements.some(isDescribed);
+  const hasDescriptions = measurements.some(isDescribed);
   for (const each of measurements) {
     yield [];
     const steps = matchMeasurement(condition, each, state);
@@ -107,7 +107,7 @@ function* measurementRows(
     for (; step.done !== true; step = steps.next()) yield [];
     if (!step.value) continue;
     const { unit = "", description = "" } = each.about;
-    yield [tellsAbout ? [each.name, unit, description] : [each.name]];
+    yield [hasDescriptions ? [each.name, unit, description] : [each.name]];
   }
 }
 
@@ -285,10 +285,10 @@ export function showFieldKeys(
     });
     const shown = limited(fields, statement);
     if (shown.length === 0) continue;
-    const tellsAbout = shown.some(({ unit, description }) => unit ?? description);
-    const columns = ["fieldKey", "fieldType", ...(tellsAbout ? aboutColumns : [])];
+    const hasDescriptions = shown.some(({ unit, description }) => unit ?? description);
+    const columns = ["fieldKey", "fieldType", ...(hasDescriptions ? aboutColumns : [])];
     const rows = shown.map(({ name, type, unit = "", description = "" }) => {
-      return [name, fieldTypeName(type), ...(tellsAbout ? [unit, description] : [])];
+      return [name, fieldTypeName(type), ...(hasDescriptions ? [unit, description] : [])];
     });
     tables.push(table(columns, rows, measurement.name));
   }

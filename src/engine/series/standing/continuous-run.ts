@@ -122,8 +122,12 @@ interface RingLimits {
  */
 function* ringsAround(span: TimeSpan, { reached, open, interval }: RingLimits): Iterable<TimeSpan> {
   let { from: first, to: last } = span;
-  for (const { start, end } of reached) [first, last] = [minOf(first, start), maxOf(last, end)];
-  [first, last] = [maxOf(first, open.from), minOf(last, open.to)];
+  for (const { start, end } of reached) {
+    first = minOf(first, start);
+    last = maxOf(last, end);
+  }
+  first = maxOf(first, open.from);
+  last = minOf(last, open.to);
   let { from } = span;
   let to = maxOf(span.to, open.from);
   for (let count = 1n; from > first || to < last;) {

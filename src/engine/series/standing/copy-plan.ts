@@ -30,18 +30,18 @@ export function copyPlan(text: string, parts: ContinuousParts): CopyPlan {
   const { select, backfill } = statement;
   const place = { database: statement.database, policy: "" };
   const reads = statementReads(select, place, parts.catalog);
-  const told = (message: string | undefined): string | undefined => {
+  const withHint = (message: string | undefined): string | undefined => {
     return message === undefined ? undefined : rejectionOf(message, select.into).message;
   };
   return {
     reads,
     copy: async ({ batches, removals }) => {
       const read = removals.filter(({ policyId, measurementId }) => reads(policyId, measurementId));
-      return told(await copyWrites(select, { batches, removals: read }, { place, parts }));
+      return withHint(await copyWrites(select, { batches, removals: read }, { place, parts }));
     },
     copySpan: async (span) => {
       const rows = parts.runner.stored(withinSpan(select, span), place);
-      return told((await writeInto(rows, select, parts.write)).message);
+      return withHint((await writeInto(rows, select, parts.write)).message);
     },
     async *past() {
       if (backfill === undefined) return;
@@ -63,22 +63,22 @@ async function copyWrites(
 ): Promise<string | undefined> {
   const { runner } = parts;
   const { points, canLose } = widened(select, fieldTester(select, { place, parts }));
-  const doubted = new DoubtedCopies(must(select.into));
+  const candidates = new DoubtedCopies(must(select.into));
   if (canLose) {
     for await (const chunk of runner.batches(points, place, batches)) {
-      doubted.add(
+      candidates.add(
         chunk,
         chunk.rows.map(([time]) => time as bigint),
       );
     }
   }
-  const rows = doubted.without(runner.batches(select, place, batches));
+  const rows = candidates.without(runner.batches(select, place, batches));
   const { message } = await writeInto(rows, select, parts.write);
   for (const removal of removals) {
     const groups = await runner.groupsOf(points, place, [removal]);
-    for (const group of groups) doubted.add(group, [removal.time]);
+    for (const group of groups) candidates.add(group, [removal.time]);
   }
-  const settled = await doubted.settle(select, { place, parts });
+  const settled = await candidates.settle(select, { place, parts });
   return message ?? settled;
 }
 
