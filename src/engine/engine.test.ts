@@ -34,13 +34,13 @@ function newParts(settings: Parameters<typeof engineSettings>[0] = {}) {
 
 const event = { topic: "t", id: "a", at: 1, payload: "p" };
 
-test("start() that fails gives the parts back", async () => {
+test("start() releases its resources when it fails", async () => {
   const { parts, told } = newParts({ partitionCount: 0 });
   await assert.rejects(Engine.start(parts), hasCode("INVALID_ARGUMENT"));
   assert.equal(told.at(-1), "released");
 });
 
-test("close() gives the parts back once; nothing works behind it", async () => {
+test("close() releases resources once, and later calls fail", async () => {
   const { parts, told } = newParts();
   const engine = await Engine.start(parts);
   await Promise.all([engine.close(), engine.close()]);
@@ -58,7 +58,7 @@ test("close() gives the parts back once; nothing works behind it", async () => {
   assert.throws(() => engine.events.work({ topic: "t" }, () => {}), hasCode("CLOSED"));
 });
 
-test("metrics are told what happens to events", async () => {
+test("event activity is reported to the metrics", async () => {
   const { parts, told } = newParts();
   const engine = await Engine.start(parts);
   await engine.events.publish(event);
@@ -83,7 +83,7 @@ test("metrics are told what happens to events", async () => {
   }
 });
 
-test("a database that cannot be written says why, until it can be again", async () => {
+test("an unwritable database reports the reason until it recovers", async () => {
   const { parts, told, log, clock } = newParts();
   const engine = await Engine.start(parts);
   assert.equal(engine.notWritable(), undefined);
@@ -125,7 +125,7 @@ test("transact() is all or nothing and returns what its function returns", async
   }
 });
 
-test("stats() counts what there is", async (t) => {
+test("stats() returns the current counts", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 3);
   await db.publishRange(3, 5, db.now + 1000);

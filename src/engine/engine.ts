@@ -1,7 +1,8 @@
 /**
- * One open database: the shard, the models on it, and the services that protocols call.
+ * One open database: a shard, the models on top of it, and the services that protocols call.
  *
- * Opened by open.ts, which chooses the parts (files or memory, real or simulated time).
+ * open.ts creates the engine and chooses its dependencies (files or memory, real or simulated
+ * time).
  */
 import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
@@ -87,51 +88,54 @@ import type { OtherShards } from "./parts/other-shards.ts";
 
 export type { EngineParts, FollowingParts } from "./parts/engine-parts.ts";
 
-/** "logins" is "keys", however short a time ago that was done. */
+/** The state to refresh on a follower. "logins" is like "keys", but bypasses the rate limit. */
 export type RefreshedPart = "keys" | "logins" | "all";
 
 interface RunningParts {
   readonly shard: Shard;
   readonly model: EventsModel;
   readonly fireLag: FireLag;
-  /** For keys, ordered maps, namespaces and users. */
+  /** A follower's separate view of the shard for keys, ordered maps, namespaces and users. */
   readonly keysShard?: Shard;
 }
 
 export class Engine implements EmbeddedDatabase, StatsSource {
   readonly clock: DatabaseClock;
   readonly admin: AdminService;
-  /** Who may do what. */
+  /** The user accounts and their permissions. */
   readonly users: Users;
   readonly scripts: Scripts;
   readonly pubsub = new PubSub();
-  /** Called by the keys model when keys change. */
+  /** Publishes notifications when the keys model reports a change. */
   readonly keyspaceEvents = new KeyspaceEvents(this.pubsub);
-  /** What services of time series share. */
+  /** The state shared by the time-series services. */
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
   readonly seriesUsers: SeriesUsers;
   readonly seriesKeys: SeriesKeys;
-  /** Who may do what with time series. */
+  /** Checks permissions on time series. */
   readonly seriesAccess: SeriesAccess;
   readonly queries: QueryService;
-  /** Continuous queries, streams, subscriptions, bindings. */
+  /** Runs the continuous queries, streams, subscriptions and bindings of time series. */
   readonly seriesWork: SeriesWork;
-  /** Buckets of documents, through a session. */
+  /** The document service, which callers use through a session. */
   readonly documents: Documents;
   readonly #buckets: BucketsLibrary;
-  /** Topics whose events write documents. */
+  /** Runs the bindings that turn a topic's events into document writes. */
   readonly documentBindings: DocumentBindings;
-  /** Backlogs, searches and jobs, for operators. */
+  /** Provides backlogs, event searches and bulk jobs for operators. */
   readonly monitors: Monitors;
-  /** Groups whose events are posted to a URL, once a server has started them. */
+  /** Posts the events of webhook groups to their URLs, once a server has started it. */
   readonly webhooks: Webhooks;
-  /** Rates and quotas of users, keys, namespaces and databases. */
+  /** Enforces the rate limits and quotas of users, API keys, namespaces and databases. */
   readonly limits: Limits;
   commandItemsMax: number;
-  /** Set while this is one of several shards. */
+  /** Routes calls to other shards. It is set only while this engine is one of several shards. */
   shards: OtherShards | undefined;
-  /** Set by open() with `listen`. Runs after the handlers, which may depend on remote clients. */
+  /**
+   * Closes the listeners of open() with `listen`. It runs after handlers have finished, because
+   * they may depend on remote clients.
+   */
   closeListeners: (() => Promise<void>) | undefined;
   readonly #retention: RetentionKeeper;
   readonly #namespaces: NamespacesService;
@@ -142,12 +146,15 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly #transactions: RunningTransactions;
   readonly #parts: EngineParts;
   readonly #shard: Shard;
-  /** The same shard, but on a node that follows, where it can be shown newer. */
+  /**
+   * The same as #shard on a leader. On a follower it is a separate view that is refreshed more
+   * often.
+   */
   readonly #keysShard: Shard;
   readonly #model: EventsModel;
   readonly #warnings: RareWarnings;
   readonly #queryMemory: QueryMemory;
-  /** Made once: they are requested with every call. */
+  /** The keys API of the global namespace, cached because every call asks for it. */
   #globalKeys: KeysApi | undefined;
   #closing: Promise<void> | undefined;
 
@@ -222,9 +229,10 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     this.admin = new AdminService({ ...parts, shard: this.#keysShard, flush: () => shard.flush() });
   }
 
-  /** What only a leader does. */
+  /** Starts the background work, which runs only on the leader. */
   #startWork(): void {
-    // First, so that quotas apply to the work that became due while the database was closed.
+    // Limits start first, so that quotas apply to work that became due while the database was
+    // closed.
     if (this.#parts.ignoresQuotas !== true) this.limits.start();
     this.seriesWork.start();
     protectPrepared(this.shardParts.shard);
@@ -296,7 +304,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     });
   }
 
-  /** Opens the shard and everything derived from it. On failure the parts are closed. */
+  /** Opens the shard and everything built on it. If that fails, `parts` are closed. */
   static async start(parts: EngineParts): Promise<Engine> {
     try {
       return await startEngine(parts);
@@ -314,7 +322,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
       try {
         return leadership?.during(() => startOn(shard, parts)) ?? startOn(shard, parts);
       } catch (error) {
-        // The replica continues with another leader.
+        // The replica outlives this engine and goes on to follow another leader.
         if (leading !== undefined) await shard.close();
         throw error;
       }
@@ -329,7 +337,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     }
   }
 
-  /** Opens what a node that follows has, to be read. refresh() shows what has come since. */
+  /** Opens a follower's data read-only. Call refresh() to see records replicated since. */
   static follow({ rows, clock: queryClock, ...given }: FollowingParts): Engine {
     const clock = new StillClock(queryClock);
     const log = new FollowedLog(rows);
@@ -345,8 +353,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   /**
-   * On a node that follows: shows the newest state that it has. Keys and users cost little; events
-   * and time series are read again as a whole, so that is done only when they are needed.
+   * Advances a follower's view to its newest replicated state. This is cheap for keys and users.
+   * The state of events and time series is rebuilt completely, so ask for "all" only when needed.
    */
   refresh(what: RefreshedPart = "all"): void {
     for (const shard of [this.#keysShard, what === "all" ? this.#shard : undefined]) {
@@ -354,12 +362,14 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     }
   }
 
-  /** It was opened by follow(). */
+  /** True if this engine is a read-only follower opened by follow(). */
   get follows(): boolean {
     return this.#shard instanceof FollowingShard;
   }
 
-  /** Takes over the limits of queries and series, and the defaults of topics and subscriptions. */
+  /**
+   * Applies the settings that can change at run time: limits, and topic and subscription defaults.
+   */
   changeSettings(settings: EngineSettings): void {
     this.commandItemsMax = settings.commandItemsMax;
     this.#queryMemory.limitTo(settings.queryMemoryBytes);
@@ -376,22 +386,24 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return this.shards?.topics.events ?? this.#events;
   }
 
-  /** The same events, as bytes. */
+  /** The events service, under the name that protocols use for its protobuf interface. */
   get encoded(): ScopedEvents {
     return this.events;
   }
 
-  /** Keys, ordered maps, namespaces, and what workflows are built on. */
+  /** The engine itself, as the provider of keys, ordered maps, namespaces and workflow storage. */
   get data(): Engine {
     return this;
   }
 
-  /** The tree of namespaces, limited to a user's rights: see NamespacesService.apiFor(). */
+  /**
+   * Returns the namespaces API restricted to a user's permissions. See NamespacesService.apiFor().
+   */
   namespacesFor(...args: Parameters<NamespacesService["apiFor"]>): NamespacesApi {
     return this.#namespaces.apiFor(...args);
   }
 
-  /** A conversation of its own: what it sees, its transaction, its namespace. */
+  /** Opens a client session, which has its own read view, transaction and current namespace. */
   openSession(): Session {
     const { clock, metrics } = this.#parts;
     return new Session({
@@ -405,7 +417,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     });
   }
 
-  /** The same with the operations of the library. */
+  /** Opens a session that is driven through the library's operations. */
   converse(): Conversation {
     const shard = this.#keysShard;
     const namespaces = this.#namespaces;
@@ -428,7 +440,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return this.#namespaces.api;
   }
 
-  /** Full names of all namespaces, read as they are asked for. */
+  /** Lazily yields the full names of all namespaces. */
   namespaceNames(): Iterable<string> {
     return this.#namespaces.names();
   }
@@ -443,17 +455,17 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     };
   }
 
-  /** A bucket of documents. It need not be there yet. */
+  /** Returns a handle to a bucket of documents, which need not exist yet. */
   bucket<T extends object = AnyDocument>(name: string): BucketApi<T> {
     return this.#buckets.bucket<T>(globalNamespace.name, name);
   }
 
-  /** The documents of a namespace for one client of the library over the network. */
+  /** Returns access to a namespace's documents for one remote library client. */
   documentsIn(namespace: string): DocumentSource {
     return this.#buckets.sourceIn(namespace);
   }
 
-  /** The events of a namespace, also as bytes. */
+  /** Returns the events service of a namespace. */
   eventsOf(name: string): ScopedEvents {
     if (name === globalNamespace.name) return this.events;
     return this.events.inNamespace(() => this.#namespaces.find(this.#keysShard.tip, name).id);
@@ -474,7 +486,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return this.shards?.zmapOf(name) ?? namespaceZMap(own);
   }
 
-  /** The operations on events in a running operation. */
+  /** Returns the event operations bound to a running transaction. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope {
     return eventsScope(this.#model, tx, namespaceId);
   }
@@ -484,12 +496,14 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     checkEvent(this.#model, event, this.#parts.clock.now());
   }
 
-  /** Whether an event with this id would be a duplicate now. */
+  /** Returns true if publishing this id now would be a duplicate. */
   isKnownEvent(topic: string, id: string, namespaceId: number): boolean {
     return this.#model.changes.isKnown(topicRef(namespaceId, topic), Buffer.from(id));
   }
 
-  /** Whether the delivery is in progress on this shard, so that eventsIn() can settle it. */
+  /**
+   * Returns true if the delivery is in progress on this shard, so that eventsIn() can settle it.
+   */
   isOpenDelivery(deliveryId: string): boolean {
     const delivery = this.#model.dispatcher.open.find(deliveryId);
     if (delivery?.isOut !== true || delivery.isSettling) return false;
@@ -497,31 +511,31 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return topic.isWhole && this.shards?.topics.isAway(topic.ref) !== true;
   }
 
-  /** A database of time series. It need not be there yet. */
+  /** Returns a handle to a time-series database, which need not exist yet. */
   series(database: string): SeriesApi {
     this.#transactor.checkOutside();
     const { seriesWrites: writes, queries, seriesWork } = this;
     return seriesApi(localSeries({ writes, queries, streams: seriesWork.streams }), database);
   }
 
-  /** Writes what the next start would have to read or do, so that it is short. */
+  /** Writes the deduplication index and flushes the memtable, so that the next start is fast. */
   async prepareStart(): Promise<void> {
     const { reads, dedup } = this.#model;
     await reads.run((_, pause) => dedup.writeAdded(pause));
     await this.#shard.flush();
   }
 
-  /** The rows as of the newest durable record, to be read in this turn. */
+  /** The rows as of the newest durable record. The view is valid only during the current tick. */
   get durableRows(): { readonly index: number; readonly view: Shard["durable"] } {
     return { index: this.#shard.durableIndex, view: this.#shard.durable };
   }
 
-  /** Writes the rows that are in memory to the base tree. */
+  /** Flushes the memtable to the base tree. */
   flush(): Promise<void> {
     return this.#shard.flush();
   }
 
-  /** Why nothing can be written now, or nothing but what frees space, if so. */
+  /** Returns the reason writes are being rejected, or undefined if the database is writable. */
   notWritable(): string | undefined {
     if (!this.#shard.isCurrent) return "Another node may be the leader";
     return this.#shard.cause?.message;
@@ -538,7 +552,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return this.#transactions.run(operation, options);
   };
 
-  /** What sharding/ needs to make this database one shard of several. */
+  /** The internals that sharding/ needs to run this engine as one of several shards. */
   get shardParts() {
     const { random, warn, log, metrics, clock, queryClock = clock } = this.#parts;
     const own = { zmapWatches: this.#zmapWatches, openSession: () => this.openSession() };
@@ -585,11 +599,11 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   async #close(timeoutMs: number): Promise<void> {
-    // Handlers and transactions in progress may use every kind of data.
+    // Running handlers and transactions may use any service, so they must finish first.
     const busy = [this.#events.stopWorkers(timeoutMs), this.#transactions.finished(timeoutMs)];
     if (busy.some((each) => each !== undefined)) await Promise.all(busy);
     if (this.closeListeners !== undefined) await this.closeListeners();
-    // At once: what is left to do may take long, and a read must not depend on that.
+    // These close first, so that reads fail promptly even if the remaining steps are slow.
     this.shards?.close();
     this.seriesModels.spread.close();
     this.#buckets.close();

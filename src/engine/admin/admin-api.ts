@@ -1,21 +1,21 @@
 /**
- * Status for operators of what is under the models: the log, the disk, the timing wheel.
+ * The operator's view of the layers below the data models: the log, the disk and the timing wheel.
  */
 
-/** The log of the node and the disk it is on. */
+/** The status of the node's log and of the disk that holds it. */
 export interface LogStatus {
-  /** Names of the segment files, oldest first; of the stream, of a replicated log. */
+  /** The names of the segment files, oldest first. A replicated log reports its stream's name. */
   readonly segmentFiles: readonly string[];
-  /** Index of the oldest and of the newest record; 0 when the log is empty. */
+  /** The indexes of the oldest and newest records, or 0 if the log is empty. */
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** Entries of the sparse indexes in memory. */
+  /** The number of entries in the log's in-memory sparse indexes. */
   readonly indexEntries: number;
-  /** When the oldest and the newest record were written, Unix ms; 0 when the log is empty. */
+  /** The write times of the oldest and newest records in Unix ms, or 0 if the log is empty. */
   readonly oldestAt: number;
   readonly newestAt: number;
   readonly bytes: number;
-  /** Free bytes of the file system; 0 when there is none. */
+  /** The free space on the file system in bytes, or 0 for an in-memory database. */
   readonly freeBytes: number;
 }
 
@@ -26,14 +26,17 @@ export interface CompactResult {
 
 export interface AdminApi {
   readonly nodeId: string;
-  /** The timing wheel: how often it turns and how many slots it has. */
+  /** The tick interval and the number of slots of the timing wheel. */
   readonly wheel: { readonly tickMs: number; readonly slots: number };
   logStatus(): Promise<LogStatus>;
-  /** Number of segment files, for callers who may not see more; absent: see logStatus(). */
+  /**
+   * Returns the number of segment files, for callers that lack permission for logStatus(). If this
+   * method is absent, use logStatus().
+   */
   segmentCount?(): Promise<number>;
   /**
-   * Writes what is only in memory and log to the base tree, so that every log segment but the last
-   * can go. It also happens automatically, when enough has come together.
+   * Flushes the memtable to the base tree, so that every log segment except the last can be
+   * deleted. This also happens automatically once enough data has accumulated.
    */
   compact(): Promise<CompactResult>;
 }

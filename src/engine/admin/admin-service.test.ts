@@ -4,7 +4,7 @@ import { open } from "../open/open.ts";
 
 const event = { topic: "t", id: "a", at: 1, payload: "x" };
 
-test("AdminService.logStatus tells where the log begins and ends", async () => {
+test("AdminService.logStatus reports the first and last records of the log", async () => {
   const database = await open(":memory:", { settings: { nodeId: "me", tickMs: 2, wheelSize: 64 } });
   const { admin, clock } = database;
   assert.deepEqual([admin.nodeId, admin.wheel], ["me", { tickMs: 2, slots: 64 }]);
@@ -22,7 +22,7 @@ test("AdminService.logStatus tells where the log begins and ends", async () => {
   await database.close();
 });
 
-test("AdminService.compact leaves nothing that recovery must read", async () => {
+test("AdminService.compact leaves no records for recovery to replay", async () => {
   const database = await open(":memory:");
   await database.events.publish(event);
   const before = await database.admin.logStatus();

@@ -1,7 +1,4 @@
-/**
- * Implements the status calls for operators with the log, the shard and the disk of an open
- * database.
- */
+/** Implements AdminApi on top of the log, the shard and the disk of an open database. */
 import type { Log } from "../../log/log.ts";
 import { FollowingShard } from "../../shard/following-shard.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -14,9 +11,9 @@ export interface AdminParts {
   readonly log: Log;
   readonly shard: Shard;
   readonly settings: Pick<EngineSettings, "nodeId" | "tickMs" | "wheelSize">;
-  /** Writes everything to the base tree and trims the log after it. */
+  /** Flushes the memtable to the base tree, then trims the log. */
   flush(): Promise<void>;
-  /** Free bytes where the database is. */
+  /** Returns the free space on the database's file system. */
   freeBytes(): Promise<number>;
 }
 
@@ -42,7 +39,10 @@ export class AdminService implements AdminApi {
     return databaseId(shard.tip);
   }
 
-  /** Resolves with false if `goesOn` said no before the end. Rejects with CORRUPTION. */
+  /**
+   * Reads every row to verify its checksum, and rejects with CORRUPTION on a mismatch. Resolves to
+   * false if `shouldContinue` stopped the scan early.
+   */
   readAllRows(goesOn: () => boolean): Promise<boolean> {
     const { shard } = this.#parts;
     return readAllRows(() => {

@@ -19,7 +19,7 @@ for (const damaged of ["a key", "points"]) {
     const points = Array.from({ length: 20_000 }, (_, n) => `m v=${Math.sin(n)} ${n}`);
     await db.series("d").write(points.join("\n"));
     await db.admin.compact();
-    // Pages of runs that were read would be in a cache.
+    // Pages of run files that have already been read would come from a cache.
     if (damaged === "a key") {
       let slices = 0;
       assert.equal(await db.admin.readAllRows(() => ++slices < 3), false);

@@ -1,11 +1,15 @@
-/** Finds damage in rows that nobody asks for: each read verifies their checksums. */
+/**
+ * Detects corruption in rarely used rows by scanning the whole store. Every read verifies
+ * checksums.
+ */
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { Slices, turn } from "../../store/runs/slices.ts";
 
 /**
- * Reads in slices, each from what `view` then returns, so that no old state is held. Resolves with
- * false if that is undefined before the end. Rejects with CORRUPTION.
+ * Reads all rows in time slices. Each slice calls `view` again, so that no old snapshot stays
+ * pinned. Resolves to false if `view` returns undefined before the scan ends. Rejects with
+ * CORRUPTION if a row is damaged.
  */
 export async function readAllRows(view: () => ReadView | undefined): Promise<boolean> {
   for (let from: Key | undefined = ""; from !== undefined; await turn()) {
@@ -16,7 +20,7 @@ export async function readAllRows(view: () => ReadView | undefined): Promise<boo
   return true;
 }
 
-/** Returns the key to go on with. */
+/** Reads rows for one time slice. Returns the key to resume from, or undefined at the end. */
 export function readSlice(rows: ReadView, from: Key): Key | undefined {
   const slices = new Slices();
   for (const [key, value] of rows.range(from, undefined)) {

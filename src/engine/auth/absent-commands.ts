@@ -1,11 +1,11 @@
 /**
- * Commands and categories of Redis that CronosDB does not have. Rules may name them, because rules
- * written for Redis do, but they neither allow nor deny anything here. A command that CronosDB gets
- * moves from this list to `laterCommands`, and stored rules then apply to it: a test compares the
- * list with the commands.
+ * Lists the Redis commands and categories that CronosDB does not implement. ACL rules may name
+ * them, so that rules written for Redis are accepted, but such rules have no effect. When a command
+ * is implemented, it moves to `laterCommands` and stored rules start to apply to it. A test
+ * compares this list with the command table.
  */
 
-/** In small letters, second words as `command|word`. */
+/** The unimplemented commands, in lower case. Subcommands are written as `command|subcommand`. */
 export const absentCommands: ReadonlySet<string> = new Set(
   `
   bgrewriteaof
@@ -27,7 +27,7 @@ export const absentCommands: ReadonlySet<string> = new Set(
     .split(/\s+/),
 );
 
-/** Commands and @categories that were absent in a released version. */
+/** Commands and @categories that exist now but were missing from an earlier release. */
 const laterCommands: ReadonlySet<string> = new Set(
   `
   @hyperloglog pfadd pfcount pfmerge sort sort_ro swapdb
@@ -53,21 +53,23 @@ const laterCommands: ReadonlySet<string> = new Set(
     .split(/\s+/),
 );
 
-/** Without the @. None of the commands is in them. */
+/** Redis categories, without the "@", that contain no implemented command. */
 export const absentCategories: ReadonlySet<string> = new Set(["geo"]);
 
-/** Whether a rule is about nothing that there is: "-debug", "+@geo". */
+/**
+ * Returns true if the rule names an unimplemented command or category, such as "-debug" or "+@geo".
+ */
 export function isAbsent(rule: string): boolean {
   const target = rule.slice(1);
   if (target.startsWith("@")) return absentCategories.has(target.slice(1));
-  // Redis has rules for first arguments, too: "+debug|object".
+  // A Redis rule can also name a first argument, as in "+debug|object".
   const [command = ""] = target.split("|");
   return absentCommands.has(target) || absentCommands.has(command);
 }
 
 /**
- * Whether a rule has no effect, or had none in a released version. A user who is denied nothing
- * else was an administrator there, and an upgrade must not end that.
+ * Returns true if the rule has no effect, or had none in an earlier release. A user restricted only
+ * by such rules was an administrator in that release and must remain one after an upgrade.
  */
 export function wasAbsent(rule: string): boolean {
   return isAbsent(rule) || laterCommands.has(rule.slice(1));

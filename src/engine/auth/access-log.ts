@@ -1,11 +1,11 @@
-/** The newest denied requests and wrong passwords, for administrators. Kept in memory only. */
+/** An in-memory log of the most recent denied requests and failed logins, as shown by ACL LOG. */
 import type { WallTimeMs } from "../../base/ids.ts";
 import type { Denial } from "./access-request.ts";
 
 const ENTRIES_DEFAULT = 128;
-/** The most that `lengthMax` may be: each denial searches all entries. */
+/** The upper bound for `lengthMax`. It is needed because each denial searches all entries. */
 export const ENTRIES_LIMIT = 10_000;
-/** Entries that say the same within this time are one. */
+/** Identical entries within this interval are merged into one. */
 const SAME_MS = 60_000;
 
 export interface AccessLogEntry {
@@ -13,23 +13,23 @@ export interface AccessLogEntry {
   readonly context: "toplevel" | "multi" | "lua";
   readonly object: string;
   readonly user: string;
-  /** Its line of CLIENT LIST, or where it came from. */
+  /** The client's line in CLIENT LIST, or its address. */
   readonly client: string;
   readonly at: WallTimeMs;
 }
 
 export class AccessLog {
-  /** Entries that are kept, from the next denial on. */
+  /** The maximum number of entries. A new value takes effect at the next denial. */
   lengthMax = ENTRIES_DEFAULT;
   readonly #listeners: ((entry: AccessLogEntry) => void)[] = [];
   #entries: { readonly entry: AccessLogEntry; readonly count: number }[] = [];
 
-  /** Newest first. */
+  /** The logged entries, newest first. */
   get entries(): readonly { readonly entry: AccessLogEntry; readonly count: number }[] {
     return this.#entries;
   }
 
-  /** Calls `listener` for each entry, also for those that repeat one. */
+  /** Calls `listener` for every added entry, including duplicates that are merged. */
   onEntry(listener: (entry: AccessLogEntry) => void): void {
     this.#listeners.push(listener);
   }

@@ -1,74 +1,85 @@
-/** Requests to engine/auth, and its answers. */
+/** The input and output types of a permission check. */
 import type { KeyRange } from "./key-range.ts";
 import type { KeyUse } from "./key-use.ts";
 
-/** A command as rules know it. */
+/** Describes a command in the terms that ACL rules match against. */
 export interface RequestedCommand {
-  /** In small letters; with a second word it is "config|get". */
+  /** The command name in lower case. A subcommand is written as "config|get". */
   readonly command: string;
-  /** Without the @. */
+  /** The command's ACL categories, without the "@". */
   readonly categories: readonly string[];
-  /** Rules that decide about it, too, as they are written: "+@admin" and not "-@admin". */
+  /**
+   * Additional rules that apply to this command. They match literally: "+@admin" does not match
+   * "-@admin".
+   */
   readonly rules?: readonly string[];
   /**
-   * Categories of other commands that together do the same. Where no rule but one for @all is about
-   * the command, the rules for these decide.
+   * The categories of other commands that together have the same effect. If only an @all rule
+   * matches this command, the rules for these categories decide.
    */
   readonly amountsTo?: readonly (readonly string[])[];
-  /** A rule for the command as a whole says nothing about this second word. */
+  /** If true, a rule for the parent command does not apply to this subcommand. */
   readonly needsOwnRule?: boolean;
 }
 
 /**
- * A request to check. One set of rules must allow all of it: the user's own, or a selector. Text is
- * binary: a character is a byte.
+ * A request whose permissions are to be checked. A single rule set (the user's root rules or one
+ * selector) must allow the whole request. Strings are binary: one character per byte.
  */
 export interface AccessRequest extends RequestedCommand {
-  /** For rules such as "+select|0". Absent: the first key of `uses`. */
+  /** The argument that rules such as "+select|0" match. Defaults to the first key of `uses`. */
   readonly firstArgument?: string | undefined;
-  /** The command that this is a form of, which must be allowed, too. */
+  /** The base command of which this command is a variant. Both must be allowed. */
   readonly formOf?: RequestedCommand;
-  /** Others that it does the work of: rules that deny one of them by name deny it. */
+  /**
+   * Other commands whose work this request performs. A rule that denies one of them by name also
+   * denies the request.
+   */
   readonly includes?: readonly RequestedCommand[];
-  /** It names no topic and changes all. */
+  /** True if the request names no topic but modifies all topics. */
   readonly changesAllTopics?: boolean;
   readonly keys: readonly string[];
   /** Key patterns also apply to topics; only error messages distinguish them. */
   readonly keysAreTopics?: boolean;
-  /** Whether the keys and ranges are read, and whether they are changed. */
+  /** Whether the request reads, and whether it writes, `keys` and `ranges`. */
   readonly reads: boolean;
   readonly writes: boolean;
-  /** More keys, each with what is done with it. */
+  /** Additional keys, each with its own access mode. */
   readonly uses?: readonly KeyUse[];
   readonly ranges?: readonly KeyRange[];
   readonly channels: readonly string[];
-  /** The channels are patterns. */
+  /** True if `channels` contains patterns rather than channel names. */
   readonly arePatterns: boolean;
-  /** Full names of the namespaces that it would concern. */
+  /** The full names of the namespaces that the request accesses. */
   readonly namespaces: readonly string[];
-  /** More of them, which are looked up only when all others are allowed. */
+  /**
+   * The affected descendant namespaces. They are looked up only if all `namespaces` are allowed.
+   */
   readonly below?: Iterable<string>;
-  /** A namespace that is listed: only what is allowed below it is shown. */
+  /** The namespace whose children the request lists. Only permitted children are returned. */
   readonly listed?: string;
-  /** It concerns all namespaces: the name of what does the same to one. */
+  /**
+   * Set if the request affects all namespaces. The value names the equivalent command for a single
+   * namespace, which the error message suggests.
+   */
   readonly inOne?: string;
 }
 
-/** The request for a command that uses no key, channel or namespace. */
+/** Builds the request for a command that uses no key, channel or namespace. */
 export function commandRequest(command: string, categories: readonly string[]): AccessRequest {
   const nothing = { keys: [], channels: [], arePatterns: false, namespaces: [] };
   return { command, categories, reads: false, writes: false, ...nothing };
 }
 
-/** Why something may not be done, and which command, key, channel or namespace is the reason. */
+/** The reason a request was denied: the command, key, channel or namespace that is not allowed. */
 export interface Denial {
   readonly reason: "command" | "key" | "channel" | "namespace";
   readonly object: string;
-  /** What would be allowed. */
+  /** A suggestion for the error message, describing a request that would be allowed. */
   readonly hint?: string;
 }
 
-/** What an error message calls the object of a denial of this request. */
+/** Returns the word that an error message uses for the denied object, such as "key" or "topic". */
 export function deniedKind({ reason }: Denial, request: AccessRequest): Denial["reason"] | "topic" {
   return reason === "key" && request.keysAreTopics === true ? "topic" : reason;
 }

@@ -39,7 +39,7 @@ test("Access.denial: the last rule that names a command decides", () => {
   assert.equal(reason("~* +config|get", { command: "config|set", categories: [] }), "command");
 });
 
-test("Access.denial: what was asked before under the same name changes nothing", () => {
+test("Access.denial: earlier checks with the same command name do not affect the result", () => {
   const access = new Access(stateOf("~* +@all -@admin"));
   const asked = [["read"], ["read", "admin"], ["read"]].map((categories) => {
     return access.denial({ ...get, categories })?.reason;
@@ -47,7 +47,7 @@ test("Access.denial: what was asked before under the same name changes nothing",
   assert.deepEqual(asked, [undefined, "command", undefined]);
 });
 
-test("Access.denial: patterns of keys allow reads, writes or both", () => {
+test("Access.denial: key patterns allow reads, writes or both", () => {
   assert.equal(reason("+@all ~a*", { keys: ["a1", "b"] }), "key");
   assert.equal(reason("+@all %R~a*", {}), "none");
   assert.equal(reason("+@all %R~a*", { reads: false, writes: true }), "key");
@@ -56,20 +56,20 @@ test("Access.denial: patterns of keys allow reads, writes or both", () => {
   assert.equal(reason("+@all %RW~a*", { reads: true, writes: true }), "none");
 });
 
-test("Access.denial: channels match, patterns of channels must be written alike", () => {
+test("Access.denial: channels match by glob, but channel patterns must match literally", () => {
   assert.equal(reason("+@all ~* &news.*", { channels: ["news.a"] }), "none");
   assert.equal(reason("+@all ~* &news.*", { channels: ["other"] }), "channel");
   assert.equal(reason("+@all ~* &news.*", { channels: ["news.*"], arePatterns: true }), "none");
   assert.equal(reason("+@all ~* &news.*", { channels: ["news.a*"], arePatterns: true }), "channel");
 });
 
-test("Access.denial: a user works in the namespaces of the ns: rules", () => {
+test("Access.denial: a user is limited to the namespaces of the ns: rules", () => {
   assert.equal(reason("+@all ~*", { namespaces: ["tenants.a"] }), "namespace");
   assert.equal(reason("+@all ~* ns:tenants.*", { namespaces: ["tenants.a"] }), "none");
   assert.equal(reason("+@all ~* resetnamespaces", {}), "namespace");
 });
 
-test("Access is unrestricted only with everything", () => {
+test("Access is unrestricted only if every permission is granted", () => {
   const all = "+@all ~* &* ns:*";
   assert.equal(new Access(stateOf(all)).isUnrestricted, true);
   for (const less of ["-get", "resetkeys", "resetchannels", "resetnamespaces"]) {
@@ -86,7 +86,7 @@ test("Access is unrestricted only with everything", () => {
   assert.equal(stored("+get +@read"), false);
 });
 
-test("Access.denial: one set of rules must allow all of a request", () => {
+test("Access.denial: a single rule set must allow the whole request", () => {
   const cases: readonly (readonly [string, Partial<AccessRequest>, string | undefined])[] = [
     ["(+get ~a)", {}, undefined],
     ["+@all -get ~* (+get ~a)", {}, undefined],
@@ -116,13 +116,13 @@ test("Access.denial: the set that allows BEGIN EXCLUSIVE must allow BEGIN", () =
   assert.equal(isAllowed(["+begin", "+@dangerous"]), true);
 });
 
-test("Access.readableAround: patterns count only beside the command", () => {
+test("Access.readableAround: patterns apply only in rule sets that allow the command", () => {
   const around = (rules: string) => new Access(stateOf(rules)).readableAround("ab");
   assert.deepEqual(around("+@read ~ab (+get ~*)"), { begin: "ab", end: "ab\0" });
   assert.deepEqual(around("~* (+@read ~ab*) (+@read ~a*)"), { begin: "a", end: "b" });
 });
 
-test("Access: a selector that allows everything counts, within the user's namespaces", () => {
+test("Access: a selector that allows everything applies within the user's namespaces", () => {
   assert.equal(new Access(stateOf("ns:* (+@all ~* &*)")).isUnrestricted, true);
   for (const rules of ["(+@all ~* &*)", "ns:* +@all ~* (&*)"]) {
     const { isUnrestricted, isAdministrator } = new Access(stateOf(rules));

@@ -1,5 +1,5 @@
 /**
- * What one user may do: an immutable value made of rules in the syntax of Redis' ACL.
+ * The permissions of one user: an immutable value built from rules in Redis ACL syntax.
  *
  *   on off · nopass resetpass >password <password #sha256 !sha256
  *   +command -command +command|sub -command|sub +command|first-argument +@category -@category
@@ -7,15 +7,16 @@
  *   ~pattern %R~pattern %W~pattern %RW~pattern allkeys resetkeys
  *   &pattern allchannels resetchannels
  *   (rule …) clearselectors                      a selector: more commands, keys and channels
- *   ns:pattern allnamespaces resetnamespaces     our own: namespaces by their full name
- *   home:name resethome                          our own: the namespace of requests that name none
- *   role:name@database resetroles                our own: a built-in role of MongoDB (roles.ts)
+ *   ns:pattern allnamespaces resetnamespaces     extension: namespaces by their full name
+ *   home:name resethome                          extension: the user's default namespace
+ *   role:name@database resetroles                extension: a built-in MongoDB role (roles.ts)
  *   reset
  *
- * A request is allowed if one set of rules (rule-set.ts) allows all of it: the user's own, or a
- * selector. Namespaces belong to the user, so no selector reaches beyond them. A role has its own
- * namespaces, and adds to what the rules allow. All text is binary (a character is a byte). A new
- * user is off and may do nothing, in the namespace "global" alone.
+ * A request is allowed if a single rule set (rule-set.ts) allows all of it: either the user's root
+ * rules or one selector. Namespace rules apply to the whole user, so a selector cannot widen them.
+ * A role has its own namespaces and grants permissions in addition to the rules. All strings are
+ * binary (one character per byte). A new user is disabled, may run no commands, and is limited to
+ * the namespace "global".
  */
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
@@ -32,36 +33,39 @@ import { RuleSet } from "./rule-set.ts";
 import type { Obstacle, Rules } from "./rule-set.ts";
 import type { StoredKeys } from "./scram-keys.ts";
 
-/** What may be done with the series of a database. */
+/** A privilege on one time-series database. */
 export type SeriesPrivilege = "READ" | "WRITE" | "ALL PRIVILEGES";
 
-/** Rights on time series: they come from GRANT, not from rules of the ACL. */
+/** A user's permissions on time series. They are set by GRANT, not by ACL rules. */
 export interface SeriesRights {
-  /** Everything, in all databases. */
+  /** True if the user has all privileges on all databases. */
   readonly isAdmin: boolean;
-  /** By the id of the database, as decimal text; "NO PRIVILEGES" is what a REVOKE leaves. */
+  /** Privileges keyed by database id in decimal. REVOKE leaves the value "NO PRIVILEGES". */
   readonly databases: Readonly<Record<string, SeriesPrivilege | "NO PRIVILEGES">>;
 }
 
-/** Everything that is stored of a user. */
+/** The stored state of a user. */
 export interface AccessState extends Rules {
   readonly isOn: boolean;
-  /** Any password will do. */
+  /** If true, any password is accepted. */
   readonly noPassword: boolean;
-  /** As stored-password.ts has them; while rules are applied, new ones as their SHA-256. */
+  /**
+   * Password hashes in the format of stored-password.ts. While rules are being applied, a new
+   * password is represented by its SHA-256.
+   */
   readonly passwords: readonly string[];
-  /** Keys for the login of MongoDB's clients: see scram-keys.ts. Absent: there are none. */
+  /** The SCRAM keys that authenticate MongoDB clients, if any (see scram-keys.ts). */
   readonly scram?: StoredKeys;
-  /** Absent: there are none. */
+  /** Additional rule sets. The field is omitted if the user has no selectors. */
   readonly selectors?: readonly Rules[];
-  /** Absent: there are none. */
+  /** The user's MongoDB roles. The field is omitted if the user has no roles. */
   readonly roles?: readonly Role[];
   readonly namespaces: readonly string[];
-  /** The namespace of requests that name none; absent: "global". */
+  /** The namespace for requests that do not specify one. Defaults to "global". */
   readonly home?: string;
-  /** Of the default user: the last server had a password for it in its settings. */
+  /** Set on the default user if the server that ran last had a password configured for it. */
   readonly hadPassword?: boolean;
-  /** Absent: no rights on time series, unless everything is allowed. */
+  /** Permissions on time series. If omitted, only an unrestricted user can access time series. */
   readonly series?: SeriesRights;
 }
 
@@ -75,7 +79,7 @@ export const newUser: AccessState = Object.freeze({
   namespaces: [globalNamespace.name],
 });
 
-/** The default user before any change: everything, without a password. */
+/** The initial state of the default user: all permissions and no password. */
 export const everything: AccessState = Object.freeze({
   isOn: true,
   noPassword: true,
@@ -91,12 +95,15 @@ const getKey: RequestedCommand = { command: "zgetkey", categories: ["read", "zma
 
 export class Access {
   readonly state: AccessState;
-  /** Nothing has to be checked. */
+  /** True if every request is allowed, so that permission checks can be skipped. */
   readonly isUnrestricted: boolean;
-  /** Unrestricted, but for rules that had no effect in earlier versions: see wasAbsent(). */
+  /**
+   * True if the user is restricted at most by rules that had no effect in earlier releases. See
+   * wasAbsent().
+   */
   readonly isAdministrator: boolean;
   readonly roles: RoleRights;
-  /** The user's own rules, then its selectors. */
+  /** The user's root rules, followed by the selectors. */
   readonly #sets: readonly RuleSet[];
 
   constructor(state: AccessState) {
@@ -109,8 +116,9 @@ export class Access {
   }
 
   /**
-   * What is in the way of the request; undefined: it may be done. As in Redis, that is the command
-   * only if no set allows it, and otherwise what stopped the set that came furthest.
+   * Returns the reason the request is denied, or undefined if it is allowed. As in Redis, the
+   * command is the reason only if no rule set allows it. Otherwise the reason comes from the rule
+   * set that passed the most checks.
    */
   denial(request: AccessRequest): Denial | undefined {
     if (this.isUnrestricted || this.roles.allows(request)) return undefined;
@@ -130,34 +138,43 @@ export class Access {
     return furthest?.denial;
   }
 
-  /** Whether some set allows a channel, or a pattern of channels. */
+  /** Returns true if any rule set allows the channel or channel pattern. */
   mayHear(channel: string, isPattern: boolean): boolean {
     return this.#sets.some((set) => set.mayHear(channel, isPattern));
   }
 
-  /** Whether some set allows to use a key so: enough to be told its name, not its content. */
+  /**
+   * Returns true if any rule set allows this access to the key. That is enough to reveal the key's
+   * name, but not its value.
+   */
   mayUse(use: KeyUse): boolean {
     return this.#sets.some((set) => set.mayUse(use));
   }
 
-  /** Whether the answer to a command may show a key that the request has not named. */
+  /** Returns true if the reply to `command` may include a key that the request did not name. */
   mayShow(key: Key, command: RequestedCommand): boolean {
     return this.#setsFor(command).some((set) => set.mayUse({ key, reads: true, writes: false }));
   }
 
-  /** The same for a command that need not be allowed. */
+  /** Like mayShow(), but also checks that the user may run `command`. */
   mayShowBy(key: Key, command: RequestedCommand): boolean {
     const use = { key, reads: true, writes: false };
     return this.#sets.some((set) => set.mayRun(command) && set.mayUse(use));
   }
 
-  /** Whether a namespace may be worked in, by its full name. Its databases count as itself. */
+  /**
+   * Returns true if the user may access the namespace with this full name. The numbered databases
+   * of a namespace share its permissions.
+   */
   mayEnter(namespace: string): boolean {
     const base = basePath(namespace);
     return this.state.namespaces.some((pattern) => globMatches(pattern, base));
   }
 
-  /** The keys beside one that the command may read as it is: with one pattern, or the key alone. */
+  /**
+   * Returns the widest range around `key` that a single pattern lets `command` read. If there is no
+   * such pattern, the range contains only `key`.
+   */
   readableAround(key: Key, command: RequestedCommand = getKey): KeyRange {
     if (this.isUnrestricted) return {};
     const alone = { begin: key, end: `${key}\0` };
@@ -167,9 +184,10 @@ export class Access {
     return around.toSorted((a, b) => a.begin.length - b.begin.length)[0] ?? alone;
   }
 
-  /** The sets whose keys count for a command that is running. */
+  /** Returns the rule sets whose key patterns apply to a command that is already authorized. */
   #setsFor(command: RequestedCommand): readonly RuleSet[] {
-    // Without own namespaces, a role has allowed the command, and roles have all keys.
+    // If the user has no namespace rules, a role must have allowed the command. Roles cover all
+    // keys.
     if (this.state.namespaces.length === 0 && this.state.roles) return this.roles.setsFor(command);
     return this.#sets.length === 1 ? this.#sets : this.#sets.filter((set) => set.mayRun(command));
   }
@@ -187,12 +205,12 @@ export class Access {
   }
 }
 
-/** The user's own rules, then its selectors. */
+/** Returns the user's root rules, followed by the selectors. */
 export function ruleSetsOf(state: AccessState): readonly Rules[] {
   return [state, ...(state.selectors ?? [])];
 }
 
-/** The user with these roles instead of the stored ones. */
+/** Returns a copy of the user's state with its roles replaced by `all`, without duplicates. */
 export function withRoles({ roles: _, ...state }: AccessState, all: readonly Role[]): AccessState {
   const roles = all.filter((role, at) => all.findIndex((each) => isSameRole(each, role)) === at);
   return roles.length === 0 ? state : { ...state, roles };

@@ -1,8 +1,8 @@
-/** The rights of administrators, for what is no command of RESP or comes another way. */
+/** The permission check for administrative operations that do not arrive as RESP commands. */
 import type { AccessRequest } from "./access-request.ts";
 import { commandRequest } from "./access-request.ts";
 
-/** What a command about the whole server needs, such as "config|set". */
+/** Builds the access request for a server-wide command such as "config|set". */
 export function adminRequest(command: string): AccessRequest {
   return commandRequest(command, ["admin", "slow", "dangerous"]);
 }

@@ -1,10 +1,12 @@
-/** Permission rules match bytes, so names are "binary" text in them: one character per byte. */
+/**
+ * ACL rules match bytes, so names are converted to binary strings: one character per UTF-8 byte.
+ */
 
 export function binary(text: string): string {
   return Buffer.from(text, "utf8").toString("latin1");
 }
 
-/** The inverse of binary(), for messages. */
+/** Decodes a binary string for use in a message. This is the inverse of binary(). */
 export function shownName(name: string): string {
   return Buffer.from(name, "latin1").toString("utf8");
 }

@@ -7,7 +7,7 @@ import { ChangeLog, CHANGES_MAX, REPEATS_MAX } from "./change-log.ts";
 const all = (log: ChangeLog) => log.list(() => true, { limit: Infinity });
 const entry = { operation: "paused the topic" };
 
-test("the newest changes are kept, in memory as in the rows", async () => {
+test("the newest entries are kept, both in memory and in storage", async () => {
   const { shard, clock } = await openTestShard({ memtableBytesMax: 64 * 1024 * 1024 });
   const log = new ChangeLog(shard, clock);
   assert.deepEqual(await all(log), []);
@@ -18,7 +18,7 @@ test("the newest changes are kept, in memory as in the rows", async () => {
   assert.equal(JSON.stringify(await all(new ChangeLog(shard, clock))), JSON.stringify(kept));
 });
 
-test("a program that repeats an operation does not push out the rest", async () => {
+test("a program that repeats an operation does not evict the other entries", async () => {
   const { shard, clock } = await openTestShard();
   const log = new ChangeLog(shard, clock);
   for (let count = 0; count < 2 * REPEATS_MAX; count++) await log.note({ name: "app" }, entry);
@@ -29,7 +29,7 @@ test("a program that repeats an operation does not push out the rest", async () 
   assert.equal((await all(log)).length, REPEATS_MAX + 3);
 });
 
-test("a note that cannot be written fails nothing, and is not listed", async () => {
+test("an entry that cannot be written causes no error and is not listed", async () => {
   const { shard, clock, log: disk } = await openTestShard();
   const log = new ChangeLog(shard, clock);
   assert.deepEqual(await all(log), []);

@@ -1,11 +1,12 @@
 /**
- * Who has changed what: the newest changes that operators have made, over any protocol.
+ * The audit log, which records the most recent changes that operators made over any protocol.
  *
  *   row key               value
  *   "O" 2, number u48     JSON of Change
  *
- * A change is noted when it has been made, in an operation of its own. Programs use some of the
- * same operations all the time, so repetitions are limited: they would push out the rest.
+ * An entry is written after the change, in a separate transaction. Applications call some of the
+ * audited operations constantly, so repeats are rate-limited to keep them from evicting other
+ * entries.
  */
 import { keyAfterPrefix, keyU48, readKeyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -16,35 +17,38 @@ import type { Transaction } from "../../shard/transaction.ts";
 
 const prefix: Key = "O\x02";
 export const CHANGES_MAX = 10_000;
-/** Old ones go in steps of so many. */
+/** Old entries are deleted in batches of this size. */
 const TRIM_STEP = 100;
-/** Of one operation of one user, unless they come from the console. */
+/**
+ * The maximum number of entries per user and operation within REPEATS_MS. Changes made in the
+ * console are exempt.
+ */
 export const REPEATS_MAX = 20;
 const REPEATS_MS = 60_000;
 const TEXT_CHARACTERS_MAX = 500;
 const IDS_MAX = 10;
 
 export interface AuditEntry {
-  /** A few plain words: "paused the group". */
+  /** A short description, such as "paused the group". */
   readonly operation: string;
-  /** Absent: it is about the server. */
+  /** The affected namespace. It is omitted for server-wide changes. */
   readonly namespace?: string | undefined;
   readonly topic?: string | undefined;
   readonly group?: string | undefined;
-  /** Of events. */
+  /** The ids of the affected events. */
   readonly ids?: readonly string[] | undefined;
   readonly detail?: string | undefined;
 }
 
 export interface Actor {
-  /** Binary. */
+  /** The user name as a binary string. */
   readonly name: string;
-  /** A person at the console, not a program. */
+  /** True if the change was made by a person in the web console rather than by a program. */
   readonly isAtConsole?: boolean;
 }
 
 export interface Change extends AuditEntry {
-  /** Larger for each new one. */
+  /** A sequence number that increases with each entry. */
   readonly number: number;
   readonly time: number;
   readonly user: string;
@@ -53,7 +57,7 @@ export interface Change extends AuditEntry {
 export class ChangeLog {
   readonly #shard: Shard;
   readonly #clock: Pick<Clock, "now">;
-  /** Those of the tip, oldest first, once they were asked for. */
+  /** A cache of all entries, including those not yet durable, oldest first. list() fills it. */
   #known: Change[] | undefined;
   readonly #repeats = new Map<string, number>();
   #repeatsSince = 0;
@@ -64,18 +68,24 @@ export class ChangeLog {
     shard.attach({ rebuild: () => void (this.#known = undefined) });
   }
 
-  /** Resolves when it is durable. Never rejects: the change itself has been made. */
+  /**
+   * Records an entry and resolves when it is durable. Never rejects, because the audited change has
+   * already been made.
+   */
   async note(actor: Actor, entry: AuditEntry): Promise<void> {
     if (actor.isAtConsole !== true && this.#isRepeated(`${actor.name} ${entry.operation}`)) return;
     const user = Buffer.from(actor.name, "latin1").toString("utf8");
     const ids = entry.ids?.slice(0, IDS_MAX).map(cut);
     const noted = { ...entry, ids, detail: entry.detail && cut(entry.detail), user };
-    // It may be called from a hook of the shard.
+    // The write is deferred because the caller may be running inside a shard hook.
     const written = Promise.resolve().then(() => this.#shard.execute((tx) => this.#add(tx, noted)));
     await written.catch(() => undefined);
   }
 
-  /** Those that are wanted, newest first, with numbers below `before`. They are durable. */
+  /**
+   * Returns the durable entries that match `isWanted` and are numbered below `before`, newest
+   * first.
+   */
   async list(
     isWanted: (change: Change) => boolean,
     { limit, before = Infinity }: { readonly limit: number; readonly before?: number | undefined },
@@ -96,7 +106,7 @@ export class ChangeLog {
     const number = last === undefined ? 1 : readKeyU48(last[0], prefix.length) + 1;
     const change = { ...noted, number, time: this.#clock.now() };
     const value = jsonValue(change);
-    // What operators do on a full disk is worth knowing, too.
+    // Reserved space is used so that operator actions are audited even on a full disk.
     tx.useReserve(value.length + 64);
     tx.put(prefix + keyU48(number), value);
     const oldest = number % TRIM_STEP === 0 ? number - CHANGES_MAX + TRIM_STEP : 0;

@@ -1,6 +1,6 @@
 /**
- * Names that a user's patterns allow. Whether a user may do something with *some* key, topic or
- * channel is found out by asking the rules about these.
+ * Generates sample names that match a user's patterns. Checking these names against the rules shows
+ * whether the user may run an operation on at least one key, topic or channel.
  */
 import { globMatches } from "../../base/glob.ts";
 import { ruleSetsOf } from "./access.ts";
@@ -8,7 +8,10 @@ import type { Access } from "./access.ts";
 
 const EXAMPLES_MAX = 64;
 
-/** Binary. Of each set of rules one for each way to use keys, and one for channels; never none. */
+/**
+ * Returns binary strings: for each rule set, one name per key access mode and one channel name. The
+ * result is never empty.
+ */
 export function exampleNames({ state }: Access): readonly string[] {
   const patterns = ruleSetsOf(state).flatMap(({ keys, channels }) => [
     keys.find(({ read, write }) => read && write)?.pattern,
@@ -20,10 +23,10 @@ export function exampleNames({ state }: Access): readonly string[] {
   return [...new Set([...names, "x"])].slice(0, EXAMPLES_MAX);
 }
 
-/** All bytes, from "x" on. */
+/** All 256 byte values, starting at "x" so that the generated names are readable. */
 const characters = Array.from({ length: 256 }, (_, at) => String.fromCharCode((at + 120) % 256));
 
-/** A text that matches the pattern, if any does. */
+/** Returns a string that matches the glob pattern, if such a string exists. */
 export function exampleOf(pattern: string): string {
   return pattern.replaceAll(/\\[^]|\[(?:\\[^]|[^\]])*\]?|[*?]/g, (part) => {
     return characters.find((character) => globMatches(part, character)) ?? "";

@@ -1,7 +1,6 @@
 /**
- * The rights that BEGIN and BEGIN EXCLUSIVE need. While an exclusive transaction is open, all other
- * writes wait. So the command is in the category @dangerous, and `+begin` or `+@transaction` is not
- * enough.
+ * The permissions that BEGIN and BEGIN EXCLUSIVE require. An exclusive transaction blocks all other
+ * writes, so it is in the category @dangerous, and `+begin` or `+@transaction` is not enough.
  */
 import type { AccessRequest } from "./access-request.ts";
 import { commandRequest } from "./access-request.ts";

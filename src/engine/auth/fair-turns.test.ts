@@ -20,7 +20,7 @@ test("FairTurns alternates between owners", async () => {
   assert.equal(done.at(-1), "c1");
 });
 
-test("FairTurns runs as many tasks at a time as it may", async () => {
+test("FairTurns runs tasks up to its concurrency limit", async () => {
   const turns = new FairTurns(2);
   let running = 0;
   let most = 0;
@@ -35,7 +35,7 @@ test("FairTurns runs as many tasks at a time as it may", async () => {
   assert.deepEqual([running, most], [0, 2]);
 });
 
-test("FairTurns passes on failures, and rejects what would wait behind too many", async () => {
+test("FairTurns propagates failures and rejects a task when the owner's queue is full", async () => {
   const turns = new FairTurns(1);
   await assert.rejects(
     turns.run("a", () => Promise.reject(new Error("broken"))),

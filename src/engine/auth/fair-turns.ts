@@ -1,18 +1,18 @@
 /**
- * Runs a few tasks at a time. An owner with many waiting tasks does not delay others: tasks of
- * different owners alternate.
+ * A task queue with limited concurrency. Owners are served round-robin, so an owner with many
+ * queued tasks does not starve the others.
  */
 import { CronosError } from "../../base/errors.ts";
 import { Fifo } from "../../base/fifo.ts";
 
-/** Tasks of one owner that wait. */
+/** The default limit on queued tasks per owner. */
 const WAITING_MAX = 1000;
 
 type Task = () => Promise<void>;
 
 export class FairTurns {
   readonly #concurrentMax: number;
-  /** In the order of their turns. */
+  /** The queued tasks of each owner. The map's order is the round-robin order. */
   readonly #waiting = new Map<string, Fifo<Task>>();
   #running = 0;
 
@@ -21,8 +21,8 @@ export class FairTurns {
   }
 
   /**
-   * Resolves, or rejects, as the task does. Rejects with OVERLOADED when `waitingMax` tasks of the
-   * owner wait.
+   * Queues the task and returns its result. Rejects with OVERLOADED if the owner already has
+   * `waitingMax` queued tasks.
    */
   run<T>(owner: string, task: () => Promise<T>, waitingMax = WAITING_MAX): Promise<T> {
     const tasks = this.#waiting.get(owner) ?? new Fifo<Task>();
@@ -45,7 +45,7 @@ export class FairTurns {
 
   #next(): Task | undefined {
     for (const [owner, tasks] of this.#waiting) {
-      // Behind the others, if more of its tasks wait.
+      // An owner with more queued tasks moves to the back of the round-robin order.
       this.#waiting.delete(owner);
       const task = tasks.shift();
       if (tasks.size > 0) this.#waiting.set(owner, tasks);

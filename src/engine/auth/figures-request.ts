@@ -1,16 +1,16 @@
-/** The rights to see figures. */
+/** The permissions required to read statistics. */
 import type { AccessRequest } from "./access-request.ts";
 import { commandRequest } from "./access-request.ts";
 import { adminRequest } from "./admin-request.ts";
 import { binary } from "./binary.ts";
 
-/** Those of a namespace, and the nodes of a cluster. */
+/** Builds the access request for a namespace's statistics and the list of cluster nodes. */
 export function figuresRequest(namespace: string): AccessRequest {
   const request = commandRequest("info", ["read", "slow", "observe"]);
   return { ...request, reads: true, namespaces: [binary(namespace)] };
 }
 
-/** Those of the server and its machine, with its settings. */
+/** Builds the access request for the server's settings and for server and host statistics. */
 export function serverRequest(): AccessRequest {
   const request = adminRequest("config|get");
   return { ...request, categories: [...request.categories, "observe"] };

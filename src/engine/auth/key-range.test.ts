@@ -17,13 +17,13 @@ const patterns: readonly (readonly [pattern: string, range: object | undefined])
   ["", undefined],
 ];
 
-test("rangeOfPattern: a pattern of the form prefix* is a range, others are none", () => {
+test("rangeOfPattern: only a pattern of the form prefix* is a range", () => {
   for (const [pattern, range] of patterns) {
     assert.deepEqual(rangeOfPattern(pattern), range, pattern);
   }
 });
 
-test("covers: all of the inner range is in the outer one", () => {
+test("covers: the outer range must contain the whole inner range", () => {
   const outer = { begin: "b", end: "c" };
   const rows = [
     [{ begin: "b", end: "c" }, true],
@@ -40,7 +40,7 @@ test("covers: all of the inner range is in the outer one", () => {
   }
 });
 
-test("rangeHint and shownRange say what may be asked for, and what was", () => {
+test("rangeHint and shownRange describe the allowed and the requested range", () => {
   const allowed = ["b*", "team:*", "x*", "\xff*"].flatMap((each) => rangeOfPattern(each) ?? []);
   assert.equal(rangeHint([]), "a range needs a pattern of the form prefix*");
   assert.equal(

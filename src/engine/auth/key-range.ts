@@ -1,25 +1,25 @@
 /**
- * Whether rules allow a range of keys. Patterns match single keys, so a range is allowed only when
- * one pattern of the form prefix* covers all of it.
+ * Permission checks for key ranges. Patterns match single keys, so a range is allowed only if one
+ * pattern of the form prefix* covers all of it.
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 
-/** begin <= key < end; undefined: from the first, to the last. */
+/** The keys with begin <= key < end. An undefined bound leaves that side open. */
 export interface KeyRange {
   readonly begin?: Key | undefined;
   readonly end?: Key | undefined;
 }
 
-/** All keys that begin with `begin`. */
+/** The range of all keys that have the prefix `begin`. */
 export interface PrefixRange extends KeyRange {
   readonly begin: Key;
 }
 
-/** Ranges that a message names at most. */
+/** The maximum number of ranges listed in an error message. */
 const SHOWN_MAX = 3;
 
-/** The keys that a pattern of the form prefix* allows; undefined: it has another form. */
+/** Returns the key range of a pattern of the form prefix*, or undefined for any other pattern. */
 export function rangeOfPattern(pattern: string): PrefixRange | undefined {
   const [, start] = /^((?:[^*?[\\]|\\[^])*)\*+$/.exec(pattern) ?? [];
   if (start === undefined) return undefined;
@@ -27,13 +27,13 @@ export function rangeOfPattern(pattern: string): PrefixRange | undefined {
   return { begin, end: keyAfterPrefix(begin) };
 }
 
-/** Whether all keys of the inner range are in the outer one. */
+/** Returns true if `outer` contains every key of `inner`. */
 export function covers(outer: KeyRange, inner: KeyRange): boolean {
   if ((inner.begin ?? "") < (outer.begin ?? "")) return false;
   return outer.end === undefined || (inner.end !== undefined && inner.end <= outer.end);
 }
 
-/** A hint for a range that is not allowed: what to request instead. */
+/** Builds the error hint for a denied range, which lists the ranges that are allowed. */
 export function rangeHint(allowed: readonly PrefixRange[]): string {
   if (allowed.length === 0) return "a range needs a pattern of the form prefix*";
   const shown = allowed.slice(0, SHOWN_MAX).map(({ begin, end }) => {
@@ -42,7 +42,7 @@ export function rangeHint(allowed: readonly PrefixRange[]): string {
   return `a range must be within ${shown.join(" or ")}${allowed.length > SHOWN_MAX ? " …" : ""}`;
 }
 
-/** A range as messages and ACL LOG show it. */
+/** Formats a range for error messages and ACL LOG. */
 export function shownRange({ begin, end }: KeyRange): string {
   return `${begin ?? "*"}..${end?.replace(/\0$/, "") ?? "*"}`;
 }

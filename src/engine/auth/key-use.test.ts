@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keyUses } from "./key-use.ts";
 import type { UsingCommand } from "./key-use.ts";
 
-/** R and W for each of three keys. */
+/** The result shows the read (R) and write (W) access to each of three keys. */
 const commands: readonly (readonly [command: UsingCommand, uses: string])[] = [
   [{ name: "mget", writes: false }, "R R R"],
   [{ name: "del", writes: true }, "W W W"],
@@ -20,7 +20,7 @@ const commands: readonly (readonly [command: UsingCommand, uses: string])[] = [
   [{ name: "bitop", writes: true }, "W R R"],
 ];
 
-test("keyUses: each key needs what the command does with it", () => {
+test("keyUses: each key requires the access mode that the command uses", () => {
   for (const [command, expected] of commands) {
     const uses = keyUses(command, ["a", "b", "c"]);
     const shown = uses.map(({ reads, writes }) => `${reads ? "R" : ""}${writes ? "W" : ""}` || "-");

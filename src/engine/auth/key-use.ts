@@ -1,7 +1,7 @@
 /**
- * What commands do with each of their keys, for every protocol: whether they return something of
- * what it holds, and whether they change it. For Redis' commands this is what the key
- * specifications of redis-server 7 say (test/conformance compares them).
+ * Determines the access mode of each key of a command, for every protocol. A command reads a key if
+ * it returns any of its content, and writes a key if it modifies it. For Redis commands this
+ * follows the key specifications of redis-server 7, which test/conformance verifies.
  */
 import type { Key } from "../../base/key.ts";
 
@@ -11,18 +11,18 @@ export interface KeyUse {
   readonly writes: boolean;
 }
 
-/** A command as rules name it ("get", "memory|usage"), and what is known of its request. */
+/** A command's ACL name ("get", "memory|usage") and the options that affect its key access. */
 export interface UsingCommand {
   readonly name: string;
-  /** It may change keys. */
+  /** True if the command can modify keys. */
   readonly writes: boolean;
-  /** SET with its option GET. */
+  /** True for SET with the GET option. */
   readonly getsOld?: boolean;
-  /** BITFIELD with nothing but GET. */
+  /** True for a BITFIELD command that has only GET operations. */
   readonly getsOnly?: boolean;
 }
 
-/** Commands that write and also return what was or is stored. */
+/** Write commands that also return the old or new value. */
 const tellingWrites: ReadonlySet<string> = new Set(
   (
     "spop zincrby zpopmin zpopmax bzpopmin bzpopmax zmpop bzmpop " +
@@ -32,7 +32,7 @@ const tellingWrites: ReadonlySet<string> = new Set(
   ).split(" "),
 );
 
-/** Commands that return facts about a key and nothing of its content: any pattern allows them. */
+/** Commands that return only metadata about a key. A matching pattern of any mode allows them. */
 const describing: ReadonlySet<string> = new Set(
   (
     "exists type touch watch strlen hlen hstrlen hexists llen xlen memory|usage " +
@@ -47,7 +47,7 @@ const write: Use = { reads: false, writes: true };
 const neither: Use = { reads: false, writes: false };
 const both: Use = { reads: true, writes: true };
 
-/** Commands whose first key is used in another way than the others, or against their flags. */
+/** Commands whose key access depends on the key's position or differs from the command's flags. */
 const byPlace: ReadonlyMap<string, readonly [first: Use, others: Use]> = new Map([
   ["smove", [both, write]],
   ["sinterstore", [write, read]],

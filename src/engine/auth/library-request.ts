@@ -1,7 +1,7 @@
 /**
- * What changing a library of functions needs, besides the command's categories in Redis. All users
- * share the libraries, and a function runs with the permissions of its caller. So its author must
- * have all data already, and `+@write` or `+@scripting` is not enough.
+ * The permissions required to modify a function library, in addition to the command's Redis
+ * categories. All users share the libraries, and a function runs with its caller's permissions. The
+ * author must therefore already have access to all data; `+@write` or `+@scripting` is not enough.
  */
 import { commandRequest } from "./access-request.ts";
 import type { AccessRequest } from "./access-request.ts";

@@ -1,7 +1,7 @@
 /**
- * A login in the place of a request's `authorization`, so that all that asks for the sender of a
- * request finds it. Only the server itself puts it there, after it has checked the origin of the
- * cookie: no header that comes over a network begins with a null.
+ * Encodes a login token as a request's `authorization` value, so that all code that identifies the
+ * sender also works for cookie logins. Only the server sets such a value, after checking the
+ * cookie's origin. It cannot be forged, because a header from the network never starts with a NUL.
  */
 const mark = "\0";
 
@@ -9,12 +9,12 @@ export function loginHeader(token: string): string {
   return mark + token;
 }
 
-/** Undefined: the header is something else. */
+/** Returns the login token in the header, or undefined if it is an ordinary header. */
 export function loginTokenIn(header: string | undefined): string | undefined {
   return header?.startsWith(mark) === true ? header.slice(mark.length) : undefined;
 }
 
-/** The user that a token claims to be of; binary. */
+/** Returns the user name in a token as a binary string, without verifying the token. */
 export function userOfToken(token: string): string {
   return Buffer.from(token.split(".", 1)[0] ?? "", "base64url").toString("latin1");
 }

@@ -18,7 +18,7 @@ async function open() {
   return { clock, log, users, start, rows };
 }
 
-test("a login holds after a restart until it expires, and its token is not stored", async () => {
+test("a login survives a restart until it expires, and its token is not stored", async () => {
   const { clock, users, start, rows } = await open();
   const { token } = await users.logins.begin("ann", "http://a");
   const stored = rows().map(([key, value]) => key + String(Buffer.from(value)));
@@ -33,7 +33,7 @@ test("a login holds after a restart until it expires, and its token is not store
   assert.equal(rows().length, 1);
 });
 
-test("a login ends for good with another password, off and deletion, not with rules", async () => {
+test("a login is revoked by a new password, off or deletion, but not by other rules", async () => {
   const { users } = await open();
   const changes = [
     [false, () => users.change("ann", ["+get"], names)],
@@ -49,7 +49,7 @@ test("a login ends for good with another password, off and deletion, not with ru
   }
 });
 
-test("a login of default holds for as long as the settings have its password", async () => {
+test("a login of the default user is valid while the configured password is unchanged", async () => {
   const { users, start } = await open();
   users.requirePassword("one");
   const { token } = await users.logins.begin("default", undefined);
@@ -65,7 +65,7 @@ test("a login of default holds for as long as the settings have its password", a
   assert.equal(users.logins.find(token), undefined);
 });
 
-test("the oldest logins of a user make way for new ones", async () => {
+test("a user's oldest logins are evicted by new ones", async () => {
   const { clock, users, rows } = await open();
   const other = await users.logins.begin("default", undefined);
   const first = await users.logins.begin("ann", undefined);
@@ -76,7 +76,7 @@ test("the oldest logins of a user make way for new ones", async () => {
   assert.notEqual(users.logins.find(other.token), undefined);
 });
 
-test("one can log in to and out of a database that cannot write", async () => {
+test("login and logout work on a database that cannot write", async () => {
   const { log, users, rows } = await open();
   const before = await users.logins.begin("ann", undefined);
   log.failNext(new CronosError("IO", "Broken"));

@@ -1,13 +1,14 @@
 /**
- * Logins that outlast a request: the sessions of browsers. They are rows, so that they hold after a
- * restart and on every node.
+ * Browser login sessions. They are stored as rows, so they survive restarts and are valid on every
+ * node.
  *
  *   row key                          value
  *   "O" 1, SHA-256 of the token      JSON of LoginRow
  *
- * A token is the user's name and a secret, both as base64url, with a dot between. It is not stored,
- * so rows and backups let nobody in. A row has a stamp of the user's passwords: the login ends with
- * them, also when they are changed while no server runs.
+ * A token is the user name and a secret, both in base64url, joined by a dot. The token itself is
+ * not stored, so access to rows or backups does not allow logging in. Each row has a fingerprint
+ * (`stamp`) of the user's passwords. Changing them invalidates the login, even if no server is
+ * running at the time.
  */
 import { createHmac, hash } from "node:crypto";
 import { keyAfterPrefix, keyFromBytes } from "../../base/key.ts";
@@ -21,19 +22,21 @@ import type { AccessState } from "./access.ts";
 
 export const loginPrefix: Key = "O\x01";
 export const LOGIN_MS = 24 * 3_600_000;
-/** Beyond these the oldest ones end. */
+/** The limits on logins per user and in total. The oldest logins are evicted first. */
 export const LOGINS_OF_USER_MAX = 100;
 const LOGINS_MAX = 5_000;
 const SECRET_BYTES = 32;
-/** What a login may take of a full disk: that is when an operator needs it. */
+/**
+ * The reserved disk space that a login may use, so that operators can log in when the disk is full.
+ */
 const RESERVE_BYTES = 4_096;
 
 interface LoginRow {
-  /** Binary. */
+  /** The user name as a binary string. */
   readonly user: string;
   readonly expiresAt: number;
   readonly stamp: string;
-  /** Of the page that has logged in, as its browser calls it. */
+  /** The origin of the page that logged in, as reported by the browser. */
   readonly origin?: string | undefined;
 }
 
@@ -45,20 +48,23 @@ export interface LoginsParts {
   readonly shard: Shard;
   readonly random: Random;
   readonly clock: Pick<Clock, "now">;
-  /** Text that changes with a user's passwords; undefined: there is no such user, or it is off. */
+  /**
+   * Returns a string that changes whenever the user's passwords change, or undefined if the user is
+   * missing or disabled.
+   */
   readonly passwordsOf: (user: string) => string | undefined;
 }
 
 export class Logins {
   readonly #parts: LoginsParts;
-  /** What the log did not take: rows, and undefined for those that have ended. */
+  /** Changes that have not been written to the log. An undefined value marks a revoked login. */
   readonly #unstored = new Map<Key, LoginRow | undefined>();
 
   constructor(parts: LoginsParts) {
     this.#parts = parts;
   }
 
-  /** For a user whose password has just been checked. */
+  /** Creates a login. The caller must have verified the user's password. */
   async begin(user: string, origin: string | undefined): Promise<Login> {
     const { random, clock, passwordsOf } = this.#parts;
     const parts = [Buffer.from(user, "latin1"), Buffer.from(random.bytes(SECRET_BYTES))];
@@ -70,7 +76,7 @@ export class Logins {
     return { ...login, token };
   }
 
-  /** Undefined: there is none, or it has ended. */
+  /** Returns the token's login, or undefined if it is unknown, expired or revoked. */
   find(token: string): Login | undefined {
     const { shard, clock, passwordsOf } = this.#parts;
     const key = keyOf(token);
@@ -87,13 +93,15 @@ export class Logins {
     if (this.find(token) !== undefined) await this.#write([[keyOf(token), undefined]]);
   }
 
-  /** For good: they do not come back when the user is switched on again. */
+  /** Revokes all logins of the users. Enabling a user again does not restore them. */
   endAllOf(...users: readonly string[]): Promise<void> {
     const own = this.#all().filter(([, row]) => users.includes(row.user));
     return this.#write(own.map(([key]) => [key, undefined]));
   }
 
-  /** Those that have expired, and those that must make way for a new one of the user. */
+  /**
+   * Returns the keys of logins that have expired or must be evicted before `user` logs in again.
+   */
   #surplus(user: string): readonly Key[] {
     const now = this.#parts.clock.now();
     const newestFirst = this.#all().sort(([, a], [, b]) => b.expiresAt - a.expiresAt);
@@ -116,7 +124,10 @@ export class Logins {
     });
   }
 
-  /** It counts at once. A database that cannot write keeps it in memory, to be looked into. */
+  /**
+   * Applies the changes immediately. If the database cannot write, they are kept in memory, so that
+   * an operator can still log in to investigate.
+   */
   async #write(changes: readonly (readonly [Key, LoginRow | undefined])[]): Promise<void> {
     if (changes.length === 0) return;
     const { shard } = this.#parts;
@@ -142,7 +153,9 @@ export class Logins {
 
 const loginsEnd = keyAfterPrefix(loginPrefix);
 
-/** Whether a user has other passwords now, or needs one where it needed none. */
+/**
+ * Returns true if the two states differ in their passwords or in whether a password is required.
+ */
 export function hasOtherPasswords(a: AccessState, b: AccessState): boolean {
   return a.noPassword !== b.noPassword || String(a.passwords) !== String(b.passwords);
 }

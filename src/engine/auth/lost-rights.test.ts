@@ -17,7 +17,7 @@ function change(before: string, more: string) {
   return { account: { name: "bob", access, refused: () => {} }, isDeleted: false, before: old };
 }
 
-test("keepsAll(): what is added takes nothing away", () => {
+test("keepsAll(): granting permissions revokes nothing", () => {
   const cases: readonly (readonly [string, string, boolean])[] = [
     ["+get ~a", "+set ~b >x", true],
     ["+get ~a", "-get", false],
@@ -38,7 +38,7 @@ test("keepsAll(): what is added takes nothing away", () => {
   }
 });
 
-test("hasLost() looks at what was allowed before", () => {
+test("hasLost() considers only requests that were allowed before", () => {
   const needs = consumerRequests("jobs", "global");
   assert.equal(hasLost(change("+@event ~jobs", "-event.publish"), needs), false);
   assert.equal(hasLost(change("+@event ~jobs", "-event.ack"), needs), true);

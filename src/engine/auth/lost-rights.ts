@@ -1,11 +1,14 @@
-/** The rights that a change of a user's rules takes away from what is already open. */
+/**
+ * Detects whether a change to a user's rules revokes permissions that open subscriptions or
+ * transactions depend on.
+ */
 import type { AccessRequest } from "./access-request.ts";
 import { Access, ruleSetsOf } from "./access.ts";
 import { isSameRole } from "./roles.ts";
 import type { Rules } from "./rule-set.ts";
 import type { UserChange } from "./users.ts";
 
-/** Whether one of the requests was allowed and is not any more. */
+/** Returns true if any of the requests was allowed before the change and is denied now. */
 export function hasLost(
   { account, before }: UserChange,
   requests: readonly AccessRequest[],
@@ -17,8 +20,8 @@ export function hasLost(
 }
 
 /**
- * Whether all that was allowed surely is allowed still. Rules for commands are compared as they are
- * written, so that it may say no where nothing was lost.
+ * Returns true if the change certainly revoked nothing. Command rules are compared as text, so the
+ * result can be false even though no permission was lost.
  */
 export function keepsAll({ account: { access }, before }: UserChange): boolean {
   if (access.isUnrestricted) return true;

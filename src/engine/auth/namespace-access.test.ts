@@ -5,7 +5,7 @@ import { homeNamespace, namespaceNeeds, usableNames } from "./namespace-access.t
 
 const below = (path: string): readonly string[] => [`${path}.x`, `${path}.x.y`];
 
-test("namespaceNeeds: what happens to a namespace happens to all below it", () => {
+test("namespaceNeeds: changing a namespace requires access to all its descendants", () => {
   const rows = [
     ["create", ["a"], ["a"]],
     ["remove", ["a"], ["a", "a.x", "a.x.y"]],
@@ -24,14 +24,14 @@ test("namespaceNeeds: what happens to a namespace happens to all below it", () =
   }
 });
 
-test("usableNames leaves out what may not be used", () => {
+test("usableNames omits namespaces that the user may not access", () => {
   const access = new Access({ ...newUser, namespaces: ["a", "b.c", "\xc3\xbc"] });
   assert.deepEqual(usableNames(["a", "b", "\u00fc"], undefined, access), ["a", "\u00fc"]);
   assert.deepEqual(usableNames(["a", "c"], "b", access), ["c"]);
   assert.deepEqual(usableNames(["a", "b"], undefined, undefined), ["a", "b"]);
 });
 
-test("homeNamespace is global unless a rule says otherwise, and is text", () => {
+test("homeNamespace defaults to global and is decoded as UTF-8", () => {
   assert.equal(homeNamespace(undefined), "global");
   assert.equal(homeNamespace(new Access(newUser)), "global");
   assert.equal(homeNamespace(new Access({ ...newUser, home: "\xc3\xbc" })), "\u00fc");

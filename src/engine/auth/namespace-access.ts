@@ -1,24 +1,24 @@
 /**
- * The rights that NAMESPACE needs, for every protocol. A change of a namespace affects all
- * namespaces below it, and a move renames all of them.
+ * The permissions that NAMESPACE requires, for every protocol. Changing a namespace affects all its
+ * descendants, and moving it renames them all.
  */
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { AccessRequest } from "./access-request.ts";
 import type { Access } from "./access.ts";
 import { binary } from "./binary.ts";
 
-/** Full names of the namespaces below one, removed ones included. */
+/** Returns the full names of a namespace's descendants, including removed ones. */
 export type NamesBelow = (path: string) => Iterable<string>;
 
 type Needs = Pick<AccessRequest, "namespaces" | "below" | "listed" | "rules">;
 
-/**
- * Second words that change nothing. They count as reads, but users who may only write need them as
- * well.
- */
+/** The read-only subcommands. They count as reads, but write-only users need them too. */
 const looking: ReadonlySet<string> = new Set(["use", "current", "exists", "list"]);
 
-/** For a second word of NAMESPACE with its paths, as plain text. */
+/**
+ * Returns the permissions that a NAMESPACE subcommand requires. `paths` are ordinary strings, not
+ * binary.
+ */
 export function namespaceNeeds(
   word: string,
   paths: readonly string[],
@@ -35,7 +35,7 @@ export function namespaceNeeds(
   return { namespaces, below: moved(namesBelow(from), from, to) };
 }
 
-/** The names, each followed by what a move makes of it. */
+/** Yields each name and, for a move, also its new name. */
 function* moved(names: Iterable<string>, from: string, to: string | undefined): Iterable<string> {
   for (const name of names) {
     yield binary(name);
@@ -43,7 +43,7 @@ function* moved(names: Iterable<string>, from: string, to: string | undefined): 
   }
 }
 
-/** Of the names below a path, or of those at the top, the ones that may be used. */
+/** Filters the children of `path` (or the top-level names) to those that the user may access. */
 export function usableNames(
   names: readonly string[],
   path: string | undefined,
@@ -54,7 +54,7 @@ export function usableNames(
   return names.filter((name) => access.mayEnter(binary(start + name)));
 }
 
-/** The namespace of a user's requests that name none. */
+/** Returns the namespace that the user's requests use when they do not specify one. */
 export function homeNamespace(access: Access | undefined): string {
   const home = access?.state.home;
   return home === undefined ? globalNamespace.name : Buffer.from(home, "latin1").toString("utf8");

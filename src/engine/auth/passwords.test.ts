@@ -8,14 +8,14 @@ import { Passwords } from "./passwords.ts";
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 const client = "here";
 
-test("Passwords.check finds out once what is right, and once what is wrong", async () => {
+test("Passwords.check caches both correct and wrong passwords", async () => {
   const stored = await new Passwords(new SeededRandom(1)).store([sha256("a"), sha256("b")], []);
   const passwords = new Passwords(new SeededRandom(2));
   const check = (name: string, password: string, of = stored): Promise<void> | undefined => {
     return passwords.check({ name, sha256: sha256(password), stored: of, client });
   };
   assert.equal(passwords.known(sha256("b"), stored), undefined);
-  // Many at a time are one computation.
+  // Concurrent checks share one computation.
   const first = check("bob", "b");
   const second = check("bob", "b");
   assert.ok(first !== undefined && first === second);
@@ -31,7 +31,7 @@ test("Passwords.check finds out once what is right, and once what is wrong", asy
   assert.equal(passwords.known(sha256("b"), stored), undefined);
 });
 
-test("Passwords.check takes as long for nobody as for somebody", async () => {
+test("Passwords.check takes as long for an unknown user as for an existing one", async () => {
   const passwords = new Passwords(new SeededRandom(1));
   const stored = await passwords.store([sha256("a")], []);
   const cases = { somebody: stored, nobody: undefined, "of an old version": [sha256("a")] };
@@ -45,6 +45,6 @@ test("Passwords.check takes as long for nobody as for somebody", async () => {
     }
     times.push(shortest);
   }
-  // Without the computation it would be some hundred times less.
+  // Without hashing, the check would be hundreds of times faster.
   assert.ok(Math.max(...times) < 10 * Math.min(...times), `${Object.keys(cases)}: ${times} ms`);
 });

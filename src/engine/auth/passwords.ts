@@ -1,13 +1,13 @@
 /**
- * Whether a password is right. To find that out takes the tens of milliseconds that make guessing
- * slow (stored-password.ts), so it is done by threads of Node's pool. The other half of the pool is
- * left to files. What was found is remembered for as long as the process runs:
+ * Verifies passwords. Hashing deliberately takes tens of milliseconds to slow down guessing
+ * (stored-password.ts), so it runs on half of Node's thread pool. The other half is left for file
+ * I/O. Results are cached in memory:
  *
- *   right   for as long as the password is stored; one entry for each stored password at most
- *   wrong   the newest, until the user gets other passwords
+ *   correct   while the password is stored; at most one entry per stored password
+ *   wrong     the most recent attempts, until the user's passwords change
  *
- * Memory holds neither passwords nor plain hashes of them, only hashes with a secret of this
- * process. A wrong password takes the same time whether the user exists or not.
+ * The caches hold neither passwords nor their plain hashes, only hashes keyed with a per-process
+ * secret. A wrong password takes the same time whether or not the user exists.
  */
 import { hash } from "node:crypto";
 import type { Random } from "../../ports/random.ts";
@@ -16,9 +16,9 @@ import { isStoredPassword, newSalt, saltOf, storedPassword } from "./stored-pass
 
 const WRONG_MAX = 10_000;
 const SECRET_BYTES = 32;
-/** Passwords computed at a time: half of the threads of Node's pool. */
+/** The number of passwords hashed concurrently, which is half of Node's thread pool. */
 const THREADS = 2;
-/** The owner of what administrators change, beside the addresses of clients. */
+/** The queue owner for hashing caused by user administration. Other owners are client addresses. */
 const changes = "changes of users";
 const none: readonly string[] = [];
 const decoySalt = "A".repeat(22);
@@ -28,18 +28,18 @@ export interface Login {
   readonly name: string;
   /** SHA-256 of the password, in hexadecimal. */
   readonly sha256: string;
-  /** What is stored of the user's passwords; undefined: no such user. */
+  /** The user's stored password hashes, or undefined if the user does not exist. */
   readonly stored: readonly string[] | undefined;
-  /** Where it comes from. */
+  /** The client's address. */
   readonly client: string;
 }
 
 export class Passwords {
   readonly #random: Random;
   readonly #turns = new FairTurns(THREADS);
-  /** By stored password. */
+  /** Maps each stored hash to the keyed hash of the password that was verified against it. */
   readonly #right = new Map<string, string>();
-  /** With the passwords that the user had. */
+  /** Maps each failed attempt to the stored hashes that the user had at the time. */
   readonly #wrong = new Map<string, readonly string[]>();
   readonly #checks = new Map<string, Promise<void>>();
   #secret: string | undefined;
@@ -48,17 +48,22 @@ export class Passwords {
     this.#random = random;
   }
 
-  /** Which of those that are stored the password is, as far as check() has found it out. */
+  /** Returns the stored hash that matches the password, using only results cached by check(). */
   known(sha256: string, stored: readonly string[]): string | undefined {
     return this.#known(sha256, stored);
   }
 
-  /** Takes the time of a wrong password, for logins that are checked in another way. */
+  /**
+   * Takes as long as checking a wrong password. Other login mechanisms use this to delay failures.
+   */
   async waste(client: string): Promise<void> {
     await this.#turns.run(client, () => storedPassword("", decoySalt));
   }
 
-  /** Finds out whether it is right, for known(); undefined: there is nothing to find out. */
+  /**
+   * Verifies the password and caches the result for known(). Returns undefined if the password is
+   * already known to be wrong.
+   */
   check({ name, sha256, stored = none, client }: Login): Promise<void> | undefined {
     const login = this.#hidden(`${sha256}${name}`);
     if (this.#wrong.get(login) === stored) return undefined;
@@ -73,7 +78,10 @@ export class Passwords {
     return done;
   }
 
-  /** The stored passwords, but by its SHA-256 each of which that is given. */
+  /**
+   * Returns `stored` with each hash that matches one of the `given` SHA-256 values replaced by that
+   * value.
+   */
   async reveal(stored: readonly string[], given: readonly string[]): Promise<readonly string[]> {
     let revealed = stored;
     for (const sha256 of given) {
@@ -85,7 +93,7 @@ export class Passwords {
     return revealed;
   }
 
-  /** What to store for passwords, some of which exist by their SHA-256. */
+  /** Converts passwords to their stored form. Entries that are still a plain SHA-256 are hashed. */
   async store(passwords: readonly string[], before: readonly string[]): Promise<readonly string[]> {
     if (passwords.every(isStoredPassword)) return passwords;
     const stored: string[] = [];
@@ -105,7 +113,7 @@ export class Passwords {
     return stored;
   }
 
-  /** These are no longer stored. */
+  /** Drops the cached results for hashes that are no longer stored. */
   forget(stored: readonly string[]): void {
     for (const each of stored) this.#right.delete(each);
   }
@@ -120,7 +128,10 @@ export class Passwords {
     return stored.find((each) => each === sha256 || this.#right.get(each) === hidden);
   }
 
-  /** Which of the stored ones it is; `salts` are tried if there are no others. */
+  /**
+   * Returns the stored hash that matches the password. If `stored` has no salts, the password is
+   * hashed with `salts` instead, so that the call takes the same time.
+   */
   async #find(
     sha256: string,
     stored: readonly string[],
@@ -148,7 +159,7 @@ export class Passwords {
     }
   }
 
-  /** The hash of a SHA-256, and what follows it, with the secret before it. */
+  /** Hashes `text` with the per-process secret as a prefix. */
   #hidden(text: string): string {
     this.#secret ??= Buffer.from(this.#random.bytes(SECRET_BYTES)).toString("hex");
     return hash("sha256", this.#secret + text, "base64");

@@ -1,6 +1,6 @@
 /**
- * A user's rights without those that change anything, for a web page that may only look. What is
- * not known to only look is denied, so a new command is not open to such a page by oversight.
+ * Restricts a user's permissions to reading, for web pages with read-only access. Any command that
+ * is not known to be read-only is denied, so a new command is never exposed by accident.
  */
 import type { AccessRequest, Denial } from "./access-request.ts";
 import { Access } from "./access.ts";
@@ -8,7 +8,7 @@ import type { Account } from "./users.ts";
 
 export const readOnlyHint = "this page may only read";
 
-/** Commands outside of @read that change nothing but, at most, their own connection. */
+/** Commands outside @read that modify nothing except possibly their own connection's state. */
 const looking = new RegExp(
   `^(?:${[
     "ping|echo|select|time|role|wait|asking|info|lastsave|multi|exec",
@@ -32,10 +32,10 @@ export class ReadOnlyAccess extends Access {
   }
 }
 
-/** Cursors belong to an account, so each user has one. */
+/** Caches one read-only account per user, because cursors belong to an Account object. */
 const readers = new WeakMap<Account, Account>();
 
-/** The user as a page has it that may only read. It follows changes of the user's rules. */
+/** Returns a read-only view of the account, which reflects later changes to the user's rules. */
 export function readOnlyAccount(account: Account): Account {
   const known = readers.get(account);
   if (known !== undefined) return known;

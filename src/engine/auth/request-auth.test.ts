@@ -6,7 +6,7 @@ import { accountOf, authenticateHeader, userNameIn } from "./request-auth.ts";
 import { loginHeader } from "./login-header.ts";
 import { Users } from "./users.ts";
 
-test("a login stands for its user until it ends; its token is no password", async () => {
+test("a login authenticates its user until it ends, and its token is not a password", async () => {
   const users = new Users((await openTestShard()).shard, new RealRandom());
   users.requirePassword("secret");
   const { token } = await users.logins.begin("default", undefined);

@@ -10,23 +10,23 @@ import { loginTokenIn, userOfToken } from "./login-header.ts";
 import { defaultUser } from "./users.ts";
 import type { Account, Users } from "./users.ts";
 
-/** The name and password that an `authorization` holds; undefined: neither. */
+/** Parses a Basic `authorization` header. Returns undefined if it is malformed. */
 function credentialsIn(header: string): { name: string; password: string } | undefined {
   const [, encoded = ""] = /^Basic +([A-Za-z0-9+/=]+) *$/i.exec(header) ?? [];
-  // Names and passwords are binary, as everywhere in engine/auth: a character is a byte.
+  // Names and passwords are binary strings (one character per byte) throughout engine/auth.
   const text = Buffer.from(encoded, "base64").toString("latin1");
   const colon = text.indexOf(":");
   return colon < 0 ? undefined : { name: text.slice(0, colon), password: text.slice(colon + 1) };
 }
 
-/** The user name in this `authorization`. */
+/** Returns the user name in an `authorization` header, without verifying it. */
 export function userNameIn(header: string | undefined): string {
   const token = loginTokenIn(header);
   if (token !== undefined) return userOfToken(token);
   return header === undefined ? defaultUser : (credentialsIn(header)?.name ?? "");
 }
 
-/** Finds out whether the password of an `authorization` is right: to be awaited first. */
+/** Verifies the header's password and caches the result. Await this before calling accountOf(). */
 export function verifyHeader(
   users: Users,
   header: string | undefined,
@@ -36,7 +36,7 @@ export function verifyHeader(
   return credentials && users.verify(credentials.name, credentials.password, client);
 }
 
-/** The account of this `authorization`; undefined: none that may log in. */
+/** Returns the account for an `authorization` header, or undefined if authentication fails. */
 export function accountOf(users: Users, header: string | undefined): Account | undefined {
   if (header === undefined) {
     const { isOn, noPassword } = users.default.access.state;
@@ -49,8 +49,8 @@ export function accountOf(users: Users, header: string | undefined): Account | u
 }
 
 /**
- * The account of a request with this `authorization`, from the address `client`. Throws
- * UNAUTHENTICATED.
+ * Returns the account for an `authorization` header, or throws UNAUTHENTICATED. `client` is the
+ * address that is logged on failure.
  */
 export function authenticateHeader(users: Users, header?: string, client?: string): Account {
   const account = accountOf(users, header);
@@ -66,13 +66,15 @@ export function authenticateHeader(users: Users, header?: string, client?: strin
   );
 }
 
-/** Throws PERMISSION_DENIED if the account may not do that. */
+/** Throws PERMISSION_DENIED unless the account's rules allow the request. */
 export function requireAccess(account: Account, request: AccessRequest): void {
   const denial = account.access.denial(request);
   if (denial !== undefined) refuseAccess(account, denial, deniedKind(denial, request));
 }
 
-/** Notes the denial and throws PERMISSION_DENIED, with its hint. `kind` names its object. */
+/**
+ * Logs the denial and throws PERMISSION_DENIED. `kind` is the message's word for the denied object.
+ */
 export function refuseAccess(account: Account, denial: Denial, kind: string): never {
   account.refused(denial);
   const { reason, object, hint } = denial;

@@ -31,7 +31,7 @@ test("a role applies to its namespace alone, and does not widen the user's own r
   assert.deepEqual([may("ping", "connection", []), may("info", "admin", [])], [true, false]);
 });
 
-test("roles are written as rules that give the same user", () => {
+test("roles round-trip through their rule syntax", () => {
   const user = userOf("role:backup@admin role:read@a role:read@a");
   assert.deepEqual([userOf(describeAccess(user)).roles, user.roles?.length], [user.roles, 2]);
   assert.equal(applyRule(user, "resetroles", names).roles, undefined);

@@ -1,10 +1,10 @@
 /**
- * MongoDB's built-in roles as rules. A role of a database allows its commands for all keys of that
- * namespace and nowhere else; the other roles belong to the database "admin" and apply everywhere.
- * Where our commands are coarser than MongoDB's actions, a role allows less, never more.
+ * Expresses MongoDB's built-in roles as ACL rules. A database role allows its commands on all keys
+ * of that one namespace. The other roles belong to the database "admin" and apply everywhere. Where
+ * our commands are coarser than MongoDB's actions, a role allows less, never more.
  *
- * Rules that begin with "role." name actions that have no command of their own. Requests mention
- * them (`rules`, `includes`), and the rules of a user cannot contain them.
+ * Rules that begin with "role." name actions that have no command of their own. Access requests
+ * refer to them in `rules` and `includes`; they cannot appear in a user's rules.
  */
 import { basePath } from "../../models/namespaces/databases.ts";
 import type { AccessRequest, RequestedCommand } from "./access-request.ts";
@@ -12,19 +12,22 @@ import { RuleSet } from "./rule-set.ts";
 
 export interface Role {
   readonly name: string;
-  /** Binary text. */
+  /** The database name as a binary string. */
   readonly database: string;
 }
 
 export const ADMIN = "admin";
 
-/** $collStats and $indexStats, without other aggregations. */
+/** Allows $collStats and $indexStats, but no other aggregations. */
 export const statisticsRule = "+role.statistics";
-/** Commands about the replica set, without other information on the server. */
+/** Allows replica set commands, but no other server information. */
 export const replicaSetRule = "+role.replicaset";
-/** Commands on users, as far as protocols/mongo/login/user-admin.ts allows them. */
+/** Allows user management commands, within the limits of protocols/mongo/login/user-admin.ts. */
 export const usersRule = "+role.users";
-/** Renaming into another namespace, where the documents may become readable. */
+/**
+ * The action of renaming a collection into another namespace, where its documents may become
+ * readable.
+ */
 export const moving: RequestedCommand = { command: "role.move", categories: [] };
 export const validating: RequestedCommand = { command: "role.validate", categories: [] };
 
@@ -39,7 +42,7 @@ const monitor = `+info +client|list +bucket.locate ${statisticsRule} -role.valid
 const hostManager = "+client|kill";
 const backup = `${catalog} +bucket.query +bucket.count +bucket.aggregate +info -role.validate`;
 
-/** Of one database. */
+/** Roles that apply to a single database. */
 const databaseRoles: ReadonlyMap<string, string> = new Map([
   ["read", read],
   ["readWrite", readWrite],
@@ -49,7 +52,7 @@ const databaseRoles: ReadonlyMap<string, string> = new Map([
   ["enableSharding", "-@all"],
 ]);
 
-/** Of all databases. */
+/** Roles that apply to all databases. */
 const globalRoles: ReadonlyMap<string, string> = new Map([
   ["readAnyDatabase", read],
   ["readWriteAnyDatabase", readWrite],
@@ -62,14 +65,14 @@ const globalRoles: ReadonlyMap<string, string> = new Map([
   ["root", "+@all"],
 ]);
 
-/** Of the server, without a right to list databases. */
+/** Roles that apply to the server and do not allow listing databases. */
 const serverRoles: ReadonlyMap<string, string> = new Map([
   ["clusterManager", replicaSetRule],
   ["hostManager", hostManager],
   ["directShardOperations", "-@all"],
 ]);
 
-/** The names of the roles that a database has. */
+/** Returns the names of the roles that exist in a database. */
 export function roleNamesOf(database: string): readonly string[] {
   const others = database === ADMIN ? [...globalRoles.keys(), ...serverRoles.keys()] : [];
   return [...databaseRoles.keys(), ...others];
@@ -91,16 +94,16 @@ const sessionRules = new RuleSet({
   channels: [],
 });
 
-/** What the roles of one user allow. */
+/** The permissions that a user's roles grant. */
 export class RoleRights {
   readonly #roles: readonly Role[];
-  /** With the only namespace that they apply to; undefined: all. */
+  /** Each role's rules and the namespace that they apply to. Undefined means all namespaces. */
   readonly #sets: readonly (readonly [RuleSet, string | undefined])[];
 
   constructor(roles: readonly Role[]) {
     this.#roles = roles;
     const sets = roles.map(({ name, database }) => {
-      // As in MongoDB, the administrator of the users of "admin" can grant any role.
+      // As in MongoDB, a userAdmin of the "admin" database can grant any role.
       const acts = name === "userAdmin" && database === ADMIN ? "userAdminAnyDatabase" : name;
       const rules = new RuleSet({ commands: commandsOfRole(acts), keys: allKeys, channels: [] });
       // Users belong to the server, so requests about them name no namespace.
@@ -117,7 +120,7 @@ export class RoleRights {
     return this.#sets.some(([set, only]) => {
       const isInside = namespaces.length > 0 && namespaces.every((name) => name === only);
       if (only !== undefined && (!isInside || reachesFurther)) return false;
-      // Without a role of their own, namespaces are not to be listed or entered.
+      // The session rules that come with every role do not allow listing or using a namespace.
       if (set === sessionRules && (namespaces.length > 0 || request.listed !== undefined)) {
         return false;
       }
@@ -126,12 +129,12 @@ export class RoleRights {
     });
   }
 
-  /** Whether the database is shown in a list of databases. */
+  /** Returns true if the user may see the database when listing databases. */
   shows(database: string): boolean {
     return this.#roles.some((role) => role.database === database || globalRoles.has(role.name));
   }
 
-  /** The sets that may run a command, in some namespace. */
+  /** Returns the rule sets that allow the command in at least one namespace. */
   setsFor(command: RequestedCommand): readonly RuleSet[] {
     return this.#sets.map(([set]) => set).filter((set) => set.mayRun(command));
   }

@@ -8,7 +8,7 @@ function setOf(commands: string): RuleSet {
   return new RuleSet({ commands: commands.split(" "), keys: [], channels: [] });
 }
 
-test("RuleSet.mayRun: a rule for a first argument holds until one for the command follows", () => {
+test("RuleSet.mayRun: a first-argument rule applies until a rule for the command follows", () => {
   const cases = [
     ["-@all +get|a", "A", true],
     ["-@all +get|a", "b", false],
@@ -23,7 +23,7 @@ test("RuleSet.mayRun: a rule for a first argument holds until one for the comman
   }
 });
 
-test("RuleSet.mayRun: where requests have no arguments, the first key is the first", () => {
+test("RuleSet.mayRun: the first key stands in for a missing first argument", () => {
   const set = setOf("-@all +get|a");
   const asked = ["a", "b", "a"].map((key) => {
     return set.mayRun({ ...get, uses: [{ key, reads: true, writes: false }] });

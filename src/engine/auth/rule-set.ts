@@ -1,6 +1,6 @@
 /**
- * Rules for commands, keys and channels that count together: those of a user itself, or of one of
- * its selectors. Of the command rules the last one that names a command decides.
+ * Evaluates one set of command, key and channel rules: either a user's root rules or a selector.
+ * The last command rule that matches a command decides whether it is allowed.
  */
 import { globMatches } from "../../base/glob.ts";
 import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
@@ -8,43 +8,43 @@ import { covers, rangeHint, rangeOfPattern, shownRange } from "./key-range.ts";
 import type { PrefixRange } from "./key-range.ts";
 import type { KeyUse } from "./key-use.ts";
 
-/** A pattern of keys, and what may be done with the keys that match. */
+/** A key pattern and the access that it grants to matching keys. */
 export interface KeyRule {
   readonly pattern: string;
   readonly read: boolean;
   readonly write: boolean;
 }
 
-/** A set of rules as it is stored. */
+/** The stored form of a rule set. */
 export interface Rules {
-  /** "+get", "-@write", "+select|0", … */
+  /** The command rules in order, such as "+get", "-@write" or "+select|0". */
   readonly commands: readonly string[];
   readonly keys: readonly KeyRule[];
   readonly channels: readonly string[];
 }
 
-/** What is in the way of a request, and how many of its checks have passed before. */
+/** The reason a rule set denied a request, and the number of checks that passed before. */
 export interface Obstacle {
   readonly denial: Denial;
   readonly passed: number;
 }
 
-/** What the rules say about a command with these categories. */
+/** The cached decision for a command that has the given categories. */
 interface Allowed {
   readonly categories: readonly string[];
   readonly isAllowed: boolean;
-  /** With these it is allowed in any case. In small letters. */
+  /** The first arguments, in lower case, that allow the command even if `isAllowed` is false. */
   readonly firstArguments: readonly string[];
 }
 
 export class RuleSet {
   readonly #commands: readonly string[];
   readonly #channels: readonly string[];
-  /** One for each pattern. Earlier versions stored "%R~a %W~a" as two. */
+  /** The key rules, merged to one per pattern. Earlier versions stored "%R~a %W~a" as two rules. */
   readonly #keys: readonly KeyRule[];
   /**
-   * What the rules said when each command was requested last; there are only so many commands. The
-   * categories of one name may differ between protocols.
+   * Caches the latest decision for each command, so its size is bounded by the number of commands.
+   * An entry records its categories because they can differ between protocols.
    */
   readonly #allowed = new Map<string, Allowed>();
 
@@ -54,7 +54,7 @@ export class RuleSet {
     this.#keys = keys.reduce(withKeyRule, []);
   }
 
-  /** Whether it allows everything, if the rules that `isIgnored` finds are left out. */
+  /** Returns true if the set allows everything, disregarding rules that match `isIgnored`. */
   allowsAll(isIgnored: (rule: string) => boolean): boolean {
     return (
       this.#commands[0] === "+@all" &&
@@ -71,7 +71,10 @@ export class RuleSet {
     return first !== undefined && firstArguments.includes(smallLetters(first));
   }
 
-  /** What is in the way of a request whose command may be run; undefined: nothing. */
+  /**
+   * Checks the keys, ranges and channels of a request that has passed mayRun(). Returns the first
+   * denial, or undefined if the request is allowed.
+   */
   obstacle(request: AccessRequest): Obstacle | undefined {
     const { keys, reads, writes, uses = [], ranges = [], channels, includes = [] } = request;
     let passed = 0;
@@ -101,20 +104,23 @@ export class RuleSet {
     return denied({ reason: "key", object: "*", hint: "name a topic" });
   }
 
-  /** Whether a channel may be used. A pattern must be one of the rules, or all must be allowed. */
+  /**
+   * Returns true if the channel is allowed. A pattern is allowed only if it equals one of the rules
+   * or all channels are allowed.
+   */
   mayHear(channel: string, isPattern: boolean): boolean {
     if (isPattern) return this.#channels.includes("*") || this.#channels.includes(channel);
     return this.#channels.some((pattern) => globMatches(pattern, channel));
   }
 
-  /** Whether the patterns allow to use a key so. */
+  /** Returns true if a key pattern grants the requested access to the key. */
   mayUse({ key, reads, writes }: KeyUse): boolean {
     return this.#keys.some((rule) => {
       return (rule.read || !reads) && (rule.write || !writes) && globMatches(rule.pattern, key);
     });
   }
 
-  /** Ranges that may be used so as a whole, the widest before those in it. */
+  /** Returns the key ranges that permit this access mode, widest first. */
   rangesFor({ reads, writes }: Pick<KeyUse, "reads" | "writes">): readonly PrefixRange[] {
     const rules = this.#keys.filter((rule) => {
       return (rule.read || !reads) && (rule.write || !writes);
@@ -164,7 +170,7 @@ export class RuleSet {
   }
 }
 
-/** Adds a rule for keys. Rules for the same pattern are one, which allows what any of them does. */
+/** Adds a key rule. Rules with the same pattern are merged, and their permissions are combined. */
 export function withKeyRule(rules: readonly KeyRule[], rule: KeyRule): readonly KeyRule[] {
   const at = rules.findIndex(({ pattern }) => pattern === rule.pattern);
   const known = rules[at];
@@ -177,7 +183,7 @@ export function isForAllKeys({ pattern, read, write }: KeyRule): boolean {
   return pattern === "*" && read && write;
 }
 
-/** Of binary text: bytes beyond ASCII are no letters. */
+/** Lowercases only ASCII letters, because the other characters of a binary string are raw bytes. */
 export function smallLetters(text: string): string {
   return text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }

@@ -16,7 +16,7 @@ function stateOf(rules: string) {
 
 const stored = `$scrypt$ln=14,r=8,p=1$${"s".repeat(22)}$${"h".repeat(43)}`;
 
-test("applyRule: passwords come and go by themselves or by their hash", () => {
+test("applyRule: passwords are added and removed by plain text or by hash", () => {
   const hash = passwordHash("secret");
   assert.equal(hash, "2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b");
   assert.deepEqual(stateOf(">secret >other <other").passwords, [hash]);
@@ -31,7 +31,7 @@ test("applyRule: passwords come and go by themselves or by their hash", () => {
   ]);
 });
 
-test("applyRule names what is wrong with a rule, and no password", () => {
+test("applyRule explains an invalid rule without revealing a password", () => {
   const fault = (rule: string, text: RegExp) => assert.throws(() => stateOf(rule), text);
   fault("+nothing", /modifier '\+nothing': Unknown command or category name in ACL/);
   fault("+@nothing", /modifier '\+@nothing': Unknown command/);
@@ -46,13 +46,13 @@ test("applyRule names what is wrong with a rule, and no password", () => {
   );
 });
 
-test("applyRule: there is one home, or none", () => {
+test("applyRule: a user has at most one home namespace", () => {
   assert.equal(stateOf("home:a home:b").home, "b");
   assert.ok(!("home" in stateOf("home:a resethome")));
   assert.ok(!("home" in stateOf("home:a reset")));
 });
 
-test("describeAccess: applied to a new user, the rules give the same", () => {
+test("describeAccess: its rules reproduce the user when applied to a new user", () => {
   for (const rules of [
     "on nopass allkeys allchannels allcommands allnamespaces",
     `on >a #${stored} ~x* %R~y %W~z &c ns:n +@read -get +config|get`,
@@ -65,7 +65,7 @@ test("describeAccess: applied to a new user, the rules give the same", () => {
   }
 });
 
-test("applyRule reduces rules that decide about nothing", () => {
+test("applyRule removes redundant rules", () => {
   const isWithin = (name: string, category: string) => `${name} ${category}` === "get read";
   const known = { ...names, isWithin };
   const cases = [
@@ -90,7 +90,7 @@ test("applyRule reduces rules that decide about nothing", () => {
   }
 });
 
-test("applyRule: rules for the same pattern of keys are one", () => {
+test("applyRule: rules for the same key pattern are merged", () => {
   assert.deepEqual(stateOf("%R~a* %W~a*"), stateOf("~a*"));
   assert.deepEqual(stateOf("%W~* %R~*"), stateOf("~*"));
   assert.deepEqual(stateOf("~a* %R~a*"), stateOf("~a*"));
@@ -102,7 +102,7 @@ test("applyRule accepts what Redis writes in ACL LIST", () => {
   }
 });
 
-test("applyRule: selectors begin with nothing, and stay until they are cleared", () => {
+test("applyRule: selectors start with no permissions and remain until cleared", () => {
   const nothing = { commands: ["-@all"], keys: [], channels: [] };
   assert.deepEqual(stateOf("+@all ~* &* ( ) nocommands resetkeys").selectors, [nothing]);
   assert.deepEqual(stateOf("(\t+get  &a ) ()").selectors, [

@@ -1,6 +1,6 @@
 /**
- * Rules in the syntax of Redis' ACL (see access.ts): applied to what a user may do, and written out
- * again so that applying them to a new user gives the same.
+ * Parses rules in Redis ACL syntax (see access.ts) and applies them to a user's state. Also formats
+ * a state as rules that reproduce it when applied to a new user.
  */
 import { hash as digest } from "node:crypto";
 import { CronosError, toCronosError } from "../../base/errors.ts";
@@ -13,12 +13,14 @@ import { isForAllKeys, smallLetters, withKeyRule } from "./rule-set.ts";
 import type { KeyRule, Rules } from "./rule-set.ts";
 import { isStoredPassword } from "./stored-password.ts";
 
-/** Rules of one kind that a user may have, with those of its selectors. */
+/** The maximum number of rules of one kind per user, including the rules in selectors. */
 const RULES_MAX = 1000;
-/** What separates the rules of a selector. Text is binary, so \s would find more. */
+/**
+ * The separator between a selector's rules. In a binary string, \s would match non-ASCII bytes too.
+ */
 const blanks = /[\t-\r ]+/;
 
-/** Rules for commands, keys and channels that are one word. */
+/** The keyword rules for commands, keys and channels, and the state that each one sets. */
 const setWords = new Map<string, Partial<Rules>>([
   ["allcommands", { commands: everything.commands }],
   ["nocommands", { commands: newUser.commands }],
@@ -28,21 +30,21 @@ const setWords = new Map<string, Partial<Rules>>([
   ["resetchannels", { channels: [] }],
 ]);
 
-/** Returns which commands ("get", "config|get") and categories there are. */
+/** Looks up the commands ("get", "config|get") and categories that rules may name. */
 export interface RuleNames {
-  /** The name under which rules for a command are stored, given any of its names. */
+  /** Returns the canonical name under which rules for the command are stored. */
   resolveAlias?(name: string): string | undefined;
   isCommand(name: string): boolean;
   isCategory(name: string): boolean;
-  /** Whether it may be allowed for certain first arguments: "+select|0". */
+  /** Returns true if the command supports first-argument rules such as "+select|0". */
   takesFirstArgument?(command: string): boolean;
-  /** Whether a rule for the category decides about all that a rule for the command does. */
+  /** Returns true if a rule for the category fully overrides a rule for the command. */
   isWithin?(command: string, category: string): boolean;
 }
 
 /**
- * The rules that the arguments of ACL SETUSER are: a selector may be spread over several. Throws
- * INVALID_ARGUMENT if one does not end.
+ * Converts the arguments of ACL SETUSER to rules, joining selectors that span several arguments.
+ * Throws INVALID_ARGUMENT if a selector is not closed.
  */
 export function joinSelectors(words: readonly string[]): readonly string[] {
   const rules: string[] = [];
@@ -60,7 +62,10 @@ export function joinSelectors(words: readonly string[]): readonly string[] {
   );
 }
 
-/** What a user may do after one more rule. Throws INVALID_ARGUMENT as Redis words it. */
+/**
+ * Returns the user's state after applying a rule. Throws INVALID_ARGUMENT with Redis's message if
+ * the rule is invalid.
+ */
 export function applyRule(state: AccessState, rule: string, names: RuleNames): AccessState {
   try {
     const next = wordRule(state, rule.toLowerCase()) ?? prefixRule(state, rule, names);
@@ -76,7 +81,7 @@ export function applyRule(state: AccessState, rule: string, names: RuleNames): A
   }
 }
 
-/** Without a password, also one that was put into a selector by mistake. */
+/** Redacts the password in a rule, including a password that was put in a selector by mistake. */
 function shownRule(rule: string): string {
   return rule.replace(/^(\(|\([^]*?\s)??([<>])[^]*/, "$1$2...");
 }
@@ -106,7 +111,7 @@ function wordRule(state: AccessState, word: string): AccessState | undefined {
       return { ...state, namespaces: everything.namespaces };
     case "resetnamespaces":
       return { ...state, namespaces: [] };
-    // Redis writes these in ACL LIST. There are no payloads of RESTORE here.
+    // Redis prints these flags in ACL LIST, so they are accepted and ignored.
     case "sanitize-payload":
     case "skip-sanitize-payload":
       return state;
@@ -146,7 +151,7 @@ function prefixRule(state: AccessState, rule: string, names: RuleNames): AccessS
   }
 }
 
-/** What a rule for commands, keys or channels changes. */
+/** Applies a command, key or channel rule and returns the changed fields. */
 function setRule(rules: Rules, rule: string, names: RuleNames): Partial<Rules> {
   const word = setWords.get(rule.toLowerCase());
   if (word !== undefined) return word;
@@ -166,10 +171,10 @@ function setRule(rules: Rules, rule: string, names: RuleNames): Partial<Rules> {
   }
 }
 
-/** Of "(rule …)". It begins with nothing allowed. */
+/** Parses a selector of the form "(rule …)". A selector starts with no permissions. */
 function selectorOf(text: string, names: RuleNames): Rules {
   if (!text.endsWith(")")) throw new RuleFault("Syntax error");
-  // Redis takes quotes away and stops at a null. As part of a pattern they would allow other keys.
+  // Redis strips quotes and stops at a NUL. Keeping them in a pattern would match different keys.
   if (/["'\0]/.test(text)) {
     throw new RuleFault("Syntax error: a selector must have no quotes or null characters");
   }
@@ -184,7 +189,7 @@ function selectorOf(text: string, names: RuleNames): Rules {
   return selector;
 }
 
-/** Of "role:name@database". */
+/** Parses a rule of the form "role:name@database". */
 function roleOf(rule: string): Role {
   const [, name = "", database = ""] = /^role:(\w+)@([^\t-\r .\0]{1,255})$/.exec(rule) ?? [];
   if (roleNamesOf(database).includes(name)) return { name, database };
@@ -199,7 +204,7 @@ function withoutHome({ home: _, ...state }: AccessState): AccessState {
   return state;
 }
 
-/** A name, no pattern. Whether it may be used is checked when it is used, as for any namespace. */
+/** Validates the syntax of a home namespace. Permission is checked later, on each use. */
 function checkedHome(name: string): string {
   try {
     parsePath(Buffer.from(name, "latin1").toString("utf8"));
@@ -209,12 +214,12 @@ function checkedHome(name: string): string {
   }
 }
 
-/** What rules know a password by: hexadecimal SHA-256. */
+/** Returns the hexadecimal SHA-256 by which rules identify a password. */
 export function passwordHash(password: string): string {
   return digest("sha256", Buffer.from(password, "latin1"));
 }
 
-/** A password that a change is about: its SHA-256, and itself where that is known. */
+/** A password mentioned in a change: its SHA-256 and, if known, its plain text. */
 export interface NamedPassword {
   readonly sha256: string;
   readonly text?: string;
@@ -224,7 +229,7 @@ export function named(password: string): NamedPassword {
   return { sha256: passwordHash(password), text: password };
 }
 
-/** The password that a rule is about, if it is about one. */
+/** Returns the password that a rule adds or removes, or undefined for other rules. */
 export function passwordNamed(rule: string): NamedPassword | undefined {
   if (/^[<>]/.test(rule)) return named(rule.slice(1));
   const sha256 = /^[#!]([0-9a-f]{64})$/.exec(rule)?.[1];
@@ -251,7 +256,7 @@ function withoutPassword(state: AccessState, hash: string): AccessState {
   return { ...state, passwords: state.passwords.filter((each) => each !== hash) };
 }
 
-/** Adds a rule behind the others. Rules that no longer decide about anything are removed. */
+/** Appends a command rule and removes the earlier rules that it overrides. */
 function withCommand(rules: readonly string[], text: string, names: RuleNames): readonly string[] {
   const target = names.resolveAlias?.(text.slice(1)) ?? text.slice(1);
   const rule = text.charAt(0) + target;
@@ -267,12 +272,15 @@ function withCommand(rules: readonly string[], text: string, names: RuleNames): 
     return !names.isWithin?.(names.takesFirstArgument?.(command) ? command : other, category);
   });
   const [first = ""] = others;
-  // After "+@all", rules that allow more have no effect while nothing is denied; so with "-@all".
+  // After "+@all", further "+" rules are redundant until something is denied. The reverse holds for
+  // "-@all".
   const isAlike = /^.@all$/.test(first) && others.every((each) => each[0] === first[0]);
   return isAlike && rule[0] === first[0] ? [first] : [...others, rule];
 }
 
-/** Throws unless the rule allows a command for one first argument. None can be denied. */
+/**
+ * Throws unless the rule allows a command for one first argument. Rules cannot deny by argument.
+ */
 function checkFirstArgument(rule: string, names: RuleNames): void {
   const [command = "", word, more] = rule.slice(1).split("|", 3);
   if (more !== undefined && names.isCommand(`${command}|${word}`)) {
@@ -285,7 +293,9 @@ function checkFirstArgument(rule: string, names: RuleNames): void {
   if (word === "" || blanks.test(word)) throw new RuleFault("Syntax error");
 }
 
-/** The rule after a %. As in Redis, the ~ may be missing before an empty pattern. */
+/**
+ * Parses the part of a key rule after "%". As in Redis, "~" is optional if the pattern is empty.
+ */
 function keyRule(text: string): KeyRule {
   const [, modes = "", pattern = ""] = /^([RW]{1,2})(?:~([^]*))?$/i.exec(text) ?? [];
   if (modes === "") throw new RuleFault("Syntax error");
@@ -312,13 +322,13 @@ function withPattern(patterns: readonly string[], pattern: string): readonly str
   return [...patterns.filter((each) => each !== pattern), pattern];
 }
 
-/** A key rule as it is written. */
+/** Formats a key rule in ACL syntax. */
 export function describeKeys({ pattern, read, write }: KeyRule): string {
   if (read && write) return `~${pattern}`;
   return `%${read ? "R" : "W"}~${pattern}`;
 }
 
-/** The rules that make this of a new user. */
+/** Formats a user's state as the rules that reproduce it when applied to a new user. */
 export function describeAccess(state: AccessState): string {
   const { isOn, noPassword, passwords, commands, namespaces, home, selectors = [] } = state;
   return [

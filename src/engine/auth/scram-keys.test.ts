@@ -19,13 +19,13 @@ test("makeScramKeys() prepares passwords as clients do", async () => {
   assert.notEqual(await makeScramKeys("USER", salt), await makeScramKeys("user", salt));
 });
 
-test("readScramKeys() reads what is stored; a password that is no text has none", async () => {
+test("readScramKeys() parses stored keys, and a non-UTF-8 password has none", async () => {
   const keys = readScramKeys(await makeScramKeys("secret", salt));
   assert.deepEqual([keys?.salt, keys?.storedKey.length, keys?.serverKey.length], [salt, 32, 32]);
   assert.equal(readScramKeys(await makeScramKeys("\xff\xfe", salt)), undefined);
 });
 
-test("all passwords of a user have one salt, and unknown names always the same", async () => {
+test("a user's passwords share one salt, and an unknown name gets a stable salt", async () => {
   const stored = { first: await makeScramKeys("secret", salt) };
   assert.equal(scramSalt(stored, new SeededRandom(1)), salt);
   assert.equal(scramSalt({}, new SeededRandom(1)).length, salt.length);

@@ -1,11 +1,12 @@
 /**
- * Keys of SCRAM-SHA-256 (RFC 5802, RFC 7677), with which MongoDB's clients prove that they know a
- * password without sending it. They cannot be made of a stored password, so they are stored beside
- * it, in the form of PostgreSQL:
+ * SCRAM-SHA-256 keys (RFC 5802, RFC 7677), which let MongoDB clients prove that they know a
+ * password without sending it. The keys cannot be derived from the stored password hash, so they
+ * are stored next to it, in PostgreSQL's format:
  *
  *   SCRAM-SHA-256$iterations:salt$StoredKey:ServerKey   all in base64
  *
- * All passwords of a user have one salt: the server names it before it knows which one is meant.
+ * All passwords of a user share one salt, because the server sends the salt before it knows which
+ * password the client will use.
  */
 import { createHmac, hash, pbkdf2 } from "node:crypto";
 
@@ -21,7 +22,7 @@ export interface ScramKeys {
   readonly serverKey: Buffer;
 }
 
-/** By the stored password that they belong to. */
+/** Maps each stored password hash to its encoded SCRAM keys. */
 export type StoredKeys = Readonly<Record<string, string>>;
 
 /** Characters that RFC 3454 maps to a space (C.1.2), and to nothing (B.1). */
@@ -29,7 +30,10 @@ const spaces = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000]/gu;
 const nothing =
   /\u00ad|\u034f|\u1806|[\u180b-\u180d]|\u200c|\u200d|\u2060|[\ufe00-\ufe0f]|\ufeff/gu;
 
-/** The password as clients hash it: SASLprep (RFC 4013). Undefined: it is no text. */
+/**
+ * Normalizes a password with SASLprep (RFC 4013), as clients do. Returns undefined if it is not
+ * valid UTF-8.
+ */
 function prepared(password: string): string | undefined {
   try {
     const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(
@@ -41,10 +45,10 @@ function prepared(password: string): string | undefined {
   }
 }
 
-/** What is stored for a password that no client of MongoDB can send. */
+/** The placeholder stored for a password that no MongoDB client can send. */
 const noKeys = "none";
 
-/** The text to be stored for a password, which is binary. */
+/** Derives and encodes the SCRAM keys for a password given as a binary string. */
 export async function makeScramKeys(password: string, salt: string): Promise<string> {
   const text = prepared(password);
   if (text === undefined) return noKeys;
@@ -70,13 +74,13 @@ export function readScramKeys(text: string): ScramKeys | undefined {
   };
 }
 
-/** A salt for the user; that of the keys it has already, if there are any. */
+/** Returns the salt of the user's existing keys, or a new random salt if there are none. */
 export function scramSalt(keys: StoredKeys, random: { bytes(count: number): Uint8Array }): string {
   const [known] = Object.values(keys).flatMap((text) => readScramKeys(text)?.salt ?? []);
   return known ?? Buffer.from(random.bytes(SALT_BYTES)).toString("base64");
 }
 
-/** A salt for a name without keys: always the same, so that it looks like that of a user. */
+/** Returns a stable fake salt for a name without keys, so that it looks like an existing user. */
 export function decoySalt(secret: string, name: string): string {
   return hmac(Buffer.from(secret), name).subarray(0, SALT_BYTES).toString("base64");
 }

@@ -18,12 +18,12 @@ async function login(users: Users, name: string, password: string): Promise<stri
   return users.authenticate(name, password)?.name;
 }
 
-/** All that is stored of users. */
+/** Returns the contents of all stored user rows. */
 function storedUsers(shard: Shard): string {
   return [...shard.tip.range("A", "B")].map(([, value]) => Buffer.from(value).toString()).join("");
 }
 
-test("Users are there again after they were read again", async () => {
+test("Users are restored from their stored rows", async () => {
   const { shard } = await openTestShard();
   const users = new Users(shard, new SeededRandom(1));
   const changes: string[] = [];
@@ -36,7 +36,7 @@ test("Users are there again after they were read again", async () => {
     users.change("eve", ["on"], names),
   ]);
   assert.equal(await users.delete(["eve", "nobody", "eve"]), 1);
-  // Changes of different users overlap.
+  // Changes to different users run concurrently.
   assert.deepEqual(changes.toSorted(), ["+bob", "+bob", "+eve", "-eve"]);
   const again = new Users(shard, new SeededRandom(2));
   assert.deepEqual(
@@ -49,7 +49,7 @@ test("Users are there again after they were read again", async () => {
   await shard.close();
 });
 
-test("Users.change does all rules or none, and checks the name", async () => {
+test("Users.change applies all rules or none, and validates the name", async () => {
   const { shard } = await openTestShard();
   const users = new Users(shard, new SeededRandom(1));
   await assert.rejects(users.change("bob", ["on", "zzz"], names), /modifier 'zzz'/);
@@ -59,7 +59,7 @@ test("Users.change does all rules or none, and checks the name", async () => {
   await shard.close();
 });
 
-test("Users.requirePassword is the default user's only password", async () => {
+test("Users.requirePassword sets the default user's only password", async () => {
   const { shard } = await openTestShard();
   const users = new Users(shard, new SeededRandom(1));
   assert.equal(users.authenticate("default", "anything")?.name, "default");
@@ -73,7 +73,7 @@ test("Users.requirePassword is the default user's only password", async () => {
   await shard.close();
 });
 
-test("Users.requirePassword holds against the renewal of the password before it", async () => {
+test("Users.requirePassword is not undone by rehashing the previous password", async () => {
   const { shard } = await openTestShard();
   const users = new Users(shard, new SeededRandom(1));
   users.requirePassword("old");
@@ -86,7 +86,7 @@ test("Users.requirePassword holds against the renewal of the password before it"
   await shard.close();
 });
 
-test("Users: rules know passwords by themselves and by SHA-256; neither is stored", async () => {
+test("Users: rules identify passwords by plain text or SHA-256, and neither is stored", async () => {
   const { shard } = await openTestShard();
   const users = new Users(shard, new SeededRandom(1));
   const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
@@ -107,7 +107,7 @@ test("Users: rules know passwords by themselves and by SHA-256; neither is store
   await shard.close();
 });
 
-test("Users: passwords of earlier versions are stored anew when they are used", async () => {
+test("Users: passwords from earlier versions are rehashed on first use", async () => {
   const { shard } = await openTestShard();
   const sha256 = createHash("sha256").update("x").digest("hex");
   for (const name of ["bob", "default", "eve"]) {
@@ -124,14 +124,14 @@ test("Users: passwords of earlier versions are stored anew when they are used", 
     users.all.filter(isOld).map(({ name }) => name),
     ["default", "eve"],
   );
-  // It was known to be right, and is.
+  // The cached verification is still valid.
   assert.equal(users.authenticate("bob", "x")?.name, "bob");
   const again = new Users(shard, new SeededRandom(2));
   for (const name of ["bob", "default", "eve"]) assert.equal(await login(again, name, "x"), name);
   await shard.close();
 });
 
-test("Users: selectors are stored, and end when the rules are replaced as a whole", async () => {
+test("Users: selectors are stored, and are dropped when the rules are replaced", async () => {
   const { shard } = await openTestShard();
   await new Users(shard, new SeededRandom(1)).change("bob", ["on", "(+get", "~a)"], names);
   const users = new Users(shard, new SeededRandom(2));
@@ -145,7 +145,7 @@ test("Users: selectors are stored, and end when the rules are replaced as a whol
   await shard.close();
 });
 
-test("Users: who was stored as an administrator stays one when commands are added", async () => {
+test("Users: a stored administrator remains one when commands are added", async () => {
   const { shard } = await openTestShard();
   const later = ["-acl|save", "-acl|load", "-command|getkeysandflags", "-memory|stats"];
   for (const [name, denied] of [

@@ -1,12 +1,12 @@
 /**
- * The users of the whole database: rows, and all of them in memory.
+ * Manages the database's users. Each user is stored in a row, and all are cached in memory.
  *
  *   row key                value
  *   "A" + name's bytes     JSON of AccessState (access.ts)
  *
- * Clients that name no user are "default"; until that user is changed it has no row and may do
- * everything. A change is seen once it is durable. Changes of one user run one at a time; those of
- * different users overlap, because a new password takes long to compute.
+ * Clients that do not name a user run as "default". Until that user is changed, it has no row and
+ * all permissions. A change becomes visible once it is durable. Changes to one user are serialized.
+ * Changes to different users run concurrently, because hashing a new password is slow.
  */
 import { CronosError } from "../../base/errors.ts";
 import { wallTimeMs } from "../../base/ids.ts";
@@ -34,34 +34,37 @@ const prefix: Key = "A";
 export { prefix as usersPrefix };
 const USERS_MAX = 10_000;
 const NAME_BYTES_MAX = 255;
-/** After a password could not be stored anew, how long it is not tried again. */
+/** The delay before retrying after a password could not be rehashed. */
 const RENEWAL_PAUSE_MS = 60_000;
 const SECRET_BYTES = 32;
-/** What a change of a user may take of a full disk. */
+/** The reserved disk space that a change to a user may use when the disk is full. */
 const RESERVE_BYTES = 64 * 1024;
 export const defaultUser = "default";
 
-/** A user and its rights. The same object for as long as the user exists. */
+/** A user and its permissions. The object keeps its identity for as long as the user exists. */
 export interface Account {
   readonly name: string;
-  /** Replaced, never changed. */
+  /** The current permissions. A change replaces this object rather than mutating it. */
   readonly access: Access;
-  /** Notes that it was denied something, over a protocol whose requests have no connection. */
+  /** Logs a denied request from a protocol without connection state, such as HTTP or gRPC. */
   refused(denial: Denial): void;
 }
 
-/** A user that was changed or deleted. */
+/** A notification that a user was changed or deleted. */
 export interface UserChange {
   readonly account: Account;
   readonly isDeleted: boolean;
-  /** The rules until now. */
+  /** The user's state before the change. */
   readonly before: AccessState;
 }
 
-/** What a login with SCRAM-SHA-256 is checked with. It looks the same for unknown users. */
+/** The data needed to verify a SCRAM-SHA-256 login. An unknown user gets a plausible fake salt. */
 export interface ScramLogin {
   readonly salt: string;
-  /** Of each password. None: the user is unknown, off, or has only passwords without keys. */
+  /**
+   * The keys of each password. The list is empty if the user is unknown or disabled, or has no
+   * password with SCRAM keys.
+   */
   readonly keys: readonly ScramKeys[];
 }
 
@@ -70,35 +73,41 @@ interface KnownAccount extends Account {
 }
 
 export class Users {
-  /** What was denied, whatever the protocol. */
+  /** The log of denied requests from all protocols. */
   readonly denials = new AccessLog();
-  /** What they have changed as operators. */
+  /** The audit log of changes made by operators. */
   readonly changes: ChangeLog;
-  /** The sessions of browsers. */
+  /** The login sessions of browsers. */
   readonly logins: Logins;
-  /** Where other machines reach a server that was not allowed to run without a password. */
+  /** The server's externally reachable address, if it must not run without a password. */
   publicAddress: string | undefined;
   readonly #shard: Shard;
   readonly #random: Random;
   readonly #passwords: Passwords;
   readonly #accounts = new Map<string, KnownAccount>();
   readonly #listeners = new Set<(change: UserChange) => void>();
-  /** The last change of each user that is being changed. */
+  /** The most recently queued change of each user that has changes in progress. */
   readonly #changing = new Map<string, Promise<void>>();
-  /** Users that are being created. */
+  /** The number of users that are being created. */
   #newCount = 0;
-  /** Users whose passwords are being stored anew; or until when (shard time) that waits. */
+  /**
+   * The shard time until which a user's passwords must not be rehashed. It is Infinity while
+   * rehashing is in progress.
+   */
   readonly #renewing = new Map<string, number>();
-  /** The default user's password is that of requirePassword(), which is not stored. */
+  /** True if the default user's password comes from requirePassword() and is not stored. */
   #isGiven = false;
-  /** The same, until renewPasswords() has made keys of it. */
+  /** The password from requirePassword(), kept until renewPasswords() has derived its keys. */
   #given: readonly NamedPassword[] = [];
-  /** Its SHA-256, for as long as it is in effect: its salted hash differs after each start. */
+  /**
+   * The SHA-256 of the password from requirePassword(), while it is in effect. Logins depend on
+   * this value because the salted hash changes with every restart.
+   */
   #givenHash: string | undefined;
   #secret: string | undefined;
   #isCopy = false;
 
-  /** Reads all users. */
+  /** Loads all users from the shard. */
   constructor(shard: Shard, random: Random, clock?: Pick<Clock, "now">) {
     this.#shard = shard;
     this.#random = random;
@@ -119,7 +128,7 @@ export class Users {
     }
   }
 
-  /** The rows are a copy, and others have changed the users. */
+  /** Reloads the users from `view`, after another process has changed their rows. */
   reload(view: ReadView): void {
     const stored = new Map(this.#stored(view));
     for (const [name, found] of stored) {
@@ -136,12 +145,15 @@ export class Users {
     }
   }
 
-  /** The default user, if its password is not the stored one. */
+  /** The default user's state if its password comes from requirePassword(), otherwise undefined. */
   get givenDefault(): AccessState | undefined {
     return this.#isGiven ? this.default.access.state : undefined;
   }
 
-  /** From now on the users are a copy of those of another process, with its `givenDefault`. */
+  /**
+   * Marks this instance as a replica of another process's users. `given` is that process's
+   * `givenDefault`.
+   */
   follow(given: AccessState | undefined): void {
     const before = this.default.access.state;
     this.#isCopy = true;
@@ -159,7 +171,7 @@ export class Users {
 
   #remove(name: string): void {
     const before = this.#accounts.get(name)?.access.state ?? newUser;
-    // Who holds the account still may do nothing with it.
+    // Code that still holds the Account object must have no permissions left.
     const account = this.#set(name, newUser);
     this.#accounts.delete(name);
     this.#tell({ account, isDeleted: true, before });
@@ -170,7 +182,7 @@ export class Users {
     return this.#accounts.get(defaultUser) as Account;
   }
 
-  /** Ordered by name. */
+  /** All users, sorted by name. */
   get all(): readonly Account[] {
     return [...this.#accounts.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
@@ -184,16 +196,17 @@ export class Users {
     return this.#accounts.get(name);
   }
 
-  /** A random password of so many hexadecimal digits. */
+  /** Generates a random password with the given number of hexadecimal digits. */
   makePassword(digits: number): string {
     const bytes = this.#random.bytes(Math.ceil(digits / 2));
     return Buffer.from(bytes).toString("hex").slice(0, digits);
   }
 
   /**
-   * Checks a password for authenticate(), which is to be called after it. undefined: there is
-   * nothing to wait for. `client` is the sender's address: a client that sends many wrong passwords
-   * does not delay others. Rejects with OVERLOADED when too many wait.
+   * Verifies a password and caches the result for a following call to authenticate(). Returns
+   * undefined if the result is already known. Checks are queued per `client` address, so a client
+   * that sends many wrong passwords does not delay others. Rejects with OVERLOADED if that queue is
+   * full.
    */
   verify(name: string, password: string, client: string): Promise<void> | undefined {
     if (this.authenticate(name, password) !== undefined) return undefined;
@@ -207,8 +220,8 @@ export class Users {
   }
 
   /**
-   * The user with this name and password, as far as verify() has found out that it is right;
-   * undefined if there is none, or it is off.
+   * Returns the user's account if verify() has confirmed the password. Returns undefined otherwise,
+   * or if the user is missing or disabled.
    */
   authenticate(name: string, password: string): Account | undefined {
     const account = this.#accounts.get(name);
@@ -222,7 +235,7 @@ export class Users {
     return account;
   }
 
-  /** For a login with SCRAM. Waits for a change of the user that is in progress. */
+  /** Returns the salt and keys for a SCRAM login, after waiting for pending changes to the user. */
   async scramLogin(name: string): Promise<ScramLogin> {
     await this.#changing.get(name);
     const state = this.#accounts.get(name)?.access.state;
@@ -232,12 +245,12 @@ export class Users {
     return { salt: keys[0]?.salt ?? decoySalt(this.#secret, name), keys };
   }
 
-  /** After a wrong proof of a password: makes guessing as slow as verify() does. */
+  /** Delays a client after a failed SCRAM proof, so that guessing is as slow as with verify(). */
   slowDown(client: string): Promise<void> {
     return this.#passwords.waste(client.replace(/:\d+$/, ""));
   }
 
-  /** Whether this is a user's only password. */
+  /** Returns true if `password` is the user's only password. */
   async hasOnly(name: string, password: string): Promise<boolean> {
     const { noPassword = true, passwords = [] } = this.#accounts.get(name)?.access.state ?? {};
     if (noPassword || passwords.length !== 1) return false;
@@ -245,7 +258,7 @@ export class Users {
     return (await this.#passwords.reveal(passwords, [sha256]))[0] === sha256;
   }
 
-  /** Gives the default user this password and no other until the database is closed. */
+  /** Makes this the default user's only password until the database is closed. It is not stored. */
   requirePassword(password: string): void {
     const { state } = this.default.access;
     this.#isGiven = true;
@@ -258,13 +271,14 @@ export class Users {
       noPassword: false,
       passwords: [passwordHash(password)],
     });
-    // Clients without a password lose the rights of the default user.
+    // Clients that connected without a password lose the default user's permissions.
     this.#tell({ account: this.default, isDeleted: false, before: state });
   }
 
   /**
-   * Stores this as the default user's only password; with "" it needs none. Resolves once it is
-   * durable. Rejects with INVALID_ARGUMENT if that would let other machines in.
+   * Stores the default user's only password; "" removes the password requirement. Resolves once the
+   * change is durable. Rejects with INVALID_ARGUMENT if other machines could then connect without a
+   * password.
    */
   async setDefaultPassword(password: string): Promise<void> {
     const noPassword = password === "";
@@ -282,9 +296,9 @@ export class Users {
   }
 
   /**
-   * Applies rules to a user, who is created if missing. All or nothing; resolves once it is
-   * durable. Rejects with INVALID_ARGUMENT for a bad rule or name, with TOO_LARGE for too many
-   * users.
+   * Applies rules to a user atomically, creating the user if needed. Resolves once the change is
+   * durable. Rejects with INVALID_ARGUMENT for a bad rule or name, and with TOO_LARGE if there are
+   * too many users.
    */
   async change(name: string, words: readonly string[], names: RuleNames): Promise<void> {
     const rules = joinSelectors(words);
@@ -299,10 +313,13 @@ export class Users {
   }
 
   /**
-   * Makes of a user what `change` says, which is given what is there (undefined: no such user).
-   * Passwords that it adds are SHA-256 hashes; those that exist are, too, if `given` has them.
-   * Who replaces the user's rules, as roles do, means all that it may do: its selectors end.
-   * Resolves once it is durable; rejects with what `change` throws, as change() otherwise.
+   * Replaces a user's state with the result of `change`, which receives the current state, or
+   * undefined for a new user. `change` adds passwords as SHA-256 hashes, and sees the existing
+   * passwords that are listed in `given` in that form too. If it replaces the user's rules, as
+   * granting roles does, the selectors are dropped so that no old permissions remain.
+   *
+   * Resolves once the change is durable. Rejects if `change` throws, and in the same cases as the
+   * method change().
    */
   update(
     name: string,
@@ -341,9 +358,8 @@ export class Users {
   }
 
   /**
-   * Replaces a user's passwords that an earlier version stored as a plain SHA-256, and makes keys
-   * for SCRAM of the one that is given. That of requirePassword() is not stored, but shown as if it
-   * were.
+   * Rehashes passwords that an earlier version stored as a plain SHA-256, and derives SCRAM keys
+   * for `password`. The password from requirePassword() is converted in memory only.
    */
   renewPasswords(name: string, password?: string): Promise<void> {
     return this.#next([name], async () => {
@@ -354,7 +370,8 @@ export class Users {
       const hashes = given.map(({ sha256 }) => sha256);
       const passwords = await this.#passwords.reveal(state.passwords, hashes);
       const renewed = await this.#withKeys({ ...state, passwords }, state, given);
-      // requirePassword() does not wait for its turn: the old password must not come back.
+      // requirePassword() bypasses the queue and may have run meanwhile. Do not restore the old
+      // password.
       if (this.#accounts.get(name)?.access.state !== state) return;
       if (String(renewed.passwords) === String(state.passwords) && !hasMoreKeys(renewed, state)) {
         return;
@@ -368,7 +385,7 @@ export class Users {
     });
   }
 
-  /** Once the user has logged in. If it fails, a later login tries again. */
+  /** Starts rehashing in the background after a login. If that fails, a later login tries again. */
   #renewSoon(name: string, password: string): void {
     if ((this.#renewing.get(name) ?? 0) > this.#shard.now) return;
     this.#renewing.set(name, Number.POSITIVE_INFINITY);
@@ -378,7 +395,7 @@ export class Users {
     );
   }
 
-  /** The state as it is stored: with hashes of its passwords, and keys of those that are given. */
+  /** Converts a state to its stored form: hashes the passwords and adds SCRAM keys for `given`. */
   async #withKeys(
     { scram = {}, ...changed }: AccessState,
     before: AccessState | undefined,
@@ -396,7 +413,7 @@ export class Users {
     return { ...changed, passwords, ...(hasKeys ? { scram: keys } : {}) };
   }
 
-  /** Deletes users; resolves with how many there were, once it is durable. */
+  /** Deletes users. Resolves to the number deleted once the change is durable. */
   delete(names: readonly string[]): Promise<number> {
     return this.#next(names, async () => {
       if (names.includes(defaultUser)) {
@@ -413,7 +430,7 @@ export class Users {
     });
   }
 
-  /** Notes what HTTP or gRPC refused to a user; its `client` may be unknown. */
+  /** Logs a denied HTTP or gRPC request. `client` may be omitted if the address is unknown. */
   refused(
     user: string,
     { reason, object }: Pick<AccessLogEntry, "reason" | "object">,
@@ -423,7 +440,7 @@ export class Users {
     this.denials.add({ reason, object, user, client, context: "toplevel", at });
   }
 
-  /** Reports users that were changed or deleted; the function returned ends it. */
+  /** Calls `listener` when a user is changed or deleted. Returns a function that unsubscribes. */
   onChange(listener: (change: UserChange) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -448,7 +465,7 @@ export class Users {
   async #store(name: string, state: AccessState): Promise<Account> {
     const value = Buffer.from(JSON.stringify(state));
     await this.#shard.execute((tx) => {
-      // A leaked account can be switched off on a full disk, too.
+      // It must be possible to disable a compromised account even when the disk is full.
       tx.useReserve(RESERVE_BYTES);
       tx.put(prefix + name, value);
     });
@@ -469,7 +486,7 @@ export class Users {
     return known;
   }
 
-  /** Runs a change of these users after those before it, each of which sees the one before. */
+  /** Runs `change` after all earlier changes to these users have finished. */
   #next<T>(names: readonly string[], change: () => Promise<T>): Promise<T> {
     const earlier = names.map((name) => this.#changing.get(name));
     const done = Promise.all(earlier).then(change);
@@ -502,7 +519,7 @@ function checkName(name: string): void {
   );
 }
 
-/** Whether clients without credentials are this user. */
+/** Returns true if the user is enabled and needs no password. */
 export function isOpen({ access }: Account): boolean {
   return access.state.isOn && access.state.noPassword;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { whileAllowed } from "./while-allowed.ts";
 
-/** Numbers, one for each call of `give`; a wait for the next one ends with return(). */
+/** Yields one number per call of `give`. Calling return() ends a pending wait. */
 function fixture() {
   let isAllowed = true;
   const listeners = new Set<() => void>();
@@ -32,7 +32,7 @@ function fixture() {
   return { allowed, change, give, listeners };
 }
 
-test("whileAllowed() ends a wait at once when the right is gone, with the reason", async () => {
+test("whileAllowed() rejects a pending wait as soon as the permission is revoked", async () => {
   const { allowed, change, give, listeners } = fixture();
   const first = allowed.next();
   change(true);
@@ -44,7 +44,7 @@ test("whileAllowed() ends a wait at once when the right is gone, with the reason
   assert.equal(listeners.size, 0);
 });
 
-test("whileAllowed() listens to no changes after return()", async () => {
+test("whileAllowed() stops listening for changes after return()", async () => {
   const { allowed, listeners } = fixture();
   assert.equal(listeners.size, 1);
   await allowed.return?.();

@@ -1,15 +1,17 @@
-/** Ends open streams when the right to read them is lost. */
+/** Ends an open stream when the permission to read it is revoked. */
 
 export interface Permission {
-  /** Throws when the items may no longer be returned. */
+  /** Throws if the caller may no longer read the stream. */
   check(): void;
-  /** Reports everything that may change the answer; the function returned ends it. */
+  /**
+   * Calls `listener` whenever check() may have a new result. Returns a function that unsubscribes.
+   */
   onChange(listener: () => void): () => void;
 }
 
 /**
- * The items, as long as `check` does not throw: it is called before each one. When a change makes
- * it throw, the items end at once, with its error.
+ * Wraps an iterator so that `check` runs before each item and after each permission change. If
+ * `check` throws, the iteration fails immediately with that error.
  */
 export function whileAllowed<T>(
   items: AsyncIterableIterator<T>,

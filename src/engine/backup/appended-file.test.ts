@@ -4,7 +4,7 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
 import { AppendedFile } from "./appended-file.ts";
 
-test("AppendedFile gives back what the disk has, not what was appended", async () => {
+test("AppendedFile reads back from the disk, not from its buffers", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   await disk.makeDirectory("/d");
   const file = await AppendedFile.create(disk, "/d/f");

@@ -1,16 +1,16 @@
-/** A file that is written from its beginning to its end, and then read back. */
+/** A file that is written sequentially and then read back for verification. */
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 
 /**
- * So many bytes are written and synced at a time. Left to the system, they would pile up, and a
- * server that syncs its log on the same disk would wait behind hundreds of megabytes.
+ * The number of bytes written and synced at a time. Without these syncs, dirty pages would
+ * accumulate, and a server syncing its log on the same disk would wait for hundreds of megabytes.
  */
 const CALL_BYTES = 1024 * 1024;
 
 export class AppendedFile {
   readonly #disk: Disk;
   readonly #file: DiskFile;
-  /** One is filled while the other is written. */
+  /** Double buffering: one buffer is filled while the other is being written. */
   #filling = Buffer.allocUnsafeSlow(CALL_BYTES);
   #other = Buffer.allocUnsafeSlow(CALL_BYTES);
   #filled = 0;
@@ -22,7 +22,7 @@ export class AppendedFile {
     this.#file = file;
   }
 
-  /** What the file had is lost. */
+  /** Creates the file, or truncates it if it exists. */
   static async create(disk: Disk, path: string): Promise<AppendedFile> {
     const file = await disk.open(path, { mode: "write", durableWrites: true });
     await file.truncate(0).catch(async (error: unknown) => {
@@ -32,7 +32,10 @@ export class AppendedFile {
     return new AppendedFile(disk, file);
   }
 
-  /** The bytes may change when it resolves. Rejects if earlier ones could not be written. */
+  /**
+   * Appends bytes. The caller may reuse them once this resolves. Rejects if an earlier write
+   * failed.
+   */
   async append(bytes: Uint8Array): Promise<void> {
     for (let at = 0; at < bytes.length;) {
       const part = bytes.subarray(at, at + CALL_BYTES - this.#filled);
@@ -43,7 +46,7 @@ export class AppendedFile {
     }
   }
 
-  /** Makes it durable, closes it, and lends what it then has to `verify`. */
+  /** Syncs and closes the file, then passes its contents to `verify` in reused buffers. */
   async finish<T>(verify: (chunks: AsyncIterable<Uint8Array>) => Promise<T>): Promise<T> {
     await this.#beginWrite();
     await this.#writing;
@@ -53,7 +56,7 @@ export class AppendedFile {
     return verify(this.#chunksOf(file)).finally(() => file.close());
   }
 
-  /** Gives up. */
+  /** Abandons the file: closes it without flushing and ignores errors. */
   async close(): Promise<void> {
     await this.#writing.catch(() => {});
     await this.#file.close().catch(() => {});
@@ -63,13 +66,13 @@ export class AppendedFile {
     await this.#writing;
     if (this.#filled === 0) return;
     this.#writing = this.#file.write([this.#filling.subarray(0, this.#filled)], this.#position);
-    // It is told by the next call.
+    // The next call reports the error.
     this.#writing.catch(() => {});
     this.#position += this.#filled;
     [this.#filling, this.#other, this.#filled] = [this.#other, this.#filling, 0];
   }
 
-  /** The next one is read while the caller looks at one. */
+  /** Yields the file's contents, reading one chunk ahead of the caller. */
   async *#chunksOf(file: DiskFile): AsyncGenerator<Uint8Array, void> {
     let chunk = this.#filling;
     let next = this.#other;

@@ -32,12 +32,12 @@ async function decode(bytes: Buffer, size = 1000): Promise<BackupBlock[]> {
   return all;
 }
 
-test("decodeBlocks() gives what was encoded, however the bytes arrive", async () => {
+test("decodeBlocks() returns the encoded blocks however the input is chunked", async () => {
   const bytes = encode(blocks);
   for (const size of [1, 7, 1000]) assert.deepEqual(await decode(bytes, size), blocks);
 });
 
-test("decodeBlocks() notices every changed byte, every cut, and what does not belong", async () => {
+test("decodeBlocks() detects every changed byte, every truncation and extra data", async () => {
   const bytes = encode(blocks);
   for (let at = 0; at < bytes.length; at++) {
     const changed = Buffer.from(bytes);
@@ -52,7 +52,7 @@ test("decodeBlocks() notices every changed byte, every cut, and what does not be
   await assert.rejects(decode(moved), /a checksum is wrong/);
 });
 
-test("decodeBlocks() tells why a backup was not finished", async () => {
+test("decodeBlocks() reports why a backup was not finished", async () => {
   const bytes = encode([{ kind: "failed", reason: "Disk is gone" }]);
   await assert.rejects(decode(bytes), /Backup x was not finished: Disk is gone/);
 });

@@ -1,28 +1,28 @@
 /**
- * The bytes of a backup in one file. docs/design/formats/backup.md is the long version.
+ * Encodes and decodes the single-file backup format. See docs/design/formats/backup.md for details.
  *
  *   backup = head, block*       the last block is `end`; nothing follows it
  *   head     0   8  "CRNSBKUP"
  *            8   4  format version: 1, or 2 with several shards
  *            12  4  crc32 of the bytes from 0 to 12
- *   block    0   4  crc32 of the bytes from 4 to the end, begun with that of the block before it
- *            4   4  bytes of the content
+ *   block    0   4  crc32 of the bytes from 4 to the end, seeded with the previous block's crc32
+ *            4   4  length of the content
  *            8   4  kind
  *            12  n  content
  *
- * Little-endian. As each checksum goes on from the one before it, no block can be missing, or be in
- * another place, without being noticed.
+ * Integers are little-endian. The checksums are chained, so a missing or reordered block is
+ * detected.
  *
- * Throughout this folder, chunks and the bytes of blocks are lent: they are valid until the next is
- * asked for. New buffers at this rate make V8 collect the whole heap many times a second, which
- * holds up all requests and takes more processor time than the backup.
+ * Throughout this folder, chunks and block contents are borrowed: they are valid only until the
+ * next one is requested. Allocating buffers at this rate makes V8 collect the whole heap many times
+ * a second, which stalls all requests and costs more CPU time than the backup itself.
  */
 import { crc32 } from "node:zlib";
 import { CronosError } from "../../base/errors.ts";
 import { epoch } from "../../base/ids.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 
-/** Content of most blocks; a multiple of LMDB's page sizes. */
+/** The usual size of a block's content. It is a multiple of every LMDB page size. */
 export const pieceBytes = 256 * 1024;
 const contentBytesMax = 1024 * 1024;
 const magic = Buffer.from("CRNSBKUP", "latin1");
@@ -35,18 +35,21 @@ const positionBytes = 32;
 const kinds = { file: 1, log: 2, bytes: 3, end: 4, failed: 5, shard: 6, "shard end": 7 } as const;
 
 export type BackupBlock =
-  /** A file of the store begins; its path in the data directory. */
+  /** Starts a store file. `path` is relative to the data directory. */
   | { readonly kind: "file"; readonly path: string }
   /**
-   * The log begins behind the record `before`. With the records up to `needed` the store is
-   * consistent: it has nothing newer.
+   * Starts the log, which begins after the record `before`. The store contains nothing newer than
+   * record `needed`, so replaying up to that record makes it consistent.
    */
   | { readonly kind: "log"; readonly before: LogPosition; readonly needed: number }
-  /** Bytes of the file, or records of the log. */
+  /** Carries the next bytes of the current file or of the log's records. */
   | { readonly kind: "bytes"; readonly bytes: Uint8Array }
-  /** All is there that was written until `time`, Unix ms. */
+  /** Ends a backup or a shard. It contains everything written up to `time` (Unix ms). */
   | { readonly kind: "end" | "shard end"; readonly last: LogPosition; readonly time: number }
-  /** What follows is of this shard; before the first such block, of shard 0. */
+  /**
+   * Assigns the following blocks to this shard. Blocks before the first such marker belong to shard
+   * 0.
+   */
   | { readonly kind: "shard"; readonly shard: number }
   /** The backup could not be finished. */
   | { readonly kind: "failed"; readonly reason: string };
@@ -63,14 +66,14 @@ export class BlockEncoder {
     return bytes;
   }
 
-  /** Header and content, to be written one after the other. */
+  /** Returns the block's header and content, which must be written in that order. */
   encode(block: BackupBlock): readonly [Buffer, Uint8Array] {
     const content = contentOf(block);
     const head = Buffer.allocUnsafe(blockHeadBytes);
     head.writeUInt32LE(content.length, 4);
     head.writeUInt32LE(kinds[block.kind], 8);
     const crc = crc32(head.subarray(4), this.#chain);
-    // For an empty chunk that points nowhere, zlib starts over.
+    // zlib resets the checksum if it gets an empty buffer with a null pointer.
     this.#chain = content.length === 0 ? crc : crc32(content, crc);
     head.writeUInt32LE(this.#chain, 0);
     return [head, content];
@@ -78,8 +81,8 @@ export class BlockEncoder {
 }
 
 /**
- * The blocks of a backup, verified. Throws INVALID_ARGUMENT if it is something else, CORRUPTION if
- * it is damaged or its end is missing. `name` is for the messages.
+ * Decodes and verifies the blocks of a backup. Throws INVALID_ARGUMENT if the input is not a
+ * backup, and CORRUPTION if it is damaged or truncated. `name` is used in error messages.
  */
 export async function* decodeBlocks(
   chunks: AsyncIterable<Uint8Array>,
@@ -158,7 +161,7 @@ function contentOf(block: BackupBlock): Uint8Array {
   }
 }
 
-/** Undefined if there is no such block. */
+/** Decodes a block's content. Returns undefined if the kind is unknown or the length is wrong. */
 function decodeContent(kind: number, content: Buffer): BackupBlock | undefined {
   switch (kind) {
     case kinds.file:
@@ -183,7 +186,10 @@ function decodeContent(kind: number, content: Buffer): BackupBlock | undefined {
   }
 }
 
-/** 0 index u64, 8 time u64, 16 epoch u32, 20 crc32 of the record u32, 24 another number u64 */
+/**
+ * Layout by offset: 0 index u64, 8 time u64, 16 epoch u32, 20 record crc32 u32, 24 the block's
+ * `needed` or `time` u64.
+ */
 function encodePosition(position: LogPosition, behind: number): Buffer {
   const bytes = Buffer.alloc(positionBytes);
   bytes.writeBigUInt64LE(BigInt(position.index), 0);
@@ -207,9 +213,9 @@ function numberBehind(bytes: Buffer): number {
   return Number(bytes.readBigUInt64LE(24));
 }
 
-/** Chunks of any size, to be taken in others. */
+/** Reads exact byte counts from a stream of arbitrarily sized chunks. */
 class ByteQueue {
-  /** Of the next byte. */
+  /** The stream offset of the next byte. */
   offset = 0;
   readonly #chunks: AsyncIterator<Uint8Array>;
   #held: Buffer = Buffer.alloc(0);
@@ -219,7 +225,10 @@ class ByteQueue {
     this.#chunks = chunks[Symbol.asyncIterator]();
   }
 
-  /** Lends the next `count` bytes; fewer only at the end. Copied if they are in several chunks. */
+  /**
+   * Returns the next `count` bytes, or fewer at the end of the stream. They are valid until the
+   * next call, and are copied only if they span chunks.
+   */
   async take(count: number): Promise<Buffer> {
     let length = 0;
     while (length < count) {

@@ -13,7 +13,7 @@ async function* emptyLog(): AsyncGenerator<BackupBlock, void> {
   yield { kind: "end", last: positionOfNewLog, time: 0 };
 }
 
-/** Of the shards 0 and 1. No log is held afterwards. */
+/** Backs up shards 0 and 1, and checks that both logs are released afterwards. */
 async function shown(how: {
   since?: BackupEnd;
   later?: readonly number[];
@@ -45,12 +45,12 @@ async function shown(how: {
 const start = { index: 0, chain: positionOfNewLog.chain };
 const since = { ...start, further: [{ ...start, shard: 1 }] };
 
-test("blocksOfShards() has stores before logs, and no stores behind another backup", async () => {
+test("blocksOfShards() yields stores before logs, and no stores in an incremental backup", async () => {
   assert.equal(await shown({}), "1,0,1,log,shard end,0,log,end");
   assert.equal(await shown({ since }), "1,log,shard end,0,log,end");
 });
 
-test("blocksOfShards() tells which shard does not fit", async () => {
+test("blocksOfShards() reports which shard does not match the previous backup", async () => {
   const cases = [
     [{ later: [1, 2] }, /Shards were added or removed meanwhile/],
     [{ since: start }, /has the shards 0, 1, but the previous backup has one shard: make a full/],

@@ -1,10 +1,11 @@
 /**
- * The order of a backup of several shards, wherever their logs are: all stores, then all logs up to
- * a cut, that of the meta shard last. A backup behind another one has no stores.
+ * Orders the blocks of a sharded backup, regardless of where the logs are kept: first all stores,
+ * then all logs up to a consistent cut, with the meta shard last. An incremental backup has no
+ * stores.
  *
- * The cut is a state which a crash could have left: with a record it has those of other shards
- * because of which that was written. So a transaction over several shards is in the backup as a
- * whole, or the first start rolls it back.
+ * The cut is a state that a crash could have left. If it includes a record, it also includes the
+ * records on other shards that caused it. A cross-shard transaction is therefore either complete in
+ * the backup or rolled back on the first start.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
@@ -19,36 +20,41 @@ import { storeBlocks } from "./store-blocks.ts";
 
 export interface ShardsBackup {
   readonly dataDir: string;
-  /** The shards beside the meta shard. */
+  /** The numbers of all shards except the meta shard. */
   readonly further: readonly number[];
   readonly since?: BackupEnd | undefined;
 }
 
 export interface HeldShard<Log> {
   readonly log: Log;
-  /** The backup has the records behind this one. */
+  /** The backup contains the records after this index. */
   readonly after: number;
-  /** The newest record of which the store has something; 0 without a store. */
+  /** The index of the newest record that the store reflects, or 0 if no store was copied. */
   readonly needed: number;
 }
 
-/** Called when it is the turn of that log, which may have been trimmed since the cut. */
+/**
+ * Opens a log for reading up to the cut. It is called just before the log is copied, because the
+ * log may have been trimmed since the cut was chosen.
+ */
 export type CutLog = () => Promise<{
-  /** The oldest record that is there. */
+  /** The index of the oldest record still in the log. */
   readonly first: number;
-  /** From "log" to "end". */
+  /** The log's blocks, from the "log" block to the "end" block. */
   readonly blocks: AsyncIterable<BackupBlock>;
 }>;
 
 export interface ShardLogs<Log> {
-  /** Keeps the records behind `after`; without it, those that the store does not have. */
+  /**
+   * Prevents trimming of the records after `after`, or by default of those not yet in the store.
+   */
   hold(shard: number, after: number | undefined): Promise<Log>;
   release(log: Log): Promise<void> | void;
-  /** Undefined: the store is in the data directory. */
+  /** Reads the store from another node. Returns undefined if it is in the local data directory. */
   remoteStore?(log: Log): StorePieces | undefined;
-  /** Each log up to a cut that has all that was acknowledged until now. */
+  /** Chooses a consistent cut that includes every write acknowledged so far. */
   cut(all: readonly HeldShard<Log>[]): Promise<readonly CutLog[]>;
-  /** The shards beside the meta shard as they are now. */
+  /** Returns the current numbers of all shards except the meta shard. */
   further(): Promise<readonly number[]>;
 }
 
@@ -67,7 +73,8 @@ export async function* blocksOfShards<Log>(
       const after = ends[at]?.index;
       const log = await logs.hold(shard, after);
       held.push(log);
-      // Nothing is needed: a log that ends before the other backup is not damaged, but another one.
+      // No record is required: a log that ends before the previous backup is a different log, not a
+      // damaged one.
       if (after !== undefined) all.push({ log, after, needed: 0 });
       else {
         yield { kind: "shard", shard };

@@ -7,7 +7,10 @@ import { sleep } from "../../ports/sleep.ts";
 import { causalCut } from "./causal-cut.ts";
 import type { GrowingLog } from "./causal-cut.ts";
 
-/** Records with these times; each look shows so many of them, and later ones all. */
+/**
+ * A log whose records have these times. Each poll reveals a given number of records, and later
+ * polls reveal all.
+ */
 function logOf(times: readonly number[], ...shown: number[]): GrowingLog {
   return {
     async newest() {
@@ -18,7 +21,7 @@ function logOf(times: readonly number[], ...shown: number[]): GrowingLog {
   };
 }
 
-/** Has one more record at each look. */
+/** A log that grows by one record on every poll. */
 function busy(time: number): GrowingLog {
   let index = 0;
   return { newest: async () => ({ index: ++index, time }), timeOf: async () => time };
@@ -29,10 +32,10 @@ function cutOf(...logs: GrowingLog[]): Promise<number[]> {
   return untilSettled(clock, causalCut(logs, clock));
 }
 
-test("causalCut() takes in all that may be a cause, and nothing newer", async () => {
+test("causalCut() includes every possible cause and nothing newer", async () => {
   assert.deepEqual(await cutOf(logOf([1, 2]), logOf([])), [2, 0]);
   assert.deepEqual(await cutOf(logOf([5, 9], 1), logOf([1, 2, 5, 5, 6, 7], 1)), [1, 4]);
-  // Causes of causes, which were not there at the second look.
+  // The cut also includes indirect causes that were not visible at the second poll.
   const slow = [logOf([1, 3, 4], 1, 2), logOf([1, 2, 3, 3, 4], 1, 1)];
   assert.deepEqual(await cutOf(logOf([100]), ...slow), [1, 2, 4]);
 });
@@ -41,7 +44,7 @@ test("causalCut() does not wait for busy logs whose clocks are far behind", asyn
   assert.deepEqual(await cutOf(logOf([1e9]), busy(7), busy(5)), [1, 2, 3]);
 });
 
-test("causalCut() gives up while the time of busy logs stands still", async () => {
+test("causalCut() times out if the timestamps of busy logs do not advance", async () => {
   const clock = new SimulatedClock();
   const slow = (log: GrowingLog): GrowingLog => {
     return { ...log, newest: (time) => sleep(clock, 5_000).then(() => log.newest(time)) };

@@ -1,15 +1,16 @@
 /**
- * Finds an end for each of several logs that are written meanwhile, such that no record before
- * those ends was written because of one behind them. The clocks of the writers may be anything.
+ * Finds a causally consistent cut across logs that are still being written: an end index for each
+ * log such that no included record was caused by an excluded one. The writers' clocks need not
+ * agree.
  *
- * All that is known of a cause is that it was in its log before its effect was written, and that it
- * has no later time (cluster/link.ts). So whenever the cut takes in a record, the other logs are
- * looked at again, and it takes in what they have up to the time of that record. That is repeated
- * until nothing is new. No time is compared with the clock of this machine.
+ * Only two things are known about a cause: it was in its log before its effect was written, and its
+ * timestamp is not later (cluster/link.ts). So whenever a record joins the cut, the other logs are
+ * polled again, and their records up to that timestamp join too. This repeats until the cut stops
+ * growing. Timestamps are never compared with the local clock.
  *
- * It ends soon, since the newest time in the cut never grows while those of the writers do. Only
- * two busy writers whose times stand still at the same value cannot be told apart. Times stand
- * still when a clock was ahead, until the others have reached it.
+ * The loop ends quickly, because the newest timestamp in the cut never increases while the writers'
+ * timestamps do. The exception is two busy writers whose timestamps are stuck at the same value.
+ * That happens after one clock ran ahead, until the other clocks catch up.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -25,15 +26,21 @@ export interface TimedRecord {
 }
 
 export interface GrowingLog {
-  /** Its newest record as of this call or later; or any that is newer than `time`. */
+  /**
+   * Returns the newest record as of this call or later. It may instead return any record newer than
+   * `time`.
+   */
   newest(time: number): Promise<TimedRecord>;
   timeOf(index: number): Promise<number>;
 }
 
-/** The last index of each log; none is before what the log has now. Throws UNAVAILABLE. */
+/**
+ * Returns the last index to include from each log, which is at least the log's current end. Throws
+ * UNAVAILABLE if no cut is found in time.
+ */
 export async function causalCut(logs: readonly GrowingLog[], clock: Clock): Promise<number[]> {
   let cut = await Promise.all(logs.map((log) => log.newest(Infinity)));
-  // Of what each log has added to the cut in the last round.
+  // The newest timestamp that each log added to the cut in the last round.
   let times = cut.map(({ time }) => time);
   const deadline = clock.monotonic() + PATIENCE_MS_MAX;
   for (;;) {
@@ -50,7 +57,7 @@ export async function causalCut(logs: readonly GrowingLog[], clock: Clock): Prom
   }
 }
 
-/** The last record that is not newer than `time`: `from` itself, or one behind it. */
+/** Binary-searches for the last record, at or after `from`, that is not newer than `time`. */
 async function lastUntil(log: GrowingLog, from: TimedRecord, time: number): Promise<TimedRecord> {
   const newest = await log.newest(time);
   if (newest.index <= from.index) return from;

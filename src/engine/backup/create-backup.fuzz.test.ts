@@ -1,4 +1,4 @@
-/** A backup that is made while all models are written to is one moment of the database. */
+/** Checks that a backup taken during writes to all models captures a single point in time. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -15,7 +15,7 @@ import { createBackup } from "./create-backup.ts";
 import { restoreBackup } from "./restore-backup.ts";
 
 const parts = { disk: new RealDisk(), clock: new RealClock(), random: new RealRandom() };
-/** Small, so that all is flushed, merged and trimmed while it is copied. */
+/** The sizes are small, so that flushes, merges and trims happen during the backup. */
 const settings = {
   memtableBytes: 500_000,
   segmentBytes: 1_000_000,
@@ -24,10 +24,10 @@ const settings = {
 } as const;
 const names = 200;
 
-/** What one transaction changes: the same name in every model. */
+/** One transaction, which changes the same name in every model. */
 interface Step {
   readonly name: string;
-  /** Undefined: it is deleted. */
+  /** The new value, or undefined to delete the name. */
   readonly value: string | undefined;
 }
 
@@ -46,7 +46,7 @@ async function write(db: Engine, at: number, { name, value }: Step): Promise<voi
   });
 }
 
-/** What a database has must be what so many steps leave. */
+/** Asserts that the database has the state that the given number of steps produces. */
 async function compare(db: Engine, steps: readonly Step[]): Promise<number> {
   const count = Number(String(await db.keys.get("steps")));
   const expected = new Map<string, string>();
@@ -72,7 +72,7 @@ async function compare(db: Engine, steps: readonly Step[]): Promise<number> {
   return count;
 }
 
-test("createBackup() copies one moment of all models while they are written to", async (t) => {
+test("createBackup() captures one point in time across all models during writes", async (t) => {
   const seed = Number(process.env["SEED"] ?? new RealRandom().below(2 ** 32));
   t.diagnostic(`SEED=${seed}`);
   const random = new SeededRandom(seed);

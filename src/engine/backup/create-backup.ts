@@ -1,10 +1,10 @@
 /**
- * Makes a backup in one file of a database that this or another process may be writing to.
+ * Creates a single-file backup of a database while this or another process may be writing to it.
  *
- * What is missing in the store is in the log, so the log is read last; replaying it makes the files
- * of the store consistent. Segments that are deleted meanwhile are held open.
+ * The log is read last, so it contains whatever the copied store lacks, and replaying it makes the
+ * store's files consistent. Segments are held open in case they are deleted during the backup.
  *
- * Not here: a node of a cluster that runs (node-backup.ts).
+ * Running cluster nodes are backed up by node-backup.ts instead.
  */
 import { resolve } from "node:path";
 import { CronosError } from "../../base/errors.ts";
@@ -26,9 +26,9 @@ import { stoppedShardBlocks } from "./stopped-shard-blocks.ts";
 export type { BackupParts };
 
 /**
- * The bytes of a backup of the database in `dataDir`; with `since`, only of the log behind it.
- * Rejects with NOT_FOUND without a database. What fails later is told at the end of the backup,
- * which is none then.
+ * Streams a backup of the database in `dataDir`. With `since`, the backup is incremental and
+ * contains only newer log records. Rejects with NOT_FOUND if there is no database. A later failure
+ * is recorded in the final block and makes the backup invalid.
  */
 export async function createBackup(
   dataDir: string,
@@ -89,7 +89,10 @@ async function* databaseBlocks(
   }
 }
 
-/** Of a node that was stopped in order: all its rows are in the store. */
+/**
+ * Yields the blocks for a cluster node that was shut down cleanly, so that all its rows are in the
+ * store.
+ */
 async function* nodeBlocks(dataDir: string, parts: BackupParts): AsyncGenerator<BackupBlock, void> {
   const { position } = await whereStopped(parts.disk, dataDir);
   const { min, max } = yield* storeBlocks(dataDir, parts.disk);
@@ -102,7 +105,7 @@ async function* nodeBlocks(dataDir: string, parts: BackupParts): AsyncGenerator<
   yield { kind: "end", last: position, time: position.time };
 }
 
-/** The records behind `after`, up to those that are written now. */
+/** Yields the log from the record following `after` to its current end. */
 async function* logBlocks(
   segments: HeldSegments,
   { disk, clock }: BackupParts,

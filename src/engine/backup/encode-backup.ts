@@ -1,10 +1,10 @@
-/** From what is read of a database to the bytes of its backup. */
+/** Turns a stream of backup blocks into the bytes of a backup file. */
 import { toCronosError } from "../../base/errors.ts";
 import { Slices, turn } from "../../store/runs/slices.ts";
 import { BlockEncoder, pieceBytes } from "./backup-blocks.ts";
 import type { BackupBlock, BackupOf } from "./backup-blocks.ts";
 
-/** What fails is told in the last block. */
+/** Encodes the blocks. If reading them fails, the error is written as the final block. */
 export async function* encodeBackup(
   blocks: AsyncIterable<BackupBlock>,
   of: BackupOf = "one",
@@ -18,14 +18,14 @@ export async function* encodeBackup(
   }
 }
 
-/** Of a backup that could not be begun. */
+/** Returns the bytes of a backup that failed before it could start. */
 export function failedBackup(error: unknown): Uint8Array[] {
   const encoder = new BlockEncoder();
   const reason = toCronosError(error).message;
   return [encoder.head(), ...encoder.encode({ kind: "failed", reason })];
 }
 
-/** The same bytes in pieces of one size, all in one buffer. */
+/** Regroups a byte stream into chunks of a fixed size, all of which reuse one buffer. */
 export async function* packed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
   const slices = new Slices();
   const piece = Buffer.allocUnsafeSlow(pieceBytes);

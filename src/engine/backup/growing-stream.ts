@@ -1,8 +1,8 @@
 /**
- * The log of a shard of a cluster, as causal-cut.ts looks at it.
+ * Adapts the JetStream log of a cluster shard for causal-cut.ts.
  *
- * That needs its true end, which a NATS server that is behind does not tell. So an end is believed
- * only if it reaches all that the node has heard of, and is the newest of several.
+ * The cut needs the log's true end, but a lagging NATS server reports a stale one. So the end is
+ * polled several times, and is accepted only if it covers every record that this node knows of.
  */
 import { must } from "../../base/assert.ts";
 import { logIndex } from "../../base/ids.ts";
@@ -23,14 +23,14 @@ export class GrowingStream implements GrowingLog {
   readonly #heard: () => Promise<number>;
   #extent: LogExtent | undefined;
 
-  /** `heard` tells the newest record that the node knows of. */
+  /** `knownIndex` returns the index of the newest record that this node knows of. */
   constructor(stream: ShardStream, clock: Clock, heard: () => Promise<number>) {
     this.#stream = stream;
     this.#clock = clock;
     this.#heard = heard;
   }
 
-  /** The oldest record that was there at the last look. */
+  /** The index of the oldest record, as of the last poll. */
   get first(): number {
     return this.#extent?.runs?.first ?? 1;
   }

@@ -1,4 +1,4 @@
-/** What a backup of the log behind another one needs. */
+/** Checks that an incremental backup continues exactly where the previous backup ended. */
 import { CronosError } from "../../base/errors.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
@@ -10,14 +10,15 @@ export interface ShardEnd extends LastRecord {
   readonly shard: number;
 }
 
-/** The last record of another backup: of its meta shard, and of the others if it has several. */
+/** The last record of a backup's meta shard and, in `further`, of each of its other shards. */
 export interface BackupEnd extends LastRecord {
   readonly further?: readonly ShardEnd[];
 }
 
 /**
- * The blocks of a log behind `since`, whose oldest record is `first`. Throws OUT_OF_RANGE if that
- * is too new, INVALID_ARGUMENT unless the log has the record with which the other backup ends.
+ * Passes through the log blocks of an incremental backup. `first` is the log's oldest record.
+ * Throws OUT_OF_RANGE if records after `since` have been trimmed, and INVALID_ARGUMENT if the log
+ * does not contain the previous backup's last record.
  */
 export async function* continuing(
   blocks: AsyncIterable<BackupBlock>,
@@ -30,7 +31,7 @@ export async function* continuing(
   }
 }
 
-/** Throws INVALID_ARGUMENT unless the other backup has just these shards beside the meta shard. */
+/** Throws INVALID_ARGUMENT unless the previous backup has exactly these non-meta shards. */
 export function checkSameShards(further: readonly number[], since: BackupEnd | undefined): void {
   if (since === undefined) return;
   const now = shownShards(further);
@@ -40,7 +41,7 @@ export function checkSameShards(further: readonly number[], since: BackupEnd | u
   throw new CronosError("INVALID_ARGUMENT", `${state}: make a full backup`);
 }
 
-/** Undefined if the backup has no such shard. */
+/** Returns a shard's last record in the backup, or undefined if the backup lacks that shard. */
 export function endOfShard(end: BackupEnd, shard: number): LastRecord | undefined {
   return shard === META ? end : end.further?.find((each) => each.shard === shard);
 }
@@ -49,7 +50,7 @@ export function shardsOf({ further = [] }: Pick<BackupEnd, "further">): number[]
   return further.map(({ shard }) => shard);
 }
 
-/** The same text for the same shards in any order. */
+/** Formats a set of shards for messages. The result does not depend on their order. */
 export function shownShards(further: readonly number[]): string {
   if (further.length === 0) return "one shard";
   return `the shards ${[META, ...further].sort((a, b) => a - b).join(", ")}`;

@@ -12,7 +12,10 @@ import { createNodeBackup } from "./node-backup.ts";
 import { readBackup } from "./read-backup.ts";
 import type { BackupSummary } from "./read-backup.ts";
 
-/** A log that leaders write, and a node without rows on disk that reads it from stale servers. */
+/**
+ * Sets up a log that leaders write, and a node with an empty store that reads it from stale
+ * servers.
+ */
 class World {
   readonly clock = new SimulatedClock();
   readonly #random = new SeededRandom(7);
@@ -21,7 +24,7 @@ class World {
   #log: Log | undefined;
   holds = 0;
 
-  /** A new leader writes so many records. */
+  /** Makes a new leader write the given number of records. */
   async write(count: number): Promise<Log> {
     const { clock } = this;
     const stream = this.#stream.connect({ clock, random: this.#random, faults: noFaults });
@@ -54,7 +57,7 @@ function shown({ last, bytes, isIncrement }: BackupSummary): string {
   return `${bytes / 100} records up to ${last.index}${isIncrement ? ", increment" : ""}`;
 }
 
-test("createNodeBackup() has the records of all leaders, and increments those behind", async () => {
+test("createNodeBackup() includes all leaders' records, and increments include later ones", async () => {
   const world = new World();
   assert.equal(shown(await world.backup()), "0 records up to 0");
   await world.write(3);
@@ -70,7 +73,7 @@ test("createNodeBackup() has the records of all leaders, and increments those be
   assert.equal(world.holds, 0);
 });
 
-test("createNodeBackup() tells when the log is too short, or another one", async () => {
+test("createNodeBackup() reports a log that is too short or from another database", async () => {
   const world = new World();
   await world.write(2);
   const { last } = await world.backup();

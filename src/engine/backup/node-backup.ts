@@ -1,10 +1,10 @@
 /**
- * Makes a backup in one file of a cluster, on any of its nodes that runs: the store of that node,
- * and the log behind it from the stream that all share. It is the backup of a single server, byte
- * for byte, so it is restored as one.
+ * Creates a single-file backup of a cluster on any running node. It contains that node's store,
+ * followed by the newer records from the shared stream. The format is identical to a single
+ * server's backup, so it is restored in the same way.
  *
- * A node that follows may be behind, but the log is read to its end: the backup has all that any
- * leader acknowledged before it began.
+ * A follower may lag, but the log is read to its end. The backup therefore contains every write
+ * that any leader acknowledged before it began.
  */
 import type { BackupBlock } from "./backup-blocks.ts";
 import { encodeBackup, failedBackup } from "./encode-backup.ts";
@@ -17,7 +17,10 @@ import { storeBlocks } from "./store-blocks.ts";
 
 export type { NodeBackupParts };
 
-/** With `since`, only of the log behind it. What fails is told at the end of the backup. */
+/**
+ * Streams a backup, which is incremental if `since` is given. A failure is recorded in the final
+ * block.
+ */
 export async function* createNodeBackup(
   dataDir: string,
   parts: NodeBackupParts,

@@ -9,7 +9,7 @@ import { encodeBackup } from "./encode-backup.ts";
 import { extentOf, nodeLogBlocks } from "./node-log-blocks.ts";
 import { readBackup } from "./read-backup.ts";
 
-test("nodeLogBlocks() ends at any record, also at the one before the stream", async () => {
+test("nodeLogBlocks() can end at any record, including the one before the stream starts", async () => {
   const clock = new SimulatedClock();
   const random = new SeededRandom(1);
   const stream = new SimulatedStream().connect({ clock, random, faults: noFaults });

@@ -1,4 +1,4 @@
-/** The log of a shard of a cluster as blocks of a backup, from the stream that all nodes share. */
+/** Reads a cluster shard's log from the shared stream and yields it as backup blocks. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import type { HeldLog } from "../../cluster/log-holds.ts";
@@ -15,23 +15,23 @@ import { sleep } from "../../ports/sleep.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { packed } from "./encode-backup.ts";
 
-/** How long the NATS servers may tell no end of the log, or an old one: an election takes 10 s. */
+/** How often to poll while NATS reports no log end or a stale one. An election takes 10 s. */
 const LOOKS_MAX = 150;
 const LOOK_MS = 200;
 
 const nothingYet: LogPosition = { index: 0, chain: 0, time: 0, epoch: epoch(0) };
 
-/** The part of the log that is there now. */
+/** The range of records that the log currently contains. */
 export interface LogExtent {
-  /** Undefined in a new stream. */
+  /** The stream's runs of valid records, or undefined if the stream is new. */
   readonly runs: FencedRuns | undefined;
-  /** Its newest record. Time and epoch are 0 if that is from before the stream. */
+  /** The newest record. Its time and epoch are 0 if it predates the stream. */
   readonly head: LogPosition;
-  /** All is in it that was written until then. */
+  /** The extent contains every record written up to this time. */
   readonly time: number;
 }
 
-/** Waits until the servers tell a log that reaches `known`. */
+/** Polls the NATS servers until they report a log that includes the record `known`. */
 export async function extentOf(
   { stream }: Pick<HeldLog, "stream">,
   clock: Clock,
@@ -47,7 +47,7 @@ export async function extentOf(
       if (index >= known) return { runs: await runsOfTail(stream, clock, tail), head, time };
       problem = `it ends with record ${index}, before ${known}`;
     } catch (error) {
-      // Out of range: it was trimmed while it was read.
+      // OUT_OF_RANGE means that the log was trimmed during the read.
       const mayPass = isCronosError(error, "UNAVAILABLE") || isCronosError(error, "OUT_OF_RANGE");
       if (!mayPass) throw error;
       problem = error.message;
@@ -57,18 +57,20 @@ export async function extentOf(
   throw new CronosError("UNAVAILABLE", `Cannot read the log of the cluster: ${problem}`);
 }
 
-/** The records behind `after` up to `to`, and the end. `needed`: see the block "log". */
+/**
+ * Yields the records in (`after`, `to`], followed by the end block. See BackupBlock for `needed`.
+ */
 export async function* nodeLogBlocks(
   { log, clock, extent }: { log: HeldLog; clock: Clock; extent: LogExtent },
   { after, needed, to }: { readonly after: number; readonly needed: number; readonly to: number },
 ): AsyncGenerator<BackupBlock, void> {
   const { runs, head, time } = extent;
-  // The stream of a database that was brought into a cluster may have no record yet.
+  // The stream may still be empty if an existing database was moved into the cluster.
   let before = head.index === to ? head : nothingYet;
   let last = before;
   async function* bytes(): AsyncGenerator<Uint8Array, void> {
     if (runs === undefined) return;
-    // The record at `after` tells where the log goes on, unless it was the last to be trimmed.
+    // Record `after` is read for its position, unless the log was trimmed exactly up to it.
     const from = logIndex(after + 1 === runs.first ? runs.first : after);
     const range = { runs, from, to: logIndex(Math.min(head.index, Math.max(from, to))) };
     for await (const placed of readRecords(log.stream, clock, range)) {
@@ -88,13 +90,16 @@ export async function* nodeLogBlocks(
   yield { kind: "end", last, time };
 }
 
-/** Time and epoch of the record before are not known: they are at most those of this one. */
+/**
+ * Returns the previous record's position. Its time and epoch are unknown, so this record's values
+ * serve as upper bounds.
+ */
 function positionBefore({ record, chain }: DecodedRecord): LogPosition {
   if (record.index === 1) return nothingYet;
   return { index: record.index - 1, chain, time: record.time, epoch: record.epoch };
 }
 
-/** What to tell of an error during a backup of everything. */
+/** Rewrites an OUT_OF_RANGE error from a full backup to explain that the log was trimmed. */
 export function overtaken(cause: unknown): unknown {
   if (!isCronosError(cause, "OUT_OF_RANGE")) return cause;
   const state = "The cluster's log was trimmed during the backup";

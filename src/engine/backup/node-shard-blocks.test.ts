@@ -62,7 +62,7 @@ class World {
     return this;
   }
 
-  /** Resolves when it is durable. */
+  /** Resolves when the record is durable. */
   async write(shard: number, causes: readonly Written[] = []): Promise<Written> {
     const leader = must(this.leaders[shard]);
     const now = this.clock.now() + must(this.#skews[shard]);
@@ -73,7 +73,7 @@ class World {
     return written;
   }
 
-  /** Commits transactions in two phases over each of these groups of shards, until rest(). */
+  /** Runs two-phase commits over each group of shards until rest() is called. */
   work(groups: readonly (readonly number[])[]): void {
     this.#isBusy = true;
     const run = async ([decider = 0, ...others]: readonly number[]): Promise<void> => {
@@ -99,7 +99,7 @@ class World {
       const leader = must(this.leaders[shard]);
       const stream = leader.stream.connect({ clock, random, faults: this.faults });
       this.holds++;
-      // The node is behind.
+      // The node lags behind the leaders.
       const newest = Math.max(0, leader.log.head - 20);
       return { stream, wholeFrom: 0, newest, release: () => void this.holds-- };
     };
@@ -191,7 +191,7 @@ test("nodeShardBlocks() waits while shards keep the time of a clock that was ahe
   );
 });
 
-test("nodeShardBlocks() goes on behind an empty shard, and tells what it cannot do", async () => {
+test("nodeShardBlocks() continues after an empty shard, and reports unsupported cases", async () => {
   const world = await new World([0, 0]).start();
   await untilSettled(world.clock, world.write(0));
   const full = await world.backup();

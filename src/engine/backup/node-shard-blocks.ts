@@ -1,7 +1,7 @@
 /**
- * The blocks of a backup of a cluster with several shards, on any of its nodes that runs: the
- * store of one replica of each, and the logs behind them from their streams. The leaders have
- * different clocks, so no moment is a cut: causal-cut.ts finds one.
+ * Backs up a sharded cluster from any running node: the store of one replica of each shard,
+ * followed by the newer records from each shard's stream. The leaders' clocks differ, so a
+ * timestamp does not define a consistent cut; causal-cut.ts finds one instead.
  */
 import { must } from "../../base/assert.ts";
 import type { HeldLog } from "../../cluster/log-holds.ts";
@@ -16,14 +16,14 @@ import type { BackupParts } from "./record-blocks.ts";
 
 export interface NodeShard {
   readonly shard: number;
-  /** See ClusterNode.holdLog(). Called several times in a backup, for the newest record. */
+  /** See ClusterNode.holdLog(). A backup calls this repeatedly to learn the newest record. */
   readonly holdLog: (after?: number) => Promise<HeldLog>;
 }
 
 export interface NodeBackupParts extends BackupParts {
-  /** See ClusterNode.holdLog(). */
+  /** Prevents trimming of the meta shard's log. See ClusterNode.holdLog(). */
   readonly holdLog: (after?: number) => HeldLog;
-  /** All shards of the cluster beside the meta shard, as they are now; it must leave none out. */
+  /** Returns all current shards except the meta shard. The list must be complete. */
   readonly further?: () => Promise<readonly NodeShard[]>;
 }
 
@@ -85,7 +85,7 @@ class StreamLog extends GrowingStream {
 
   async upTo(to: number, time: number): ReturnType<CutLog> {
     const extent = { ...(await extentOf(this.#held, this.#clock, to)), time };
-    // A log that ends before the other backup is told to be another one by its last record.
+    // If the log ends before the previous backup, its last record identifies it as a different log.
     const after = Math.min(this.#after, to);
     const source = { log: this.#held, clock: this.#clock, extent };
     const blocks = nodeLogBlocks(source, { after, needed: this.#needed, to });

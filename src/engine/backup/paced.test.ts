@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { paced } from "./paced.ts";
 
-test("paced() gives all chunks, and no more than 200 KiB in a millisecond", async () => {
+test("paced() yields all chunks at no more than 200 KiB per millisecond", async () => {
   let nowMs = 0;
   const clock = {
     monotonic: () => nowMs,

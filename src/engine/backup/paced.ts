@@ -1,13 +1,15 @@
-/** Slows a backup down that a server makes beside its other work. */
+/** Throttles a backup so that it does not starve the server's other work. */
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 
-/** With the time that reading back takes, a backup still has 100 MB/s. */
+/** At this rate a backup still reaches 100 MB/s, including the time to read it back. */
 const BYTES_PER_MS = 200 * 1024;
-/** Timers are not exact: shorter waits are put together. */
+/** Timers are imprecise, so shorter waits are accumulated until they reach this length. */
 const WAIT_MS_MIN = 2;
 
-/** The same chunks, at most so many bytes in any time. What was slow before is not made up for. */
+/**
+ * Passes chunks through at no more than BYTES_PER_MS. A slow period does not allow a burst later.
+ */
 export async function* paced(
   chunks: AsyncIterable<Uint8Array>,
   clock: Pick<Clock, "monotonic" | "after">,

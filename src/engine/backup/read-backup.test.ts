@@ -9,7 +9,7 @@ async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array, void> {
   yield bytes;
 }
 
-test("readBackup() refuses blocks that make no sense, and paths outside of the store", async () => {
+test("readBackup() rejects invalid block sequences and paths outside the store", async () => {
   const log = { kind: "log", before: positionOfNewLog, needed: 0 } as const;
   const bytes = { kind: "bytes", bytes: Buffer.from("x") } as const;
   const end = { kind: "end", last: positionOfNewLog, time: 0 } as const;

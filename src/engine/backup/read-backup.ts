@@ -1,6 +1,7 @@
 /**
- * Reads backups in one file and verifies all of them: checksums, order, and each record. The first
- * one is of everything, each further one of the log behind the one before it.
+ * Reads single-file backups and verifies their checksums, their block order and every record. In a
+ * chain of backups, the first is a full backup and each later one is an increment of its
+ * predecessor.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -15,61 +16,61 @@ import type { BackupBlock } from "./backup-blocks.ts";
 import { endOfShard, shardsOf, shownShards } from "./increment.ts";
 import type { BackupEnd, ShardEnd } from "./increment.ts";
 
-/** Nothing else is written, whatever a backup says. */
+/** The only paths that a restore may write, whatever the backup contains. */
 const storePath = /^store\/(?:base\.mdb|runs\/(?:manifest|\d{1,16}\.run))$/;
 
 export interface NamedBackup {
-  /** For messages. */
+  /** The name to use in error messages. */
   readonly name: string;
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-/** Gets what is in a backup, verified, in its order. */
+/** Receives the verified contents of a backup, in order. */
 export interface BackupReceiver {
-  /** A file begins. */
+  /** Starts a new file. */
   file(path: string): Promise<void>;
-  /** The next bytes of the file. */
+  /** Receives the next bytes of the current file. */
   bytes(bytes: Uint8Array): Promise<void>;
-  /** The log begins behind this record. */
+  /** Starts the log, whose first record follows `before`. */
   log(before: LogPosition): Promise<void>;
   record(record: DecodedRecord): Promise<void>;
-  /** What gets that of a further shard; asked again for each backup. */
+  /** Returns the receiver for a non-meta shard. It is called again for each backup in the chain. */
   shard?(shard: number): Promise<BackupReceiver>;
 }
 
 export interface BackupSummary {
-  /** Of the files and records in it. */
+  /** The total size of the backup's files and records. */
   readonly bytes: number;
-  /** The newest record that is in it; of the meta shard if there are several. */
+  /** The newest record in the backup. With several shards, it is the meta shard's. */
   readonly last: LogPosition;
-  /** Those of the other shards. */
+  /** The newest record of each non-meta shard. */
   readonly further: readonly ShardEnd[];
-  /** The state of each moment from the first to the second can be restored; Unix ms. */
+  /** Any point in time between `from` and `until` (Unix ms) can be restored. */
   readonly from: number;
   readonly until: number;
-  /** It has only the log behind another backup. */
+  /** True if the backup contains only the log records written since another backup. */
   readonly isIncrement: boolean;
 }
 
-/** The backup that another one has the further log of. */
+/** The backup that an incremental backup continues. */
 interface PreviousBackup {
   readonly name: string;
   readonly end: BackupEnd;
 }
 
-/** What a backup of the log behind this one must know of it. */
+/** Returns the position from which the next incremental backup starts. */
 export function endOfBackup({ last, further }: BackupSummary): BackupEnd {
   return { index: last.index, chain: last.chain, further };
 }
 
-/** Verifies one backup, of everything or of the log behind another. */
+/** Verifies a single full or incremental backup. */
 export function readBackup(backup: NamedBackup): Promise<BackupSummary> {
   return read(backup, {});
 }
 
 /**
- * Reads a backup of everything and those of the log behind it, in their order. Without a receiver
- * they are only verified. Throws CORRUPTION, INVALID_ARGUMENT.
+ * Reads a full backup followed by its increments, in order. Without a receiver, they are only
+ * verified. Throws CORRUPTION for a damaged backup and INVALID_ARGUMENT for a broken chain.
  */
 export async function readBackups(
   backups: readonly NamedBackup[],
@@ -88,7 +89,7 @@ export async function readBackups(
 interface BackupPlace {
   readonly receiver?: BackupReceiver | undefined;
   readonly previous?: PreviousBackup | undefined;
-  /** Without a previous one it must be of everything. */
+  /** True when reading a chain, whose first backup must be a full backup. */
   readonly isOfMany?: boolean;
 }
 
@@ -132,7 +133,7 @@ function otherShards(state: string, { name, end }: PreviousBackup): CronosError 
   return new CronosError("INVALID_ARGUMENT", `${text}: the backups are not consecutive`);
 }
 
-/** Of one shard. */
+/** Verifies the blocks of one shard and forwards them to the receiver. */
 class BackupReader {
   readonly #name: string;
   readonly #shard: number;
@@ -199,7 +200,7 @@ class BackupReader {
   async #takeRecords(records: RecordStream, bytes: Uint8Array): Promise<void> {
     for (const record of records.add(bytes)) {
       this.#last = positionAfter(record);
-      // Before its first record there was no database.
+      // The database did not exist before its first record, so no earlier time can be restored.
       if (record.record.index <= Math.max(this.#needed, 1)) this.#from = record.record.time;
       await this.#receiver?.record(record);
     }
@@ -218,7 +219,7 @@ class BackupReader {
     }
     const { name } = previous;
     const last = must(endOfShard(previous.end, this.#shard));
-    // Behind a shard that had no record yet, all of it is new.
+    // If the shard was empty in the previous backup, its increment starts at the first record.
     if (this.#shard !== META && this.#files + last.index + before.index === 0) return;
     if (!isIncrement) throw refused(`is a full backup: list it before ${name}, or alone`);
     if (before.index === last.index && before.chain === last.chain) return;

@@ -1,4 +1,4 @@
-/** The records of a log as blocks of a backup. */
+/** Converts the records of a local log to backup blocks. */
 import { HeldRecords } from "../../log/segments/held-records.ts";
 import type { HeldRange } from "../../log/segments/held-records.ts";
 import type { HeldSegments } from "../../log/segments/held-segments.ts";
@@ -13,7 +13,7 @@ export interface BackupParts {
   readonly clock: Clock;
 }
 
-/** `needed`: see the block "log". Returns the last record. */
+/** Yields the log's blocks and returns the last record's position. See BackupBlock for `needed`. */
 export async function* recordBlocks(
   segments: HeldSegments,
   clock: Clock,

@@ -60,7 +60,7 @@ test("restoreBackup() writes a database that opens, or leaves nothing", async (t
   await assert.rejects(restore(bytes, "copy"), hasCode("ALREADY_EXISTS"));
   await writeFile(`${parent}/file`, "");
   await assert.rejects(restore(bytes, "file"), { code: "ALREADY_EXISTS", message: /is a file/ });
-  // Nothing was flushed: the log begins with the database, and so does the range.
+  // Nothing was flushed, so both the log and the restorable range start at the database's creation.
   const early = { to: `${parent}/early`, at: Date.UTC(2020, 0, 1) };
   const restoring = restoreBackup([{ name: "x", chunks: once(bytes) }], early, parts);
   await assert.rejects(restoring, /the backups cover 20/);
@@ -69,7 +69,7 @@ test("restoreBackup() writes a database that opens, or leaves nothing", async (t
   await restored.close();
 });
 
-test("restoreBackup() restores any moment that a backup and those behind it cover", async (t) => {
+test("restoreBackup() restores any point in time that a backup and its increments cover", async (t) => {
   const parent = await directory(t);
   const settings = { logKeptBytes: 100_000_000 };
   const db = await open(`${parent}/data`, { clock: "simulated", settings });
@@ -85,7 +85,7 @@ test("restoreBackup() restores any moment that a backup and those behind it cove
     await clock.advance(1000);
     await db.keys.set("a", value);
     await db.bucket("b").insert({ value });
-    // Increments need the log, not what is flushed.
+    // Increments depend on the log, not on the flushed data.
     await db.admin.compact();
   };
   await step("1");
@@ -126,7 +126,7 @@ test("restoreBackup() restores any moment that a backup and those behind it cove
   await assert.rejects(restore("00"), /is a full backup/);
 });
 
-test("what an interrupted restore has left is known as that", async (t) => {
+test("the remains of an interrupted restore are recognized", async (t) => {
   const parent = await directory(t);
   const db = await open(`${parent}/data`);
   await db.admin.compact();
@@ -144,7 +144,7 @@ test("what an interrupted restore has left is known as that", async (t) => {
   }
 });
 
-test("createBackup() refuses what is no database, and a node that runs", async (t) => {
+test("createBackup() rejects a directory without a database, and a running node", async (t) => {
   const parent = await directory(t);
   await mkdir(`${parent}/notes`);
   await writeFile(`${parent}/notes/mine`, "");
@@ -171,7 +171,7 @@ test("backups and restores are read back: a disk that changes a bit is noticed",
   await db.keys.set("a", "b");
   const bytes = await collected(await createBackup(`${parent}/data`, parts));
   await db.close();
-  /** Changes a file with this ending just before it is read. */
+  /** Corrupts the file with this suffix just before it is read. */
   const faulty = (ending: string): RealDisk => {
     return new (class extends RealDisk {
       override async open(path: string, options: OpenOptions): Promise<DiskFile> {

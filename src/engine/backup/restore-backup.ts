@@ -1,11 +1,11 @@
 /**
- * Makes a data directory from a backup in one file.
+ * Restores a data directory from single-file backups.
  *
  *   store/...        written in place
- *   restoring/       the log, until everything is verified and on disk; then it is renamed to
- *   records/
+ *   restoring/       holds the log until everything is verified and on disk
+ *   records/         the final name of restoring/
  *
- * restoring/ is made first, so an interrupted restore is known as one (unfinished-copy.ts).
+ * restoring/ is created first, so an interrupted restore can be recognized (unfinished-copy.ts).
  */
 import { crc32 } from "node:zlib";
 import { must } from "../../base/assert.ts";
@@ -26,20 +26,20 @@ import { shardDirectory } from "../layout/directories.ts";
 export interface RestoreParts {
   readonly disk: Disk;
   readonly random: Random;
-  /** Removes what a failed restore has left; absent: it stays. */
+  /** Cleans up after a failed restore. If omitted, the partial files remain. */
   readonly empty?: (directory: string) => Promise<void>;
 }
 
 export interface RestoreOptions {
-  /** Must be empty or missing (ALREADY_EXISTS). */
+  /** The target directory. The restore fails with ALREADY_EXISTS unless it is empty or missing. */
   readonly to: string;
-  /** The state of this moment is restored, Unix ms; absent: the newest. */
+  /** The point in time to restore, in Unix ms. Defaults to the newest state. */
   readonly at?: number | undefined;
 }
 
 /**
- * Restores a backup of everything, and those of the log behind it. Everything was verified, is
- * on disk and was read back when it resolves.
+ * Restores a full backup and its increments. Resolves once all data has been verified, synced to
+ * disk and read back.
  */
 export async function restoreBackup(
   backups: readonly NamedBackup[],
@@ -62,7 +62,7 @@ export async function restoreBackup(
   }
 }
 
-/** Throws OUT_OF_RANGE unless the state of this moment can be restored. */
+/** Throws OUT_OF_RANGE unless the backups cover the time `at`. */
 export function checkCovered(at: number, { from, until }: BackupSummary): void {
   if (at >= from && at <= until) return;
   const range = `the backups cover ${shownTime(from)} to ${shownTime(until)}`;
@@ -94,7 +94,7 @@ class RestoredDirectory implements BackupReceiver {
   readonly #to: string;
   readonly #parts: RestoreParts;
   #file: AppendedFile | undefined;
-  /** Of that file, and the checksum of what it was given. */
+  /** The path of the current file, and the checksum of the bytes written to it. */
   #path = "";
   #crc = 0;
   readonly #at: number;
@@ -122,7 +122,7 @@ class RestoredDirectory implements BackupReceiver {
   }
 
   async log(before: LogPosition): Promise<void> {
-    // That of the next backup goes on where the log ends.
+    // An incremental backup appends to the log that is already open.
     if (this.#log !== undefined) return;
     const { disk } = this.#parts;
     await this.#endFile();
@@ -132,7 +132,7 @@ class RestoredDirectory implements BackupReceiver {
   }
 
   async record(record: DecodedRecord): Promise<void> {
-    // Times of records never go back.
+    // Record times never decrease, so this keeps a prefix of the log.
     if (record.record.time <= this.#at) await this.#log?.append(record);
   }
 
@@ -146,7 +146,7 @@ class RestoredDirectory implements BackupReceiver {
     return directory;
   }
 
-  /** Everything was received. Resolves with the last record. */
+  /** Completes the restore after all data has been received. Returns the last record's position. */
   async finish(): Promise<LogPosition> {
     const { disk } = this.#parts;
     for (const shard of this.#shards.values()) await shard.finish();
@@ -177,7 +177,7 @@ class RestoredDirectory implements BackupReceiver {
     this.#file = undefined;
   }
 
-  /** Runs that were merged into others while they were copied. */
+  /** Deletes run files that a merge made obsolete during the backup. */
   async #removeOldRuns(): Promise<void> {
     const { disk } = this.#parts;
     const directory = `${this.#to}/store/runs`;

@@ -1,4 +1,4 @@
-/** Saves a backup in one file while it arrives, and verifies it by reading it back. */
+/** Writes a backup stream to a file, and verifies the file by reading it back. */
 import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { AppendedFile } from "./appended-file.ts";
@@ -8,11 +8,11 @@ import type { BackupSummary } from "./read-backup.ts";
 export interface SavedPlace {
   readonly directory: string;
   readonly name: string;
-  /** The name until all of it is on disk; nobody else uses it. */
+  /** A unique temporary name that the file has until it is complete. */
   readonly partName: string;
 }
 
-/** Leaves the whole file or none. Throws ALREADY_EXISTS when there is one. */
+/** Saves the backup atomically. Throws ALREADY_EXISTS if the target file exists. */
 export async function saveBackup(
   chunks: AsyncIterable<Uint8Array>,
   { directory, name, partName }: SavedPlace,

@@ -76,7 +76,7 @@ test("increments of busy shards restore any moment, with whole transactions", as
   for (const at of [first, first + 21, first + 42, last - 11, undefined]) {
     const count = await restoredCount(all, { keys, chain, at });
     const answered = answeredAt.filter((time) => time <= (at ?? last)).length;
-    // Each client may have one that is committed and not yet answered.
+    // Each client may have one transaction that is committed but not yet acknowledged.
     assert.ok(count >= answered && count <= answered + 3, `${count} for ${answered}`);
     counts.add(count);
   }
@@ -101,7 +101,7 @@ async function restoredCount(
   return Number(counts[0] ?? 0);
 }
 
-/** Time passes while the next is waited for. */
+/** Time passes while waiting for the next block. */
 async function* lasting<T>(all: SimulatedShards, items: AsyncIterator<T>): AsyncGenerator<T> {
   for (let next = await all.until(items.next(), 1); next.done !== true;) {
     yield next.value;

@@ -1,9 +1,9 @@
 /**
- * The blocks of a backup of several shards on one machine, while they are written to.
+ * Backs up several shards on one machine while they are being written to.
  *
- * They have one clock, so a moment is a cut (blocks-of-shards.ts): whatever a shard writes because
- * of another one is written after the cause is in that one's log, and has no earlier time
- * (cluster/link.ts).
+ * The shards share a clock, so a timestamp defines a consistent cut (blocks-of-shards.ts). A record
+ * caused by another shard is written after its cause is in that shard's log, and never has an
+ * earlier timestamp (cluster/link.ts).
  */
 import { CronosError } from "../../base/errors.ts";
 import { incompleteError } from "../../base/incomplete.ts";
@@ -61,7 +61,7 @@ async function cutNow(
   });
 }
 
-/** Now, once no record can get that time any more. */
+/** Returns the current time, after waiting until no new record can get that timestamp. */
 async function pastMoment({ clock }: BackupParts): Promise<number> {
   const time = clock.now();
   const alive = clock.keepAlive();

@@ -1,6 +1,6 @@
 /**
- * The blocks of a backup of a stopped node with several shards. They were aligned
- * (offline/align-shards.ts), so their stores are the cut, and no log is needed.
+ * Backs up a stopped node that has several shards. The shards were aligned
+ * (offline/align-shards.ts), so their stores already form a consistent cut and no log is needed.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -13,7 +13,7 @@ import type { BackupBlock } from "./backup-blocks.ts";
 import { blocksOfShards } from "./blocks-of-shards.ts";
 import type { ShardLogs } from "./blocks-of-shards.ts";
 
-/** Rejects with INVALID_ARGUMENT without a recorded cut. */
+/** Returns the backup's blocks. Rejects with INVALID_ARGUMENT if the shards were not aligned. */
 export async function stoppedShardBlocks(
   dataDir: string,
   disk: Disk,

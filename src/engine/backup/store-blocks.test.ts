@@ -17,7 +17,7 @@ async function read(dataDir: string) {
   }
 }
 
-test("storeBlocks() has the tree, the runs and then their list; none may be missing", async (t) => {
+test("storeBlocks() yields the tree, the runs and the manifest, and fails if a run is missing", async (t) => {
   const dataDir = await mkdtemp(join(tmpdir(), "cronosdb-blocks-"));
   t.after(() => rm(dataDir, { recursive: true }));
   assert.deepEqual(await read(dataDir), { paths: [], min: 0, max: 0 });

@@ -1,7 +1,8 @@
 /**
- * The files of a store as blocks of a backup, while it is written to. The tree refers to the runs,
- * so it is read first; the runs may then be newer, as after a crash. What is deleted meanwhile is
- * kept by a reader (LMDB's pages), or named no more by a newer manifest, which is read then (runs).
+ * Copies a store's files into backup blocks while the store is being written to. The tree refers to
+ * the runs, so it is read first; the runs may then be newer, as they can be after a crash. A read
+ * transaction keeps LMDB's pages from being reused. If a run is deleted during the copy, the newer
+ * manifest is read and its runs are copied instead.
  */
 import { systemCode } from "../../base/any-realm.ts";
 import { incompleteError } from "../../base/incomplete.ts";
@@ -10,7 +11,7 @@ import type { Disk } from "../../ports/disk.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
 import { pieceBytes } from "./backup-blocks.ts";
 
-/** How often runs are looked for again that a merge has replaced. */
+/** The maximum number of times the manifest is reread because a merge replaced a run. */
 const MANIFESTS_MAX = 1000;
 
 export async function* storeBlocks(dataDir: string, disk: Disk): StorePieces {
@@ -21,7 +22,7 @@ export async function* storeBlocks(dataDir: string, disk: Disk): StorePieces {
 
 async function* treeBlocks(directory: string, disk: Disk): StorePieces {
   if (!(await disk.exists(`${directory}/base.mdb`))) return { min: 0, max: 0 };
-  // Loaded when it is needed: simulations do without the native library.
+  // The module is loaded lazily, so that simulations do not need the native library.
   const { HeldLmdbFile } = await import("../../store/lmdb/held-lmdb-file.ts");
   const file = await HeldLmdbFile.open(disk, directory);
   try {
@@ -33,7 +34,9 @@ async function* treeBlocks(directory: string, disk: Disk): StorePieces {
   }
 }
 
-/** Returns the newest record whose flush has changed the runs. */
+/**
+ * Yields the run files and their manifest. Returns the index of the newest record flushed to them.
+ */
 async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StorePiece, number> {
   const copied = new Set<string>();
   for (let time = 0; time < MANIFESTS_MAX; time++) {
@@ -43,7 +46,7 @@ async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StorePi
     for (const name of list.names) {
       if (copied.has(name)) continue;
       isWhole = yield* runFileBlocks(`${directory}/${name}`, disk);
-      // It was merged into others: there is a new manifest.
+      // The run was merged away, so there is a newer manifest.
       if (!isWhole) break;
       copied.add(name);
     }
@@ -57,7 +60,7 @@ async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StorePi
   throw incompleteError(`Run files listed in ${directory}/manifest are missing`, directory);
 }
 
-/** Returns false when there is no such file any more. */
+/** Yields one run file. Returns false if the file no longer exists. */
 async function* runFileBlocks(path: string, disk: Disk): AsyncGenerator<StorePiece, boolean> {
   const file = await disk.open(path, { mode: "read" }).catch((error: unknown) => {
     if (systemCode(error) === "ENOENT") return undefined;

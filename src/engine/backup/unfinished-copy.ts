@@ -1,7 +1,7 @@
 /**
- * The directory to which a database is restored or copied. restoring/ is the first thing in it, and
- * gets the log; it is renamed to records/ when everything is on disk. So what a killed process has
- * left is taken neither for a database nor for one that has lost files.
+ * Marks the target directory of a restore or copy as unfinished. restoring/ is created first and
+ * receives the log; it is renamed to records/ once everything is on disk. The remains of a killed
+ * process are therefore not mistaken for a valid or a damaged database.
  */
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -9,7 +9,7 @@ import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { inDirectory } from "../common/data-directory.ts";
 
-/** A new disk has it. */
+/** A freshly formatted file system contains this directory, so it still counts as empty. */
 export const LOST_AND_FOUND = "lost+found";
 
 export function unfinishedLog(path: string): string {
@@ -31,17 +31,17 @@ export async function beginCopy(disk: Disk, path: string): Promise<void> {
   await disk.makeDirectory(unfinishedLog(path));
 }
 
-/** The store and the log are on disk. */
+/** Marks the copy as complete. The store and the log must already be on disk. */
 export async function finishCopy(disk: Disk, path: string): Promise<void> {
   await disk.syncDirectory(path);
   await disk.rename(unfinishedLog(path), `${path}/records`);
   await disk.syncDirectory(path);
 }
 
-/** Throws INVALID_ARGUMENT for a copy that was begun and not finished. */
+/** Throws INVALID_ARGUMENT if the directory contains an unfinished copy. */
 export async function refuseUnfinishedCopy(disk: Disk, path: string): Promise<void> {
   if (!(await disk.exists(unfinishedLog(path)))) return;
-  // Earlier versions let such remains be repaired, and used from then on.
+  // Earlier versions allowed an unfinished copy to be repaired and then used as a database.
   if ((await findLogDirectory(disk, path)) !== undefined) return;
   if (await disk.exists(`${path}/node`)) return;
   const state = `Directory ${path} has a restore or backup that was not finished`;

@@ -16,7 +16,7 @@ const reasons: Readonly<Record<string, string>> = {
   ELOOP: "the path has a symbolic link loop",
 };
 
-/** What `used` gives; rejects with INVALID_ARGUMENT when that is the fault of the path. */
+/** Awaits `used`, and converts errors caused by an unusable `path` to INVALID_ARGUMENT. */
 export async function inDirectory<T>(path: string, used: Promise<T>): Promise<T> {
   try {
     return await used;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 
-test("databaseId() stays over a restart, and another database has another", async (t) => {
+test("databaseId() is stable across restarts and differs between databases", async (t) => {
   const db = await EngineFixture.start(t);
   const id = db.engine.admin.databaseId();
   assert.match(String(id), /^[\da-f]{12}$/);

@@ -1,4 +1,4 @@
-/** Tells databases apart. All nodes of a cluster have the same id, and so has a restored backup. */
+/** Identifies a database. All nodes of a cluster share the id, and a restored backup keeps it. */
 import { createHash } from "node:crypto";
 import { deliveryKeyKey } from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -6,8 +6,9 @@ import type { ReadView } from "../../store/base-tree.ts";
 const DIGITS = 12;
 
 /**
- * Hexadecimal; undefined on a node that has no rows yet. It is a digest of the key of delivery ids,
- * which each database has drawn at its first start, whatever version that was.
+ * Returns the id in hexadecimal, or undefined on a node that has no rows yet. The id is a hash of
+ * the secret key for delivery ids, which every version generates randomly at a database's first
+ * start.
  */
 export function databaseId(view: ReadView): string | undefined {
   const key = view.get(deliveryKeyKey);

@@ -1,4 +1,4 @@
-/** Runs each job when the earlier jobs have succeeded or failed. */
+/** Runs asynchronous jobs one at a time, in order. A failed job does not stop later jobs. */
 export class InOrder {
   #last: Promise<unknown> = Promise.resolve();
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inSlices } from "./in-slices.ts";
 
-test("inSlices() works in order, and gives others their turn when it takes long", async () => {
+test("inSlices() processes items in order and yields during long work", async () => {
   let now = 0;
   let turns = 0;
   const clock = {

@@ -1,9 +1,9 @@
-/** Work in slices: other work gets a turn of the event loop every few milliseconds. */
+/** Splits a long loop into time slices, yielding to the event loop every few milliseconds. */
 import type { Clock } from "../../ports/clock.ts";
 
 const SLICE_MS = 5;
 
-/** Calls `work` for each item, in order, over as many turns of the event loop as it takes. */
+/** Calls `work` for each item in order, yielding to the event loop between time slices. */
 export async function inSlices<T>(
   items: Iterable<T>,
   work: (item: T) => void,

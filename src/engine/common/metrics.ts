@@ -1,14 +1,14 @@
 /**
- * The engine's metrics:
+ * Defines the engine's metrics:
  *
- * - Counters and timings: the engine reports them to an EngineMetrics as things happen. A new
- *   metric is a new row in the tables below and a call where it happens.
- * - Gauges: stats() returns current sizes and counts, on request.
+ * - Counters and timings are reported to an EngineMetrics as they occur. To add one, add an entry
+ *   to a table below and a call at the place to be measured.
+ * - Gauges are read on demand through stats().
  *
- * No metrics library below the server layer: server/metrics turns both into Prometheus text.
+ * Layers below the server use no metrics library; server/metrics formats both kinds for Prometheus.
  */
 
-/** Things counted, each with its help text. */
+/** The engine's counters and their help texts. */
 export const engineCounters = {
   eventsPublished: "Events stored",
   eventsDuplicate: "Published events rejected as duplicates: their id is known",
@@ -50,63 +50,68 @@ export const engineTimings = {
 } as const satisfies Record<string, string>;
 export type EngineTiming = keyof typeof engineTimings;
 
-/** Where the engine reports to. Called on hot paths: cheap, and never throws. */
+/**
+ * Receives the engine's metrics. Its methods run on hot paths, so they must be cheap and never
+ * throw.
+ */
 export interface EngineMetrics {
   /** Adds `by` (default 1) to a counter. */
   count(counter: EngineCounter, by?: number): void;
-  /** `times` (default 1) things took `durationMs` each. */
+  /** Records `times` observations (default 1) of `durationMs` each. */
   observe(timing: EngineTiming, durationMs: number, times?: number): void;
 }
 
-/** Discards everything. */
+/** An implementation that discards all metrics. */
 export const noMetrics: EngineMetrics = Object.freeze({ count: () => {}, observe: () => {} });
 
-/** Current sizes and counts. */
+/** The current values of the engine's gauges. */
 export interface EngineStats {
   readonly topics: number;
   readonly subscriptions: number;
   readonly schedules: number;
-  /** Events not yet due. */
+  /** The number of events that are not due yet. */
   readonly eventsPending: number;
-  /** Events due that wait for a consumer. */
+  /** The number of due events that are waiting for a consumer. */
   readonly eventsReady: number;
-  /** Events delivered, and neither acknowledged nor rejected. */
+  /** The number of delivered events that have been neither acknowledged nor rejected. */
   readonly eventsInFlight: number;
   readonly deadLetters: number;
-  /** Cursors of queries on documents that wait for their clients. */
+  /** The number of open document cursors. */
   readonly documentCursors: number;
-  /** Clients that watch documents. */
+  /** The number of open change streams on documents. */
   readonly documentWatches: number;
-  /** Indexes that are being built. */
+  /** The number of index builds in progress. */
   readonly indexBuilds: number;
   readonly logBytes: number;
   readonly logSegments: number;
   readonly logFirstIndex: number;
   readonly logHeadIndex: number;
   readonly memtableBytes: number;
-  /** Begun and neither committed nor rolled back. */
+  /** The number of transactions that have begun but not yet committed or rolled back. */
   readonly transactionsOpen: number;
-  /** Since the oldest of them began; 0 if there is none. */
+  /** The age of the oldest open transaction, or 0 if there is none. */
   readonly transactionAgeMsMax: number;
-  /** Since the oldest state was taken that a transaction or query reads; 0 if there is none. */
+  /** The age of the oldest snapshot held by a transaction or query, or 0 if there is none. */
   readonly snapshotAgeMsMax: number;
-  /** Bytes of the disk that cannot be used again because of them. */
+  /** The disk space that cannot be reused because of open snapshots. */
   readonly snapshotPinnedBytes: number;
   readonly storeBytesOnDisk: number;
   readonly storeBytesUsed: number;
   readonly storeRows: number;
-  /** 1 while nothing can be written, or on a full disk only what frees space; else 0. */
+  /** 1 if writes are rejected (on a full disk, except those that free space), otherwise 0. */
   readonly readOnly: number;
-  /** How far the machine's clock is behind the newest time that was written; 0: it is not. */
+  /** How far the system clock is behind the newest written timestamp, or 0 if it is not behind. */
   readonly clockBehindMs: number;
   readonly seriesStreams: number;
-  /** Of continuous queries, subscriptions and streams of time series, the one furthest behind. */
+  /** The largest lag of any continuous query, time-series subscription or stream. */
   readonly standingQueryLagMsMax: number;
   readonly standingQueriesFailing: number;
 }
 
-/** The pull side; the open database implements it. */
+/** Provides the gauges on demand. The open database implements this interface. */
 export interface StatsSource {
-  /** Costs at most a few ms, whatever the database holds. */
+  /**
+   * Returns the gauges. This takes at most a few milliseconds, regardless of the database's size.
+   */
   stats(): Promise<EngineStats>;
 }

@@ -1,12 +1,12 @@
-/**
- * Checks shared by paged listings.
- */
+/** Argument validation shared by paginated listings. */
 import { CronosError } from "../../base/errors.ts";
 
 const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 10_000;
 
-/** The requested page size, or the default. INVALID_ARGUMENT unless it is 1 to 10,000. */
+/**
+ * Returns the requested page size or the default. Throws INVALID_ARGUMENT unless it is 1 to 10,000.
+ */
 export function pageLimit(limit: number | undefined): number {
   if (limit === undefined) return LIMIT_DEFAULT;
   if (Number.isInteger(limit) && limit >= 1 && limit <= LIMIT_MAX) return limit;
@@ -16,7 +16,7 @@ export function pageLimit(limit: number | undefined): number {
   );
 }
 
-/** Throws INVALID_ARGUMENT for a page token that is not one of this listing's. */
+/** Throws INVALID_ARGUMENT for a page token that this listing did not issue. */
 export function refuseToken(token: string): never {
   throw new CronosError(
     "INVALID_ARGUMENT",

@@ -4,7 +4,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { open } from "../open/open.ts";
 import { RareWarnings } from "./rare-warnings.ts";
 
-test("RareWarnings tells one of a kind a minute, and how many it left out", async () => {
+test("RareWarnings logs each kind once a minute, with the number suppressed", async () => {
   const clock = new SimulatedClock();
   const told: string[] = [];
   const warnings = new RareWarnings({ clock, warn: (message) => told.push(message) });
@@ -17,7 +17,7 @@ test("RareWarnings tells one of a kind a minute, and how many it left out", asyn
   assert.deepEqual(told, ["a", "d", "e (and 2 more since the last such line)", "f"]);
 });
 
-test("transactions whose clients say nothing are told once, and counted each", async () => {
+test("idle transaction timeouts are logged once but all counted", async () => {
   const warnings: string[] = [];
   const counted: string[] = [];
   const metrics = { count: (counter: string) => void counted.push(counter), observe: () => {} };

@@ -1,6 +1,6 @@
 /**
- * Limits frequent warnings: the first of each kind is logged, and then one a minute, with the
- * number of those left out. Metrics count them all.
+ * Rate-limits warnings. Each kind is logged at most once a minute, together with the number of
+ * suppressed occurrences. Metrics still count every occurrence.
  */
 import type { Clock } from "../../ports/clock.ts";
 
@@ -21,7 +21,9 @@ export class RareWarnings {
     this.#warn = parts.warn;
   }
 
-  /** `kind` is one of a few names. */
+  /**
+   * Logs the message unless its kind was logged recently. `kind` must come from a small fixed set.
+   */
   tell(kind: string, message: string): void {
     const now = this.#clock.monotonic();
     const state = this.#kinds.get(kind);

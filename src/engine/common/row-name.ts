@@ -1,6 +1,6 @@
 /**
- * What a row is to a user: the key, field, topic or namespace that it belongs to, as it was typed.
- * For errors that say what two transactions both touched, or what is damaged.
+ * Describes a storage row in the user's terms: the key, field, topic or namespace that it belongs
+ * to. Error messages about transaction conflicts and corruption use these descriptions.
  */
 import type { Key } from "../../base/key.ts";
 import { keyToBytes, readKeyBytes, readKeyU32 } from "../../base/key.ts";
@@ -16,13 +16,13 @@ import { LONG_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
 import { catalogPrefix } from "../../models/series/catalog/catalog-rows.ts";
 import { blockPrefix, chunkPrefix, readWindowKey } from "../../models/series/catalog/rows.ts";
 
-/** Characters of a name that are shown. */
+/** The maximum number of characters shown of a name. */
 const SHOWN_MAX = 200;
 
 /** Returns the name that belongs to an id, if it is known. */
 export type NameOf = (id: number) => string | undefined;
 
-/** "global" is left out. */
+/** Returns a description of the row. Its namespace is mentioned unless it is "global". */
 export function rowName(
   row: Key,
   namespaceName: NameOf,
@@ -64,7 +64,7 @@ export function rowName(
   return inNamespace(`${name} of key ${shown(key)}`, id);
 }
 
-/** By the number of the kind: models/events/topics/rows.ts. */
+/** Descriptions of event rows, keyed by the row kinds of models/events/topics/rows.ts. */
 const eventsRows = new Map([
   [2, "figures"],
   [3, "events"],
@@ -99,7 +99,7 @@ function eventsRowName(
   return `${what} of topic ${topicName(id) ?? `number ${id}`}`;
 }
 
-/** By the number of the kind: models/documents/rows.ts. */
+/** Descriptions of document rows, keyed by the row kinds of models/documents/rows.ts. */
 const documentsRows = new Map([
   [2, "a document"],
   [3, "a value in an index of documents"],
@@ -125,9 +125,9 @@ function seriesRowName(row: Key): string {
   return `points from ${new Date(startHour * 3_600_000).toISOString()} on`;
 }
 
-/** Text as it was typed; other bytes, and what would break a line, as \xhh. */
+/** Makes a name printable: control characters become \xhh, and invalid UTF-8 becomes "?". */
 function shown(name: Key): string {
-  // Rows have only the beginning of a long name, and a hash.
+  // For a long name, the row key contains only a prefix and a hash.
   const isCut = name.length >= LONG_BYTES || name.length > SHOWN_MAX;
   const text = keyToBytes(name.slice(0, SHOWN_MAX)).toString("utf8");
   const readable = text.replaceAll(/[\p{Cc}\ufffd]/gu, (character) => {

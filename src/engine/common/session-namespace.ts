@@ -1,8 +1,8 @@
-/** The namespace that a session works in; its id is in the keys of every row. */
+/** A session's current namespace. Its id is part of the key of every row in that namespace. */
 export interface SessionNamespace {
   readonly id: number;
   readonly name: string;
 }
 
-/** Where every session begins. */
+/** The namespace in which every session starts. */
 export const globalNamespace: SessionNamespace = Object.freeze({ id: 0, name: "global" });

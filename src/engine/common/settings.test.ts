@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { engineSettings, queryLimits } from "./settings.ts";
 
-test("queryLimits() are on by default, and what is set", () => {
+test("queryLimits() are enabled by default and follow the settings", () => {
   const { timeoutMs, concurrentMax, bucketsMax, heldMax, rowsMax } = queryLimits(engineSettings());
   const limits = [timeoutMs, concurrentMax, bucketsMax, heldMax, rowsMax];
   for (const limit of limits) assert.ok(limit > 0);

@@ -1,26 +1,26 @@
 /**
- * Settings of one open database. Units are in the names: Ms are milliseconds, Bytes bytes. Settings
- * are numbers only; the parts that a program passes in (clock, disk, log, metrics) are not
- * settings.
+ * Defines the settings of an open database and their defaults. Units are part of the names (Ms,
+ * Bytes). Settings are plain values; injected dependencies such as the clock, disk, log and metrics
+ * are not settings.
  *
- * Each field is a flag of `cronosdb serve`; src/server/config declares its text form and reads
- * command line, environment and file. Here are the names, the defaults and what they mean.
+ * Each field is also a flag of `cronosdb serve`. src/server/config parses them from the command
+ * line, the environment and the configuration file.
  */
 
 import type { TopicSettings } from "../../models/events/topics/topic.ts";
 import type { SeriesMaxima } from "../../models/series/index/series-limits.ts";
 
 /**
- * When a write is durable, as the answer to it promises.
- * - every_event: each write is a record and a sync of its own; answered after the sync.
- * - batch: writes that arrive during a sync share the next one; answered after the sync.
- * - periodic: answered when written; synced every `flushIntervalMs`. A crash of the machine loses
- *   at most that interval, a crash or a stop of the process nothing.
+ * The durability that a write has when it is acknowledged.
+ * - every_event: each write gets its own record and fsync, and is acknowledged after the fsync.
+ * - batch: writes that arrive during an fsync share the next one, and are acknowledged after it.
+ * - periodic: writes are acknowledged once written, and synced every `flushIntervalMs`. A machine
+ *   crash loses at most that interval; a process crash or shutdown loses nothing.
  */
 export const fsyncModes = ["every_event", "batch", "periodic"] as const;
 export type FsyncMode = (typeof fsyncModes)[number];
 
-/** Settings of a database: those of `cronosdb serve` that are not about the network. */
+/** The settings of a database. They match the non-network options of `cronosdb serve`. */
 export interface EngineSettings {
   /** Name of this node in records, metrics and listings. */
   readonly nodeId: string;
@@ -37,38 +37,41 @@ export interface EngineSettings {
   /** Log: bytes retained for backups after recovery no longer needs them. */
   readonly logKeptBytes: number;
 
-  /** Scheduler: resolution of due times, ms. An event is late by at most one step. */
+  /** Scheduler: resolution of due times. An event is late by at most one tick. */
   readonly tickMs: number;
   /** Scheduler: slots of the timing wheel. Events due after tickMs × wheelSize overflow it. */
   readonly wheelSize: number;
 
-  /** Partitions of a topic that is created by its first event. */
+  /** Number of partitions of a topic that is created implicitly by its first event. */
   readonly partitionCount: number;
   /** Topic default: time a consumer has to acknowledge a delivery. */
   readonly ackTimeoutMs: number;
   /**
-   * Topic default: deliveries after the first one before an event becomes a dead letter. A topic's
-   * maxAttempts is one more.
+   * Topic default: number of retries before an event becomes a dead letter. The topic's maxAttempts
+   * is this value plus one.
    */
   readonly maxRetries: number;
-  /** Topic default: wait before the first retry; doubles with each one, at most 1 h. */
+  /** Topic default: delay before the first retry. It doubles with each retry, up to 1 h. */
   readonly retryBackoffMs: number;
   /** Maximum number of unacknowledged events of a subscription; higher requests are capped. */
   readonly maxCredits: number;
   /** Topic default: how long a published id is remembered. */
   readonly dedupTtlMs: number;
 
-  /** Bytes of rows in memory above which they are written to the base tree. */
+  /** Size of the memtable at which it is flushed to the base tree. */
   readonly memtableBytes: number;
-  /** Disk space reserved for operations that free space; at most an eighth of the disk. 0: none. */
+  /**
+   * Disk space reserved for operations that free space, capped at an eighth of the disk. 0 disables
+   * the reserve.
+   */
   readonly diskReserveBytes: number;
-  /** Time series: memory of points above which they are sealed into blocks. */
+  /** Time series: size of the in-memory points at which they are sealed into blocks. */
   readonly seriesHeadBytes: number;
-  /** Time series: maximum number of series per database; 0: no limit. */
+  /** Time series: maximum number of series per database, or 0 for no limit. */
   readonly seriesPerDatabaseMax: number;
-  /** Time series: maximum number of values per tag of a measurement; 0: no limit. */
+  /** Time series: maximum number of values per tag of a measurement, or 0 for no limit. */
   readonly valuesPerTagMax: number;
-  /** Query timeout; 0: none. */
+  /** Maximum run time of a query, or 0 for no limit. */
   readonly queryTimeoutMs: number;
   /** Maximum number of concurrent queries. Here and in the limits below, 0 means no limit. */
   readonly queryConcurrentMax: number;
@@ -96,7 +99,6 @@ export interface EngineSettings {
   readonly scriptTimeoutMs: number;
 }
 
-/** The defaults. */
 export const defaultEngineSettings: EngineSettings = Object.freeze({
   nodeId: "node-1",
   segmentBytes: 512 * 1024 * 1024,
@@ -132,7 +134,7 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
   scriptTimeoutMs: 5_000,
 });
 
-/** The defaults with some of them replaced, frozen. */
+/** Returns a frozen copy of the default settings with `overrides` applied. */
 export function engineSettings(overrides: Partial<EngineSettings> = {}): EngineSettings {
   return Object.freeze({ ...defaultEngineSettings, ...overrides });
 }
@@ -147,7 +149,7 @@ export interface QueryLimits {
   readonly rowsMax: number;
 }
 
-/** The settings of time series queries. */
+/** Extracts the limits on time-series queries from the settings. */
 export function queryLimits(settings: EngineSettings): QueryLimits {
   return {
     timeoutMs: settings.queryTimeoutMs,
@@ -160,12 +162,12 @@ export function queryLimits(settings: EngineSettings): QueryLimits {
   };
 }
 
-/** The settings that limit new time series. */
+/** Extracts the limits on time-series cardinality from the settings. */
 export function seriesMaxima(settings: EngineSettings): SeriesMaxima {
   return { series: settings.seriesPerDatabaseMax, valuesPerTag: settings.valuesPerTagMax };
 }
 
-/** The settings of a topic that is created by its first event. */
+/** Returns the settings for a topic that is created implicitly by its first event. */
 export function topicDefaults(settings: EngineSettings): TopicSettings {
   return {
     partitions: settings.partitionCount,

@@ -22,7 +22,7 @@ interface Options {
 }
 const options = fields<Options>({ name: text, size: optional(number) }, ["createdAt"]);
 
-test("accepts() tells what is right", () => {
+test("accepts() distinguishes valid from invalid values", () => {
   const inherited: object = Object.create({ other: 1 }, { name: { value: "a", enumerable: true } });
   const cases: readonly (readonly [Shape, readonly unknown[], readonly unknown[]])[] = [
     [text, ["", "a"], [undefined, null, 5]],

@@ -1,13 +1,13 @@
 /**
- * Shapes of arguments of public functions. accepts() runs on every call and only returns yes or no.
- * The reason, and the part that is wrong, are computed only for the error.
+ * Runtime type checks ("shapes") for the arguments of public functions. accepts() runs on every
+ * call, so it only returns a boolean. The explanation is computed only when a check fails.
  *
  *   const options = fields<KeySetOptions>({ ex: optional(integer), nx: optional(flag) });
  *   refusalOf(options, { EX: 60 }, "keys.set() options")
  *     "Invalid keys.set() options.EX 60: expected one of ex, nx; did you mean ex?"
  *
- * Only types and names are checked here. Other rules (a range, the length of a text) are checked by
- * the code that uses the value, for all protocols alike.
+ * Only types and field names are checked here. Other constraints, such as ranges and lengths, are
+ * checked by the code that uses the value, so that they apply to all protocols.
  */
 import { isInt64 } from "../../base/bigints.ts";
 import type { CronosError } from "../../base/errors.ts";
@@ -15,16 +15,16 @@ import { invalidArgument, oneOfNames } from "../../base/invalid-argument.ts";
 import { textOfNumber } from "../../base/number-text.ts";
 
 export interface Shape {
-  /** "text, bytes or a number". */
+  /** Describes the accepted values for error messages, such as "text, bytes or a number". */
   readonly expected: string;
   readonly accepts: (value: unknown) => boolean;
-  /** The error for the part that is wrong, of a value with parts; undefined: none is. */
+  /** Returns the error for the first invalid member of an object or array, if there is one. */
   readonly refusal?: (value: object, field: string) => CronosError | undefined;
-  /** Converts an accepted value to the one type in which it is sent to a server. */
+  /** Converts an accepted value to the canonical type in which it is sent to a server. */
   readonly toWire?: (value: unknown) => unknown;
 }
 
-/** The error for a value that the shape does not accept. */
+/** Builds the error for a value that the shape does not accept. */
 export function refusalOf(shape: Shape, value: unknown, field: string): CronosError {
   const isWhole = typeof value === "object" && value !== null;
   const part = isWhole ? shape.refusal?.(value, field) : undefined;
@@ -32,7 +32,7 @@ export function refusalOf(shape: Shape, value: unknown, field: string): CronosEr
   return invalidArgument(field, value, shape.expected);
 }
 
-/** Throws INVALID_ARGUMENT, which names what is wrong, unless the shape accepts the value. */
+/** Throws a descriptive INVALID_ARGUMENT error unless the shape accepts the value. */
 export function checkShape(shape: Shape, value: unknown, field: string): void {
   if (!shape.accepts(value)) throw refusalOf(shape, value, field);
 }
@@ -47,11 +47,11 @@ export const text = simple("text", (value) => typeof value === "string");
 export const number = simple("a number", (value) => typeof value === "number");
 export const func = simple("a function", (value) => typeof value === "function");
 export const object = simple("an object", (value) => typeof value === "object" && value !== null);
-/** null is what some callers write for "not set". */
+/** Accepts a boolean, or null, which some callers pass to mean "not set". */
 export const flag = simple("true or false", (given) => {
   return typeof given === "boolean" || given === null;
 });
-/** Of what is on or off, 1 and 0 have always done. */
+/** Like `flag`, but also accepts 1 and 0 for backward compatibility. */
 export const onOff = simple("true or false", (given) => {
   return flag.accepts(given) || given === 0 || given === 1;
 });
@@ -59,17 +59,17 @@ export const signal = simple("an AbortSignal", (value) => {
   return typeof value === "object" && value !== null && "aborted" in value;
 });
 
-/** Of keys and fields. */
+/** Accepts a key or field name: a string or bytes. */
 export const bytes = simple("text or bytes", isBytesOrText);
 
-/** Of what is stored: a number is its decimal text. */
+/** Accepts a value to be stored. A number is stored as its decimal text. */
 export const value: Shape = {
   expected: "text, bytes or a number",
   accepts: (given) => isBytesOrText(given) || isFiniteNumber(given),
   toWire: textOfNumber,
 };
 
-/** Of tags. */
+/** Accepts the value of a tag. */
 export const textOrNumber: Shape = {
   expected: "text or a number",
   accepts: (given) => typeof given === "string" || isFiniteNumber(given),
@@ -79,8 +79,9 @@ export const textOrNumber: Shape = {
 const int32Max = 2 ** 31 - 1;
 
 /**
- * Over the network, other numbers would be rounded or wrapped, or taken for "not set", before the
- * server could refuse them. Infinity arrives as the greatest integer.
+ * Accepts an integer or Infinity, which is sent as the largest integer. Other numbers must be
+ * rejected here, because the wire encoding would round, wrap or drop them before the server sees
+ * them.
  */
 export const integer = simple("an integer", (given) => {
   return typeof given === "number" && Math.trunc(given) === given;
@@ -95,7 +96,7 @@ function int32From(min: number, expected: string): Shape {
   });
 }
 
-/** What is exact in 64 bits. */
+/** Accepts a safe integer, or a bigint that fits in 64 bits. */
 export const int64: Shape = {
   expected: "an integer of 64 bits: 5 or 5n",
   accepts: (given) => {
@@ -109,7 +110,7 @@ export const someText = simple("text of one character or more", (given) => {
   return typeof given === "string" && given !== "";
 });
 
-/** An empty one would mean another namespace over the network. */
+/** Rejects the empty name, which would select the default namespace when sent over the network. */
 export const namespaceName = simple('the name of a namespace, such as "global"', (given) => {
   return typeof given === "string" && given !== "";
 });
@@ -123,7 +124,7 @@ export function optional({ accepts, ...rest }: Shape): Shape {
   return { ...rest, accepts: (given) => given === undefined || accepts(given) };
 }
 
-/** Where null is the same as nothing. */
+/** Like optional(), but also accepts null. */
 export function orNull({ accepts, ...rest }: Shape): Shape {
   return { ...rest, accepts: (given) => given === undefined || given === null || accepts(given) };
 }
@@ -140,7 +141,7 @@ export function listOf(item: Shape): Shape {
   };
 }
 
-/** An object with any names. */
+/** Accepts an object with arbitrary keys whose values all match `item`. */
 export function recordOf(item: Shape): Shape {
   return {
     expected: `an object, by name ${item.expected}`,
@@ -162,8 +163,8 @@ export function recordOf(item: Shape): Shape {
 export type FieldShapes<T> = { readonly [Name in keyof T]-?: Shape };
 
 /**
- * An object that has no other fields than these; an undefined one counts as absent. `ignored` may
- * be there, too: fields of results that callers pass as arguments again.
+ * Accepts an object that has only the given fields. An undefined field counts as absent. The
+ * `ignored` fields are tolerated too, because callers pass results back in as arguments.
  */
 export function fields<T extends object>(
   shapes: FieldShapes<T>,
@@ -176,7 +177,7 @@ export function fields<T extends object>(
   const isRight = (given: Fields, name: string): boolean => {
     const part = known.get(name);
     if (part !== undefined) return part.accepts(given[name]);
-    // Not properties that were added to Object.prototype.
+    // Inherited properties, such as additions to Object.prototype, are ignored.
     return given[name] === undefined || !Object.hasOwn(given, name);
   };
   return {
@@ -203,7 +204,7 @@ export function fields<T extends object>(
 type Fields = Readonly<Record<string, unknown>>;
 
 function isFields(given: unknown): given is Fields {
-  // Lists, bytes and maps have no names.
+  // Iterables such as arrays, buffers and maps do not count as objects with fields.
   return typeof given === "object" && given !== null && !(Symbol.iterator in given);
 }
 
@@ -211,7 +212,7 @@ function isFiniteNumber(given: unknown): boolean {
   return typeof given === "bigint" || Number.isFinite(given);
 }
 
-/** Any view of single bytes. */
+/** Returns true for a string or any typed array with one-byte elements. */
 function isBytesOrText(given: unknown): boolean {
   if (typeof given === "string") return true;
   return ArrayBuffer.isView(given) && "BYTES_PER_ELEMENT" in given && given.BYTES_PER_ELEMENT === 1;

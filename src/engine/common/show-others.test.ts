@@ -4,7 +4,7 @@ import type { MemoryDatabase } from "../library/database-api.ts";
 import { withUsersClock } from "../library/database-clock.ts";
 import { open } from "../open/open.ts";
 
-test("showOthers() keeps what the clock of the first release had", async (t) => {
+test("showOthers() preserves the clock members of the first release", async (t) => {
   const db = withUsersClock(await open(":memory:")) as Pick<MemoryDatabase, "clock" | "close">;
   t.after(() => db.close());
   for (const name of ["now", "monotonic", "at", "soon", "keepAlive", "after", "advance", "step"]) {

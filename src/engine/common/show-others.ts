@@ -1,9 +1,11 @@
 /**
- * Earlier versions returned the engine and its clock with all of their members, and programs may
- * use them: stats(), or monotonic(). The objects that users get now still have them, unlisted.
+ * Earlier versions exposed every member of the engine and its clock, and programs may rely on some,
+ * such as stats() or monotonic(). The public objects keep them as non-enumerable properties.
  */
 
-/** Gives `outer` the members of `inner` that it lacks, and returns it. */
+/**
+ * Adds forwarding getters to `outer` for the members of `inner` that it lacks, and returns `outer`.
+ */
 export function showOthers<Outer extends object>(inner: object, outer: Outer): Outer {
   for (let at: object | null = inner; at !== null; at = Reflect.getPrototypeOf(at)) {
     for (const name of Object.getOwnPropertyNames(at)) {

@@ -36,7 +36,7 @@ async function database() {
   return { node, engine, insert, sorted, files };
 }
 
-test("a sort larger than the memory uses files, which end with its cursor", async () => {
+test("a sort that exceeds the memory limit uses files, which are deleted with its cursor", async () => {
   const { engine, sorted, files } = await database();
   const wanted = Array.from({ length: 120 }, (_, at) => ({ at: 119 - at }));
   assert.deepEqual(await allOf(await sorted(120)), wanted);
@@ -74,7 +74,7 @@ test("a damaged or unwritable file fails the query", async () => {
   await engine.close();
 });
 
-test("a sort leaves room for writes, and continues in memory while it can", async () => {
+test("a sort leaves disk space for writes, and continues in memory while it can", async () => {
   const { node, engine, insert, sorted, files } = await database();
   node.disk.setCapacity(2 * (node.disk.usedBytes + 2 * MB));
   const cursor = await sorted(50);
@@ -89,7 +89,7 @@ test("a sort leaves room for writes, and continues in memory while it can", asyn
   await engine.close();
 });
 
-test("allowDiskUse: false has MongoDB's error", async () => {
+test("allowDiskUse: false fails with MongoDB's error", async () => {
   const { engine, sorted, files } = await database();
   assert.equal((await allOf(await sorted(20, false))).length, 20);
   await assert.rejects(allOf(await sorted(150, false)), (error) => {

@@ -1,10 +1,10 @@
 /**
- * The temporary files of sorts and groups: `<data directory>/spill-N.tmp`. A file is removed when
- * its query ends, and what a crash has left is removed at the next start. Nothing is synced.
+ * Manages the temporary files of sort and group stages: `<data directory>/spill-N.tmp`. A file is
+ * deleted when its query ends, or at the next start after a crash. The files are never synced.
  *
  *   block   CRC-32 of the bytes u32, bytes
  *
- * The files never take the space that writes need: see #checkRoom().
+ * The files never use the disk space that writes need; see #checkRoom().
  */
 import { crc32 } from "node:zlib";
 import { CronosError, toCronosError } from "../../base/errors.ts";
@@ -14,11 +14,14 @@ import type { EngineSettings } from "./settings.ts";
 
 const fileName = /^spill-\d+\.tmp$/;
 const CHECKSUM_BYTES = 4;
-/** Bytes that are written between two looks at the free space. */
+/** The number of bytes that may be written between two checks of the free space. */
 const LOOK_BYTES = 1024 * 1024;
-/** The most that is left to writes on a small disk. */
+/** The largest fraction of the disk that is reserved for writes. It matters only on small disks. */
 const KEPT_PART_MAX = 1 / 2;
-/** Rows in memory take twice their size in the store, and their size in the log. */
+/**
+ * The disk space reserved per memtable byte. Rows take twice their size in the store, plus their
+ * size in the log.
+ */
 const MEMTABLE_FACTOR = 4;
 
 export interface SpillParts {
@@ -33,7 +36,7 @@ export class SpillFiles {
   readonly #open = new Set<SpillFile>();
   readonly #removals = new Set<Promise<void>>();
   #number = 0;
-  /** What may be written before the next look. */
+  /** The number of bytes that may be written before the free space is checked again. */
   #allowedBytes = 0;
 
   private constructor(path: string, parts: SpillParts) {
@@ -41,7 +44,7 @@ export class SpillFiles {
     this.#parts = parts;
   }
 
-  /** The directory must be locked. */
+  /** Deletes leftover spill files. The caller must hold the directory's lock. */
   static async open(path: string, parts: SpillParts): Promise<SpillFiles> {
     const files = new SpillFiles(path, parts);
     for (const name of await parts.disk.list(path)) {
@@ -67,7 +70,7 @@ export class SpillFiles {
         return position;
       },
       read: (position, length) => {
-        // Another file may have the descriptor by now.
+        // The descriptor of a closed file may have been reused for another file.
         if (!this.#open.has(file)) throw new CronosError("CLOSED", `File ${path} was closed`);
         return withCronosErrors(() => readBlock(writer, { path, position, length }));
       },
@@ -82,7 +85,9 @@ export class SpillFiles {
     return file;
   }
 
-  /** Writes are refused below the disk reserve, so queries stop well above it. */
+  /**
+   * Throws DISK_FULL well before the free space reaches the reserve at which writes are refused.
+   */
   #checkRoom(bytes: number): void {
     if (bytes > this.#allowedBytes) {
       const { disk, settings } = this.#parts;
@@ -103,7 +108,7 @@ export class SpillFiles {
     }
   }
 
-  /** Removes the files of cursors that are still open, and waits until all files are gone. */
+  /** Deletes the files of cursors that are still open, and waits for all deletions to finish. */
   async close(): Promise<void> {
     for (const file of this.#open) file.close();
     await Promise.all(this.#removals);

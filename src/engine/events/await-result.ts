@@ -1,4 +1,4 @@
-/** The wait of result(), for the local shard, other shards and the remote client alike. */
+/** The wait loop of result(), shared by the local shard, remote shards and the network client. */
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { EventResult } from "../../models/events/results/event-results.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -10,7 +10,10 @@ export function endsWait(value: EventResult | undefined, { knownUpdates }: Resul
   return knownUpdates !== undefined && value.updates !== knownUpdates;
 }
 
-/** Calls `poll` with the time that is left, until its answer ends the wait. It may return early. */
+/**
+ * Calls `poll` with the remaining time until its result ends the wait or the time is up. `poll` may
+ * return early.
+ */
 export async function awaitResult(
   clock: Clock,
   options: ResultOptions,

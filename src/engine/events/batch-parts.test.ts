@@ -4,7 +4,7 @@ import { encodedParts, eventParts, joinReceipts } from "./batch-parts.ts";
 
 const event = (id: string, size: number) => ({ topic: "t", id, at: 1, payload: "x".repeat(size) });
 
-test("eventParts() leaves a small batch whole and cuts a large one, in order", () => {
+test("eventParts() keeps a small batch whole and splits a large one in order", () => {
   const small = [event("a", 1), event("b", 1)];
   assert.deepEqual(eventParts(small), [small]);
   assert.deepEqual(eventParts([]), [[]]);
@@ -33,7 +33,7 @@ function char(code: number): string {
   return String.fromCharCode(code);
 }
 
-test("encodedParts() cuts a PublishBatchRequest where an event ends", () => {
+test("encodedParts() splits a PublishBatchRequest at event boundaries", () => {
   const ids = Array.from({ length: 12_000 }, (_, k) => String(k));
   const whole = request(ids);
   const { parts, options } = encodedParts(whole);
@@ -53,7 +53,7 @@ test("a batch of too many events is refused before any is stored", () => {
   assert.equal(encodedParts(empty.subarray(2)).parts.length, 20);
 });
 
-test("joinReceipts() tells places in the whole batch", () => {
+test("joinReceipts() reports positions relative to the whole batch", () => {
   const none = { published: 0, duplicates: 1, firstOffset: -1, lastOffset: -1 };
   const error = { index: 1, code: "INVALID_ARGUMENT", message: "m" } as const;
   const positionOf = (part: number, index: number) => ([0, 3, 5][part] ?? 0) + index;

@@ -1,6 +1,6 @@
 /**
- * Cuts large batches of events into parts that are published one at a time. An operation runs in
- * one turn of the event loop, and no other request is served in that turn.
+ * Splits a large batch of events into parts that are published one at a time. Each publish runs
+ * synchronously and blocks all other requests, so it must be short.
  */
 import { isBytes } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -10,7 +10,7 @@ import type { EncodedBatchReceipt } from "./encoded-events.ts";
 import type { AnyEventInput, BatchReceipt, PublishOptions } from "./events-api.ts";
 import { decodePublishOptions, OPTION_FIELD_MAX } from "./publish-options.ts";
 
-/** A part ends with the event that reaches one of these: some 20 ms. */
+/** A part ends when it reaches either limit, which corresponds to about 20 ms of work. */
 const PART_EVENTS = 5000;
 const PART_BYTES = 2 * 1024 * 1024;
 
@@ -19,7 +19,7 @@ export function checkCount(events: number): void {
   throw new CronosError("TOO_LARGE", `Batch must have at most ${BATCH_EVENTS_MAX} events`);
 }
 
-/** The events in parts; one alone when they are few. TOO_LARGE when they are too many. */
+/** Splits events into one or more parts. Throws TOO_LARGE if the batch has too many events. */
 export function eventParts(
   events: readonly AnyEventInput[],
 ): readonly (readonly AnyEventInput[])[] {
@@ -28,7 +28,7 @@ export function eventParts(
   let start = 0;
   let bytes = 0;
   for (let at = 0; at < events.length; at++) {
-    // What is no event is rejected later.
+    // Invalid items are rejected later.
     const payload = events[at]?.payload;
     if (typeof payload === "string" || isBytes(payload)) bytes += payload.length;
     if (bytes < PART_BYTES && at - start < PART_EVENTS - 1) continue;
@@ -42,13 +42,16 @@ export function eventParts(
 }
 
 export interface EncodedParts {
-  /** Each is a PublishBatchRequest. */
+  /** Each part is a valid PublishBatchRequest. */
   readonly parts: readonly Uint8Array[];
   /** The options of the whole request. */
   readonly options: PublishOptions;
 }
 
-/** The parts of a PublishBatchRequest. INVALID_ARGUMENT when it is none; TOO_LARGE. */
+/**
+ * Splits an encoded PublishBatchRequest. Throws INVALID_ARGUMENT if it is malformed, and TOO_LARGE
+ * if it has too many events.
+ */
 export function encodedParts(batch: Uint8Array): EncodedParts {
   const parts: Uint8Array[] = [];
   const reader = new FieldReader().over(batch, 0, batch.length);
@@ -71,7 +74,10 @@ export function encodedParts(batch: Uint8Array): EncodedParts {
   return { parts, options: decodePublishOptions(options) };
 }
 
-/** The outcome of a batch; `positionOf`: where an event of a part is in the batch. */
+/**
+ * Merges the receipts of a batch's parts. `positionOf` maps an index within a part to an index
+ * within the batch.
+ */
 export function joinReceipts(
   receipts: readonly EncodedBatchReceipt[],
   positionOf: (part: number, index: number) => number,

@@ -1,4 +1,4 @@
-/** Reads batches. A user sees a batch who may read the topic of its join. */
+/** Reads job batches. A batch is visible to users who may read the topic of its join event. */
 import { CronosError } from "../../base/errors.ts";
 import { invalidArgument } from "../../base/invalid-argument.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
@@ -12,7 +12,7 @@ import type { Page } from "./page.ts";
 import type { BatchChildrenQuery, BatchInfo } from "./results-api.ts";
 import type { IsVisible } from "./topic-admin.ts";
 
-/** About what a child takes in a response, beside its texts. */
+/** The approximate size of a child in a response, excluding its strings. */
 const CHILD_BYTES = 100;
 
 export interface BatchView {
@@ -37,7 +37,7 @@ export function batchChildren(view: BatchView, query: BatchChildrenQuery): Page<
   const room = new PageRoom();
   const items: BatchChild[] = [];
   for (const child of readChildren(view.rows, batch, Number(after))) {
-    // Leaving it out would make the join compute a wrong total.
+    // Omitting the child would make the join handler compute a wrong total.
     if (view.isVisible?.(child.topic) === false) {
       const text = `Batch ${id} has children in a topic that the user may not read`;
       throw new CronosError("PERMISSION_DENIED", text);
@@ -61,7 +61,7 @@ function visibleBatch({ rows, namespaceId, isVisible }: BatchView, id: string) {
   return batch && isVisible?.(batch.join.topic) !== false ? batch : undefined;
 }
 
-/** Throws INVALID_ARGUMENT unless the text could be the id of an event. */
+/** Throws INVALID_ARGUMENT unless `id` has the form of a valid event id. */
 export function checkId(field: string, id: string): void {
   if (typeof id !== "string" || id === "" || id.length > ID_CHARACTERS_MAX) {
     throw invalidArgument(field, id, `text of 1 to ${ID_CHARACTERS_MAX} characters`);

@@ -1,8 +1,8 @@
 /**
- * What bindings to time series and to documents share. A binding consumes a topic in a group of its
- * own (bound-groups.ts), and writes each due event in the operation that acknowledges it, so
- * exactly once. An event that cannot be written is a failed delivery: it is retried, and then
- * becomes a dead letter of the group.
+ * Code shared by time-series bindings and document bindings. A binding consumes a topic in its own
+ * group (bound-groups.ts). It writes each event in the transaction that acknowledges it, so the
+ * write happens exactly once. If the write fails, the event is retried and eventually becomes a
+ * dead letter.
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { Outcome } from "../../models/events/deliveries/settler.ts";
@@ -10,7 +10,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Delivery, Member, Subscriber } from "../../models/events/groups/group.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 
-/** The bindings that are running, by a key that changes with their definition. */
+/** Tracks the running bindings. A binding's key changes whenever its definition does. */
 export class BindingRunner<Binding extends { stop(): Promise<void> }> {
   readonly running = new Map<string, Binding>();
 
@@ -36,14 +36,18 @@ export interface BoundMemberOptions {
   readonly model: EventsModel;
   readonly topic: TopicRef;
   readonly group: string;
-  /** Limit of events that are delivered and not written yet. */
+  /** The maximum number of events that are delivered but not yet written. */
   readonly credits: number;
-  /** Events that are written at the same time. The timeout of the others has not started. */
+  /**
+   * The number of events written concurrently. The timeout of a buffered event has not started yet.
+   */
   readonly handlers: number;
   readonly warn: (message: string) => void;
 }
 
-/** A binding as the member of its group. If it cannot join, `subscriber.ended()` is called. */
+/**
+ * A binding's membership in its consumer group. If joining fails, `subscriber.ended()` is called.
+ */
 export class BoundMember {
   readonly #options: BoundMemberOptions;
   readonly #member: Promise<Member | void>;
@@ -52,14 +56,16 @@ export class BoundMember {
     this.#options = options;
     const { model, topic, group, credits, handlers } = options;
     const start = { topic, group, partition: undefined, from: "earliest", replay: false } as const;
-    // The events of a delivery fail together, so each has its own.
+    // The events of a delivery fail together, so each event gets its own delivery.
     const flow = { credits, handlers, batchSize: 1 };
     this.#member = model.consumers
       .subscribe({ ...start, ...flow, subscriptionId: undefined, heldIds: undefined }, subscriber)
       .catch((error: unknown) => subscriber.ended(toCronosError(error).message));
   }
 
-  /** A failure is only logged: the event is delivered again after its timeout. */
+  /**
+   * Settles a delivery. Errors are only logged, because the event is redelivered after its timeout.
+   */
   settle(delivery: Delivery, outcome: Outcome): void {
     const { model, warn } = this.#options;
     model.consumers.settle(delivery, outcome).catch((error: unknown) => {

@@ -1,4 +1,7 @@
-/** Lists the keys that dead letters block, by partition and offset of the dead letter. */
+/**
+ * Lists the keys that are blocked by dead letters, ordered by the dead letter's partition and
+ * offset.
+ */
 import { must } from "../../base/assert.ts";
 import { invalid } from "../../base/invalid-argument.ts";
 import { blockingTag } from "../../models/events/groups/group-limits.ts";
@@ -12,7 +15,7 @@ import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 import type { Page } from "./page.ts";
 
 const LIMIT_MAX = 10_000;
-/** A page ends when this much of its dead letters has been read. */
+/** A page ends once this many bytes of dead letters have been read. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
 export function blockedKeys(

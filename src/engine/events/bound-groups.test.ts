@@ -1,4 +1,4 @@
-/** Groups of bindings are the bindings' own. */
+/** A binding's consumer group is reserved for that binding. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesEngine, rowsOf } from "../../../test/support/series-engine.ts";

@@ -1,13 +1,13 @@
 /**
- * Consumer groups of bindings. CREATE BINDING turns a topic's events into points, as the consumer
- * group "binding:<database id>:<name>" of that topic. Another consumer in that group would take
- * events away from the binding.
+ * Protects the consumer groups of bindings. CREATE BINDING turns a topic's events into points,
+ * using the group "binding:<database id>:<name>". Another consumer in that group would take events
+ * away from the binding.
  *
- *   to join, or make    refused for every name of this form: the binding may come later
- *   to change, delete   refused while there is the binding; what it leaves behind can be removed
+ *   join or create     refused for every name of this form, since the binding may be created later
+ *   change or delete   refused while the binding exists; a leftover group can be removed
  *
- * Topics of other namespaces than "global" have no bindings to time series. Those to buckets of
- * documents have the groups "binding:documents:<name>", in all namespaces, with the same rules.
+ * Time-series bindings exist only in the namespace "global". Document bindings exist in all
+ * namespaces, use the groups "binding:documents:<name>", and follow the same rules.
  */
 import { CronosError } from "../../base/errors.ts";
 import { namespaceOf } from "../../models/events/messages/topic-ref.ts";
@@ -16,13 +16,13 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 const form = /^binding:(\d+):(.+)$/s;
 const documentsForm = /^binding:documents:(.+)$/s;
 
-/** Whether there is a binding of this name in a database of time series. */
+/** Returns true if the time-series database has a binding with this name. */
 export type IsBinding = (databaseId: number, name: string) => boolean;
 
-/** Which bindings there are. */
+/** Checks whether a binding exists. */
 export interface KnownBindings {
   readonly isOfSeries: IsBinding;
-  /** By the namespace of their topics. */
+  /** Returns true if a document binding with this name consumes a topic in the namespace. */
   readonly isOfDocuments: (namespaceId: number, name: string) => boolean;
 }
 
@@ -39,7 +39,7 @@ export function documentBindingGroup(name: string): string {
   return `binding:documents:${name}`;
 }
 
-/** Throws PERMISSION_DENIED if a group is, or would be, that of a binding. */
+/** Throws PERMISSION_DENIED if the group name is reserved for bindings. */
 export function refuseToJoin(group: string | undefined, topic: TopicRef): void {
   const [, bound] = documentsForm.exec(group ?? "") ?? [];
   if (bound !== undefined) throw denied(group, `${bound} of documents`, joinAdvice);

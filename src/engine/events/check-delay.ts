@@ -1,7 +1,7 @@
-/** Checks delays that callers pass. */
+/** Validates delay arguments. */
 import { CronosError } from "../../base/errors.ts";
 
-/** About 35 years. */
+/** The longest allowed delay, about 35 years. */
 export const DELAY_MS_MAX = 2 ** 40;
 
 /** Throws INVALID_ARGUMENT unless `ms` is a whole number of ms, 0 or more. */

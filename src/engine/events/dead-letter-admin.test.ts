@@ -5,7 +5,7 @@ import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import type { DeadLetterQuery } from "./events-api.ts";
 
-/** These ids died in group "g". */
+/** Turns the events with these ids into dead letters of group "g". */
 async function withDead(t: TestContext, ids: readonly string[]): Promise<EngineFixture> {
   const db = await EngineFixture.start(t, { topic: { maxAttempts: 1 } });
   const inbox = await db.subscribe();
@@ -32,7 +32,7 @@ test("a dead letter is the event with its group, attempts, last error and time",
   assert.deepEqual([lastError, deadAt], ["broken", db.now]);
 });
 
-test("listDeadLetters() goes on with the token of a page, and with no other", async (t) => {
+test("listDeadLetters() continues from a page token and rejects other tokens", async (t) => {
   const db = await withDead(t, ["a", "b", "c"]);
   const first = await list(db, { limit: 2 });
   assert.equal(first.ids, "a b");
@@ -49,7 +49,7 @@ test("listDeadLetters() goes on with the token of a page, and with no other", as
   for (const query of refused) await assert.rejects(list(db, query), hasCode("INVALID_ARGUMENT"));
 });
 
-test("purge and redrive change the letters of their selector and tell how many", async (t) => {
+test("purge and redrive affect the selected dead letters and return the count", async (t) => {
   const db = await withDead(t, ["a", "b", "c", "d"]);
   assert.equal(await db.events.purgeDeadLetters({ topic: "t", ids: ["b", "x"] }), 1);
   assert.equal((await list(db)).ids, "a c d");
@@ -61,7 +61,7 @@ test("purge and redrive change the letters of their selector and tell how many",
   assert.equal(await db.events.purgeDeadLetters({ topic: "t" }), 0);
 });
 
-test("more letters than one operation takes are all purged", async (t) => {
+test("purge removes more dead letters than fit in one transaction", async (t) => {
   const db = await withDead(
     t,
     Array.from({ length: 2500 }, (_, k) => `e${k}`),
@@ -70,7 +70,7 @@ test("more letters than one operation takes are all purged", async (t) => {
   assert.equal(db.events.counts().deadLetters, 0);
 });
 
-test("a topic or group that is not there is NOT_FOUND", async (t) => {
+test("a missing topic or group is NOT_FOUND", async (t) => {
   const db = await withDead(t, ["a"]);
   await assert.rejects(list(db, { topic: "x" }), hasCode("NOT_FOUND"));
   await assert.rejects(list(db, { group: "x" }), hasCode("NOT_FOUND"));

@@ -1,6 +1,4 @@
-/**
- * Dead letters, as EventsApi shows them.
- */
+/** Implements the dead-letter methods of EventsApi. */
 import type { Key } from "../../base/key.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { failInPart } from "../../base/outcome.ts";
@@ -22,7 +20,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { DeadLetter, DeadLetterQuery, DeadLetterSelector, Page } from "./events-api.ts";
 import { pageLimit, refuseToken } from "../common/page.ts";
 
-/** Numbers, tags and lengths of what a dead letter has beside its event. */
+/** The encoded overhead of a dead letter's own fields: numbers, field tags and lengths. */
 const LETTER_BYTES = 32;
 
 export class DeadLetterAdmin {
@@ -65,7 +63,9 @@ export class DeadLetterAdmin {
     return this.#shard.longWrites.run(() => this.#change(selector, () => ({ kind: "purged" })));
   }
 
-  /** Runs bounded operations until the last letter was looked at; returns how many were changed. */
+  /**
+   * Applies the change in bounded transactions to all selected dead letters, and returns the count.
+   */
   async #change(
     selector: InNamespace<DeadLetterSelector>,
     change: () => LetterChange,
@@ -84,7 +84,8 @@ export class DeadLetterAdmin {
       const { letters, next } = await (count > 0 ? step.catch(failInPart) : step);
       count += letters.length;
       after = next;
-      // An operation that changed nothing was durable at once.
+      // Yield explicitly, because a transaction that changed nothing resolves without waiting for
+      // I/O.
       if (next !== undefined) await new Promise<void>((resolve) => this.#clock.soon(resolve));
     } while (after !== undefined);
     return count;
@@ -117,7 +118,7 @@ function show(letter: StoredDeadLetter, group: string): DeadLetter {
   };
 }
 
-/** Upper bound of the bytes that the dead letter takes in a response. */
+/** Returns an upper bound on the dead letter's size in a response. */
 export function letterBytes(letter: DeadLetter): number {
   const { group, lastError, stack = "" } = letter;
   const texts = Buffer.byteLength(group) + Buffer.byteLength(lastError) + Buffer.byteLength(stack);

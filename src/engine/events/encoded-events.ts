@@ -1,9 +1,9 @@
 /**
- * The raw side of the events engine, for protocols that already hold protobuf bytes: nothing is
- * decoded into objects on the way in, nothing is encoded twice on the way out.
+ * The protobuf interface of the events engine, for protocols that already hold encoded bytes. It
+ * avoids decoding events on the way in and re-encoding them on the way out.
  *
- * An event's bytes are a cronos_db.Event message. A delivered or replayed event is those bytes
- * followed by fields the server sets (protobuf: the last value of a scalar field wins).
+ * An event is a cronos_db.Event message. A delivered or replayed event is the published bytes
+ * followed by the fields that the server sets; in protobuf, the last value of a scalar field wins.
  */
 import type { MovedMember } from "../../models/events/groups/group.ts";
 import type { EventCounts } from "./event-counts.ts";
@@ -17,108 +17,115 @@ import type {
 
 /** A stored event as bytes. `bytes` may be a view of a larger block; it never changes. */
 export interface EncodedEvent {
-  /** The Event message as it was published (rescheduled: with the new schedule_ts after). */
+  /** The Event message as published. Rescheduling appends a new schedule_ts field. */
   readonly bytes: Uint8Array;
   readonly partition: number;
   readonly offset: number;
   readonly createdAt: number;
 }
 
-/** Events delivered together: acknowledged by one delivery id, all of them or none. */
+/** Events that are delivered together and acknowledged together under one delivery id. */
 export interface EncodedDelivery {
   readonly deliveryId: string;
-  /** The same for all events of the delivery. */
+  /** The attempt number, which all events of the delivery share. */
   readonly attempt: number;
   readonly ackTimeoutMs: number;
-  /** If it fails, its events become dead letters. */
+  /** True if a failure of this attempt turns the events into dead letters. */
   readonly isLastAttempt?: boolean | undefined;
   readonly events: readonly EncodedEvent[];
 }
 
 export interface EncodedSubscriber {
-  /** Where the consumer is, for operators. */
+  /** The consumer's protocol and address, which are shown to operators. */
   readonly origin?: { readonly protocol: string; readonly address: string } | undefined;
   /**
-   * Accepts a delivery. Called from the scheduler's turn; must not throw. Returns false when the
-   * socket is full: nothing more is delivered until resume() of the subscription is called.
+   * Accepts a delivery. The scheduler calls this synchronously, so it must not throw. Returning
+   * false signals backpressure: deliveries stop until the subscription's resume() is called.
    */
   deliver(delivery: EncodedDelivery): boolean;
-  /** The subscription ended without close(): replaced by its namesake, topic deleted, shutdown. */
+  /**
+   * Called when the subscription ends without close(): it was replaced by one with the same id, its
+   * topic was deleted, or the database is shutting down.
+   */
   ended(reason: string, how?: { readonly isPassing: boolean }): void;
-  /** These two: see Subscriber. */
+  /** See Subscriber for moved() and dropped(). */
   moved?(member: MovedMember): void;
   dropped?(delivery: EncodedDelivery): void;
   /**
-   * The consumer lost the delivery: it was cancelled, its time ran out, or another client
-   * acknowledged it.
+   * Called when the consumer loses a delivery because it was cancelled, timed out, or was
+   * acknowledged by another client.
    */
   revoked?(delivery: EncodedDelivery, reason: string): void;
 }
 
 export interface EncodedSubscription {
   readonly subscriptionId: string;
-  /** Something may be wrong with what was requested: the topic's name looks mistyped. */
+  /** A warning for the client, set if the topic name looks like a typo. */
   readonly warning?: string;
-  /** The deliveries from before that it began with. */
+  /** The ids of the deliveries that this subscription took over from its predecessor. */
   readonly heldIds?: readonly string[];
-  /** Resolves when durable, with the group's committed offset in that delivery's partition. */
+  /**
+   * Acknowledges a delivery. Once durable, resolves to the group's committed offset in its
+   * partition.
+   */
   ack(deliveryId: string): Promise<number>;
   nack(deliveryId: string, error: string): Promise<number>;
-  /** The subscriber's socket accepts data again. */
+  /** Resumes deliveries after deliver() has signalled backpressure. */
   resume(): void;
-  /** Sets how many events the consumer can hold, whatever its pace was until now. */
+  /** Sets the number of events that the consumer may hold, overriding the adaptive limit. */
   allow(credits: number): void;
-  /** So many of its handlers still work on revoked events. */
+  /** Reports how many of the consumer's handlers are still busy with revoked events. */
   occupied(handlers: number): void;
   /**
-   * Ends it, because its consumer is gone: the event in work has failed, with `error` if there is
-   * something to say about that.
-   * With `heldIds`, its handlers have only these deliveries, and the others return to the queue.
+   * Ends the subscription because the consumer has disconnected. Deliveries in progress fail with
+   * `error`. If `heldIds` is given, only those count as in progress, and the rest return to the
+   * queue.
    */
   close(error?: string, heldIds?: readonly string[]): Promise<void>;
   /**
-   * Ends it, because its consumer broke on this delivery: that has failed with `error`, and nothing
-   * else. As close() if the delivery is no longer in progress.
+   * Ends the subscription because the consumer crashed on this delivery, which alone fails with
+   * `error`. Behaves like close() if the delivery is no longer in progress.
    */
   brokeOn(deliveryId: string, error: string): Promise<void>;
   /**
-   * Ends it through no fault of its consumer: what its handlers have stays with them, to be
-   * answered by delivery id.
+   * Ends the subscription without failing any delivery. Handlers keep their deliveries and can
+   * still settle them by id.
    */
   release(): Promise<void>;
-  /** See Dispatcher.turnDown(). */
+  /** Returns unstarted deliveries to the queue. See Dispatcher.turnDown(). */
   giveBack?(deliveryIds: readonly string[]): void;
   /**
-   * For private subscriptions: the resumeId with which another one continues after this delivery
-   * and all before it (without a delivery: after those until now). Call it for each delivery when
-   * it arrives. Undefined with a group, which has a position of its own.
+   * Returns an id from which a new private subscription can resume after this delivery, or by
+   * default after all deliveries so far. Call it for each delivery on arrival. Returns undefined
+   * for a named group, whose position is stored.
    */
   resumeId(deliveryId?: string): string | undefined;
 }
 
-/** Options of raw subscriptions, beyond those of typed ones. */
+/** The additional options that encoded subscriptions support. */
 export interface EncodedSubscribeOptions extends SubscribeOptions {
-  /** Most events in one delivery, 1 to 1000. Default: one, and up to 500 for a quick consumer. */
+  /**
+   * The maximum number of events per delivery, 1 to 1000. By default it starts at 1 and grows to
+   * 500 for a fast consumer.
+   */
   readonly batchSize?: number;
-  /** So many handlers take deliveries, in the order in which they come. Default 1. */
+  /** The number of concurrent handlers, which take deliveries in arrival order. Default 1. */
   readonly handlers?: number;
   /**
-   * With a group: they take the most urgent delivery first, and extend it at once if it overtakes
-   * another one. Urgent events are then sent although the buffer is full.
+   * True if the group's handlers take the highest-priority delivery first, and extend it
+   * immediately when it overtakes another. Urgent events are then sent even if the buffer is full.
    */
   readonly takesByPriority?: boolean;
-  /** So many of them still work on revoked events. */
+  /** The number of handlers that are still busy with revoked events. */
   readonly occupied?: number;
-  /**
-   * For private subscriptions: continues where another one was, instead of starting at `from`.
-   */
+  /** Makes a private subscription resume where an earlier one stopped, instead of at `from`. */
   readonly resumeId?: string;
   /**
-   * Set by a consumer that reconnects under its subscriptionId, and whose handlers continue
-   * meanwhile: ids of the deliveries that they have.
+   * The ids of the deliveries that a consumer's handlers are still processing when it reconnects
+   * under the same subscriptionId.
    */
   readonly heldIds?: readonly string[];
-  /** These two: see SubscribeRequest. */
+  /** See SubscribeRequest for `moved` and `privateGroup`. */
   readonly moved?: MovedMember | undefined;
   readonly privateGroup?: { readonly name: string; readonly id: number } | undefined;
 }
@@ -129,15 +136,15 @@ export type EncodedOutcome =
   | {
       readonly ok: false;
       readonly error: string;
-      /** Stored with a dead letter. */
+      /** A stack trace, which is stored if the event becomes a dead letter. */
       readonly stack?: string | undefined;
-      /** Wait before the next attempt, instead of the topic's backoff. */
+      /** The delay before the next attempt, overriding the topic's backoff. */
       readonly delayMs?: number;
-      /** No failure: it comes again after delayMs as the same attempt. */
+      /** If true, the event is redelivered after delayMs without using up an attempt. */
       readonly isPostponed?: boolean;
-      /** The other events of its key wait for delayMs, too. */
+      /** If true, other events with the same key also wait for delayMs. */
       readonly postponesKey?: boolean;
-      /** The event becomes a dead letter at once. */
+      /** If true, the event becomes a dead letter without further attempts. */
       readonly isFinal?: boolean | undefined;
     };
 
@@ -148,17 +155,19 @@ export interface RequestTrace {
 }
 
 export interface TracedOptions extends PublishOptions {
-  /** Of the request, if another process has got that. */
+  /** The request's trace context, if the request was received by another process. */
   readonly trace?: RequestTrace | undefined;
 }
 
 export interface EncodedPublishOptions extends TracedOptions {
-  /** The event has no schedule time, and is due so many ms from now. */
+  /** The delay until the event is due. The event itself must not have a schedule time. */
   readonly delayMs?: number | undefined;
 }
 
 export interface EncodedBatchOptions extends Pick<TracedOptions, "trace"> {
-  /** The result has a receipt for each valid event. It does not say what was replaced. */
+  /**
+   * If true, the result includes a receipt for each valid event. These receipts omit `replaced`.
+   */
   readonly withReceipts?: boolean | undefined;
 }
 
@@ -168,15 +177,17 @@ export interface IndexedReceipt extends PublishReceipt {
 }
 
 export interface EncodedBatchReceipt extends BatchReceipt {
-  /** Only on request, and in no particular order. */
+  /** The per-event receipts, in no particular order. They are present only with `withReceipts`. */
   readonly receipts?: readonly IndexedReceipt[];
 }
 
-/** The last three exist wherever there are users. */
+/**
+ * Event operations on encoded bytes. Any implementation with users also provides GuardedEventsApi.
+ */
 export interface EncodedEventsApi extends Partial<GuardedEventsApi> {
-  /** `event` is one cronos_db.Event message. The bytes are copied before this returns. */
+  /** Publishes one cronos_db.Event message. The bytes are copied before the call completes. */
   publishEncoded(event: Uint8Array, options?: EncodedPublishOptions): Promise<PublishReceipt>;
-  /** `batch` is a cronos_db.PublishBatchRequest message (1 events, 2 allow_duplicate). */
+  /** Publishes a cronos_db.PublishBatchRequest message (field 1: events, 2: allow_duplicate). */
   publishBatchEncoded(
     batch: Uint8Array,
     options?: EncodedBatchOptions,
@@ -185,17 +196,16 @@ export interface EncodedEventsApi extends Partial<GuardedEventsApi> {
     options: EncodedSubscribeOptions,
     subscriber: EncodedSubscriber,
   ): Promise<EncodedSubscription>;
-  /** EventsApi.replay() as bytes. */
+  /** Like EventsApi.replay(), but yields encoded events. */
   replayEncoded(options: ReplayOptions): AsyncIterable<EncodedEvent>;
   /**
-   * Acknowledges by delivery id alone, from any connection (gRPC's Ack is a stream of its own), as
-   * long as the event is not settled. NOT_FOUND when the id is unknown, or the event settled or
-   * moved.
+   * Settles a delivery by its id from any connection, since gRPC's Ack is a separate stream.
+   * Rejects with NOT_FOUND if the id is unknown, or the event was already settled or rescheduled.
    */
   settleEncoded(deliveryId: string, outcome: EncodedOutcome): Promise<number>;
   /**
-   * The handler of a delivery needs `ms` more from now on (default: the topic's ackTimeoutMs).
-   * Returns for how long it has it. NOT_FOUND when the delivery is no longer in progress.
+   * Extends a delivery's deadline to `ms` from now (default: the topic's ackTimeoutMs), and returns
+   * the time granted. Rejects with NOT_FOUND if the delivery is no longer in progress.
    */
   extendEncoded(deliveryId: string, ms?: number): Promise<number>;
 }
@@ -203,19 +213,18 @@ export interface EncodedEventsApi extends Partial<GuardedEventsApi> {
 /** The topic of a delivery. */
 export interface DeliveryTopic {
   readonly topic: string;
-  /** By its full name; "" if it was removed. */
+  /** The namespace's full name, or "" if it has been removed. */
   readonly namespace: string;
 }
 
-/** What access checks need to know about events, beside the operations that they let through. */
+/** The additional methods that permission checks on events need. */
 export interface GuardedEventsApi {
   /**
-   * The same events for a user who may see only some topics: lists and figures are made as if there
-   * were no others.
+   * Returns a view for a user who may see only some topics. Listings and statistics omit the rest.
    */
   withTopics(isVisible: (topic: string) => boolean): GuardedEventsApi;
-  /** Undefined when the id is no longer valid. */
+  /** Returns the topic of a delivery, or undefined if the id is no longer valid. */
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined;
-  /** Figures of the topics of the namespace. */
+  /** Returns statistics for the visible topics of the namespace. */
   countsOfTopics(): EventCounts | Promise<EventCounts>;
 }

@@ -1,4 +1,4 @@
-/** The figures about events of EngineStats, for some topics alone. */
+/** Computes the event statistics of EngineStats. */
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -18,7 +18,7 @@ export type EventCounts = Pick<
 
 type Waiting = Pick<SchedulerStatus, "pending" | "ready">;
 
-/** Looks at every schedule and at every delivery in progress. */
+/** Computes the statistics of the given topics. This scans all schedules and open deliveries. */
 export function countsOf(
   model: EventsModel,
   topics: readonly Topic[],

@@ -9,7 +9,7 @@ import {
 } from "../../../test/support/events-in-states.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 
-test("publish with replace takes the place of an event that is not done", async (t) => {
+test("publish with replace replaces an unfinished event", async (t) => {
   const { db, next, running } = await oneOfEach(t);
   const at = db.clock.now() + 5000;
   for (const id of ids) {
@@ -32,7 +32,7 @@ test("publish with replace takes the place of an event that is not done", async 
   assert.equal(db.events.counts().eventsReady, 0);
 });
 
-test("of events with the same id in a replacing batch the last one stays", async (t) => {
+test("in a replacing batch, the last event with a given id wins", async (t) => {
   const { db } = await openTopic(t);
   const at = db.clock.now() + 1000;
   const batch = ["1", "2", "3"].map((payload) => ({ topic, id: "a", at, payload }));

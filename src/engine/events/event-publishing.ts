@@ -1,6 +1,6 @@
 /**
- * Publishing for EventsApi and EncodedEventsApi: waits for space in the log, runs the operation,
- * and resolves when it is durable.
+ * Implements publishing for EventsApi and EncodedEventsApi. A publish waits out the shard's
+ * backpressure, runs as one transaction, and resolves when it is durable.
  */
 import { CronosError } from "../../base/errors.ts";
 import { allApplied } from "../../base/outcome.ts";
@@ -40,7 +40,7 @@ const noErrors: BatchReceipt["errors"] = [];
 /** The outcome of publishing a list. */
 interface Published {
   readonly outcome: PublishOutcome;
-  /** The former states of replaced events; undefined unless that was requested. */
+  /** The previous states of the replaced events. It is set only with the `replace` option. */
   readonly replaced?: ChangeCounts;
 }
 
@@ -51,15 +51,20 @@ export interface EventPublishingOptions {
   readonly clock: Clock;
 }
 
-/** Events to publish, and where. */
+/** The events to publish and their namespace. */
 interface Source {
-  /** Fills the model's list. All requests share it, so it is filled again after each wait. */
+  /**
+   * Fills the model's event list. All requests share that list, so it must be refilled after each
+   * await.
+   */
   readonly fill: (list: EventList) => void;
   /** Throws NOT_FOUND when the namespace does not exist. */
   readonly namespaceId: () => number;
 }
 
-/** Where a list is published, and the events outside of the dedup index that it replaces. */
+/**
+ * The namespace to publish in, and the events to replace that are not in the deduplication index.
+ */
 interface Target {
   readonly namespaceId: number;
   readonly unindexed: readonly Place[];
@@ -83,7 +88,7 @@ export class EventPublishing {
     options: PublishOptions,
     namespaceId: () => number,
   ): Promise<PublishReceipt> {
-    // Not awaited when there is space: writes run in the order in which they were requested.
+    // Await only under backpressure, so that writes run in the order in which they were requested.
     const room = this.#shard.room();
     if (room !== undefined) await room;
     const fill = (list: EventList): void => list.encodeAll([event], this.#clock.now());
@@ -135,7 +140,7 @@ export class EventPublishing {
     return this.#shard.longWrites.run(() => this.#publishParts(parts, publish));
   }
 
-  /** Publishes the parts of a batch in their order; others have their turn between them. */
+  /** Publishes the parts of a batch in order, yielding to the event loop between them. */
   async #publishParts<Part>(
     parts: readonly Part[],
     publish: (part: Part) => Promise<BatchReceipt>,
@@ -149,7 +154,7 @@ export class EventPublishing {
       if (room !== undefined) await room;
       if (hasFailed) break;
       const receipt = publish(part);
-      // It is thrown below, when all that was begun is over.
+      // The error is thrown below, after all started parts have finished.
       receipt.catch(() => (hasFailed = true));
       receipts.push(receipt);
       starts.push((starts.at(-1) ?? 0) + this.#model.list.count);
@@ -159,7 +164,9 @@ export class EventPublishing {
     return joinReceipts(await allApplied(receipts), (part, index) => (starts[part] ?? 0) + index);
   }
 
-  /** `event` is what the list is filled from, if it is an object. */
+  /**
+   * Publishes a single event. `event` is the original object, if any, for use in error messages.
+   */
   async #publishOne(
     source: Source,
     options: PublishOptions,
@@ -209,7 +216,7 @@ export class EventPublishing {
     return receipt;
   }
 
-  /** Finds what the list replaces outside of the dedup index, then fills it again. */
+  /** Finds the events to replace that are not in the deduplication index, then refills the list. */
   async #replacing(source: Source, namespaceId: number): Promise<Target> {
     const { list } = this.#model;
     const unindexed = await this.#model.findUnindexed(list, namespaceId);
@@ -233,7 +240,7 @@ function delayed(event: Uint8Array, delayMs: number, now: number): Uint8Array {
   throw new CronosError("INVALID_ARGUMENT", "delay_ms excludes schedule_ts: got both");
 }
 
-/** Publishes the model's list, whose events are valid, in a running operation. */
+/** Publishes the model's already validated event list within a running transaction. */
 export function publishIn(
   tx: Transaction,
   model: EventsModel,

@@ -19,7 +19,7 @@ function event(id: string, at: number, meta: Record<string, string> = {}): Event
   return { topic, id, at, payload: `payload of ${id}`, meta };
 }
 
-/** Everything pending, read in pages of `limit`. */
+/** Returns all pending events, read in pages of `limit`. */
 async function pending(db: MemoryDatabase, limit = 100): Promise<StoredEvent[]> {
   const all: StoredEvent[] = [];
   let after: string | undefined;
@@ -36,7 +36,7 @@ async function pendingIds(db: MemoryDatabase): Promise<string[]> {
   return (await pending(db)).map(({ id }) => id);
 }
 
-/** The next `count` deliveries, acknowledged. */
+/** Receives and acknowledges the next `count` deliveries. */
 async function take(db: MemoryDatabase, count: number): Promise<StoredEvent[]> {
   const taken: StoredEvent[] = [];
   for await (const delivery of db.events.subscribe({ topic, group: "g" })) {
@@ -51,7 +51,7 @@ const invalid = (pattern: RegExp) => (error: unknown) => {
   return isCronosError(error, "INVALID_ARGUMENT") && pattern.test(error.message);
 };
 
-test("cancel() by ids, prefix and meta removes what is not done and counts it", async (t) => {
+test("cancel() by ids, prefix and meta removes and counts unfinished events", async (t) => {
   const db = await openMemory(t);
   const now = db.clock.now();
   await db.events.publishBatch([
@@ -84,7 +84,7 @@ test("cancel() lets the id be published again", async (t) => {
   assert.equal((await db.events.get(topic, "a"))?.offset, second.offset);
 });
 
-test("cancel() of everything takes more events than one operation holds", async (t) => {
+test("cancel() handles more events than fit in one transaction", async (t) => {
   const db = await openMemory(t);
   const now = db.clock.now();
   for (let batch = 0; batch < 40; batch++) {
@@ -209,7 +209,7 @@ test("get() finds pending and fired events, and nothing else", async (t) => {
   assert.equal(await db.events.get("nowhere", "a"), undefined);
 });
 
-test("listPending() pages stay right while events fire, come and go", async (t) => {
+test("listPending() pages stay correct while events fire, are added and are removed", async (t) => {
   const db = await openMemory(t);
   const now = db.clock.now();
   await db.events.publishBatch(
@@ -233,7 +233,7 @@ test("listPending() pages stay right while events fire, come and go", async (t) 
   );
 });
 
-test("Selectors, times, limits and tokens that are wrong are told", async (t) => {
+test("Invalid selectors, times, limits and tokens are rejected", async (t) => {
   const db = await openMemory(t);
   await db.events.publish(event("a", db.clock.now() + 1000));
   const { events } = db;

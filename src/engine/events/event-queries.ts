@@ -1,6 +1,4 @@
-/**
- * Looking at stored events and changing pending ones, as EventsApi shows it.
- */
+/** Implements the EventsApi methods that look up, list, cancel and reschedule events. */
 import { CronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
@@ -76,7 +74,7 @@ export class EventQueries {
     if (block === undefined) return undefined;
     const position = offset - block.firstOffset;
     let bytes: Uint8Array | undefined = block.isGone(position) ? undefined : block.event(position);
-    // Retention removes an event from its block while it is parked or waits for a retry.
+    // Retention may remove a parked or retrying event from its block; its group then has a copy.
     for (const group of partition.positions) bytes ??= group.eventOfRow(this.#shard.tip, offset);
     if (bytes === undefined) return undefined;
     const { createdAt } = block;
@@ -99,15 +97,15 @@ export class EventQueries {
   }
 }
 
-/** The result of a change, as a plain object. */
+/** Copies the model's counts into a plain result object. */
 export function changedEvents(counts: ChangeCounts): ChangedEvents {
   const { changed, pending, ready, retrying, running, finished, unknown } = counts;
   return { changed, pending, ready, retrying, running, finished, unknown };
 }
 
 /**
- * The change that moves events to `at`. INVALID_ARGUMENT when it is not a schedule time; `now` is
- * Unix ms.
+ * Builds the change that reschedules events to `at`. Throws INVALID_ARGUMENT if `at` is not a valid
+ * due time. Both times are Unix ms.
  */
 export function rescheduleTo(at: number, now: number): PendingChange {
   refuseSeconds("Reschedule time", at, now);

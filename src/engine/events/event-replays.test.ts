@@ -63,7 +63,7 @@ test("replay() by partition and offset", async (t) => {
   await assert.rejects(replay(db, { partition: 1 }), (e) => isCronosError(e, "INVALID_ARGUMENT"));
 });
 
-test("replay() leaves out what is cancelled, and follows what is moved on", async (t) => {
+test("replay() skips cancelled events and follows events rescheduled to later", async (t) => {
   const db = await openMemory(t);
   const now = db.clock.now();
   await db.events.publishBatch(ids(0, 6).map((id, k) => event(id, now + 1000 + k)));
@@ -132,7 +132,7 @@ test("close() ends replays with CLOSED", async () => {
   await assert.rejects(idle.next(), (error) => isCronosError(error, "CLOSED"));
 });
 
-test("replayEncoded() gives stored bytes and places", async (t) => {
+test("replayEncoded() yields the stored bytes and positions", async (t) => {
   const db = await openMemory(t);
   const now = db.clock.now();
   const { partition, offset } = await db.events.publish(event("a", now + 1000));
@@ -145,7 +145,7 @@ test("replayEncoded() gives stored bytes and places", async (t) => {
   assert.deepEqual(all, [{ id: "a", at: now + 2000, partition, offset }]);
 });
 
-test("replay() tells wrong options and unknown topics", async (t) => {
+test("replay() rejects invalid options and unknown topics", async (t) => {
   const db = await openMemory(t);
   await db.events.publish(event("a", 1));
   const wrong: readonly (readonly [Partial<ReplayOptions>, RegExp])[] = [

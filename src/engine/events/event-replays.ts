@@ -1,6 +1,4 @@
-/**
- * Replays of an open database: checks the options, and ends open replays when the database closes.
- */
+/** Implements replay(): validates the options, and ends open replays when the database closes. */
 import { CronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
@@ -24,7 +22,7 @@ export interface EventReplaysOptions {
 export class EventReplays {
   readonly #model: EventsModel;
   readonly #source: ReplaySource;
-  /** Those whose consumer waits for an event. */
+  /** The replays whose consumers are waiting for the next event. */
   readonly #waiting = new Set<Replay>();
 
   constructor({ shard, model, clock }: EventReplaysOptions) {

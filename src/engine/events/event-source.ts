@@ -1,32 +1,35 @@
 /**
- * Where the events of a consumer come from: the database in this process, or a server. The loop and
- * the worker are built on it, so that both behave alike in both places.
+ * Abstracts where a consumer's events come from: the embedded database or a server. Subscription
+ * loops and workers are built on this interface, so they behave the same in both cases.
  */
 import type { EventDelivery, Subscription } from "./events-api.ts";
 
 /** An event being processed by a handler. */
 export interface TakenEvent extends EventDelivery {
-  /** Its handler acknowledged, rejected or postponed it. */
+  /** True once the handler has acknowledged, rejected or postponed the event. */
   readonly isAnswered: boolean;
-  /** Keeps the event for its handler, however long that takes; the result ends it. */
+  /** Keeps the delivery from timing out until the returned function is called. */
   hold(): () => void;
-  /** Aborts its signal. */
+  /** Aborts the event's `signal`. */
   abort(reason: Error): void;
 }
 
 export interface EventSource extends Subscription {
-  /** The next event, which is in work from now on; undefined after close(). */
+  /** Waits for the next event and marks it as in progress. Resolves to undefined after close(). */
   take(): Promise<TakenEvent | undefined>;
-  /** The same for the handler that is done with `before`, if there is one at hand. */
+  /**
+   * Returns a buffered event, if any, without waiting. The calling handler has just finished
+   * `before`.
+   */
   takeAfter(before: TakenEvent): TakenEvent | undefined;
-  /** Ends a loop: its unanswered events have failed. */
+  /** Ends the subscription and fails its unsettled events with `error`. */
   abandon(error: string): Promise<void>;
 }
 
-/** The error of an event that a loop left without an answer. */
+/** The error recorded for an event whose loop exited without settling it. */
 export const leftError = "Consumer left without an answer";
 
-/** Event after event, until the source is closed. Leaving the loop abandons what it left open. */
+/** Yields events until the source is closed. Leaving the loop fails any unsettled events. */
 export async function* eventsOf(source: EventSource): AsyncGenerator<EventDelivery, void> {
   try {
     for (;;) {

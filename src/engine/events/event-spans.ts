@@ -1,6 +1,6 @@
 /**
- * The spans of publishing and of handling events, by OpenTelemetry's conventions for messaging; the
- * same in one process and in the remote client.
+ * Creates trace spans for publishing and handling events, following OpenTelemetry's messaging
+ * conventions. The embedded database and the remote client both use them.
  */
 import { SpanKind } from "@opentelemetry/api";
 import type { Attributes } from "@opentelemetry/api";
@@ -9,7 +9,7 @@ import { continuing, isServing, readTrace } from "../../ports/trace-context.ts";
 import { inSpan, isTracing } from "../../ports/tracing.ts";
 import type { AnyEventInput, EventDelivery } from "./events-api.ts";
 
-/** Runs a publish in a span. A server has that of the request instead. */
+/** Runs a publish in a producer span, except on a server, where the request already has a span. */
 export function inSendSpan<T>(
   given: AnyEventInput | readonly AnyEventInput[],
   publish: () => Promise<T>,
@@ -52,7 +52,7 @@ function messaging(operation: "send" | "process", topic: string | undefined): At
   };
 }
 
-/** The topic that all of them have. They are not checked yet. */
+/** Returns the topic that all events share, if any. The events have not been validated yet. */
 function topicOf(events: readonly (AnyEventInput | undefined)[]): string | undefined {
   const topic: unknown = events[0]?.topic;
   if (typeof topic !== "string" || topic.length > TOPIC_CHARACTERS_MAX) return undefined;

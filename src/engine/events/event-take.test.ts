@@ -23,7 +23,7 @@ async function take(db: EngineFixture, options: Partial<TakeOptions> = {}): Prom
   return shown(await ask(db, options).taken);
 }
 
-test("takeEncoded() takes what is due, at most `count`, and nothing when nothing is", async (t) => {
+test("takeEncoded() takes at most `count` due events, and none if none are due", async (t) => {
   const db = await EngineFixture.start(t);
   assert.equal(await take(db), "");
   await db.publishRange(0, 200);
@@ -31,14 +31,14 @@ test("takeEncoded() takes what is due, at most `count`, and nothing when nothing
   await db.quiet();
   assert.equal(await take(db), "e0@1");
   assert.equal(await take(db, { count: 2 }), "e1@1 e2@1");
-  // More than are delivered in one turn.
+  // This is more than one tick delivers.
   assert.equal((await ask(db, { count: 1000 }).taken).length, 197);
   assert.equal(await take(db, { count: 1000 }), "");
   await db.advance(1000);
   assert.equal(await take(db, { count: 1000 }), "later@1");
 });
 
-test("takeEncoded() waits for the first event, until its time is over", async (t) => {
+test("takeEncoded() waits for the first event until it times out", async (t) => {
   const db = await EngineFixture.start(t);
   const short = ask(db, { waitMs: 500 });
   const long = ask(db, { waitMs: forEver });
@@ -52,7 +52,7 @@ test("takeEncoded() waits for the first event, until its time is over", async (t
   assert.equal(db.events.counts().subscriptions, 0);
 });
 
-test("who waits longest is first, and those who take share evenly", async (t) => {
+test("the longest-waiting client is served first, and clients share events evenly", async (t) => {
   const db = await EngineFixture.start(t);
   await db.events.createGroup("g", "t");
   const waiting = [1, 2, 3].map(() => ask(db, { waitMs: forEver, count: 10 }));
@@ -62,7 +62,7 @@ test("who waits longest is first, and those who take share evenly", async (t) =>
   assert.deepEqual(taken, ["e0@1 e3@1", "e1@1 e4@1", "e2@1 e5@1"]);
 });
 
-test("what was taken must be acknowledged in time, from then on", async (t) => {
+test("the acknowledgement timeout starts when an event is taken", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 1000, retryBackoffMs: 100 } });
   await db.publishRange(0, 2);
   await db.advance(5000);
@@ -79,7 +79,7 @@ test("what was taken must be acknowledged in time, from then on", async (t) => {
   assert.equal(await db.events.eventState("t", "e0"), "acknowledged");
 });
 
-test("a dead letter says that what was taken was not acknowledged", async (t) => {
+test("a dead letter records that the taken event was not acknowledged", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 1000, maxAttempts: 1 } });
   await db.publish("a");
   await db.quiet();
@@ -92,7 +92,7 @@ test("a dead letter says that what was taken was not acknowledged", async (t) =>
   );
 });
 
-test("cancel() takes nothing away, even when events had come", async (t) => {
+test("cancel() loses no events, even if some had arrived", async (t) => {
   const db = await EngineFixture.start(t);
   const waiting = ask(db, { waitMs: forEver, count: 5 });
   await db.quiet();
@@ -106,7 +106,7 @@ test("cancel() takes nothing away, even when events had come", async (t) => {
   assert.equal(rest + (await ask(db, { count: 5 }).taken).length, 1);
 });
 
-test("partitions take turns over all who take", async (t) => {
+test("partitions are served round-robin across all polling clients", async (t) => {
   const db = await EngineFixture.start(t);
   await db.events.configureTopic("many", { partitions: 4 });
   const events = Array.from({ length: 80 }, (_, k) => db.event(`e${k}`, db.now, { topic: "many" }));
@@ -120,7 +120,7 @@ test("partitions take turns over all who take", async (t) => {
   assert.deepEqual([...partitions].toSorted(), [0, 1, 2, 3]);
 });
 
-test("limits, priorities and a pause hold for those who take", async (t) => {
+test("limits, priorities and pauses apply to polling clients", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("low");
   await db.publish("high", db.now, { priority: 5 });
@@ -137,7 +137,7 @@ test("limits, priorities and a pause hold for those who take", async (t) => {
   assert.equal(shown(await waiting.taken), "low@1");
 });
 
-test("a consumer that is stuck gets what those who took do not come back for", async (t) => {
+test("a stuck consumer gets the events that polling clients do not return for", async (t) => {
   const topic = { ackTimeoutMs: 1000, retryBackoffMs: 60_000 };
   const db = await EngineFixture.start(t, { topic });
   await db.publish("hangs");
@@ -152,7 +152,7 @@ test("a consumer that is stuck gets what those who took do not come back for", a
   assert.ok(inbox.deliveries.length > 1);
 });
 
-test("a topic that is not there is awaited, and not made for a look", async (t) => {
+test("a missing topic is awaited, and is not created by a non-blocking poll", async (t) => {
   const db = await EngineFixture.start(t);
   assert.equal(await take(db, { topic: "new" }), "");
   const waiting = ask(db, { topic: "new", waitMs: 1000 });
@@ -169,7 +169,7 @@ test("a topic that is not there is awaited, and not made for a look", async (t) 
   );
 });
 
-test("takeEncoded() refuses what makes no sense, and ends with its group", async (t) => {
+test("takeEncoded() rejects invalid options and ends when its group is deleted", async (t) => {
   const db = await EngineFixture.start(t);
   for (const wrong of [{ count: 0 }, { count: 1001 }, { group: "" }]) {
     assert.throws(() => ask(db, wrong), hasCode("INVALID_ARGUMENT"));

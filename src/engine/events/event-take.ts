@@ -1,14 +1,13 @@
 /**
- * Takes events by polling, as from a queue: for clients that can only wait for the response to a
- * request.
+ * Long polling for events, for clients that only support request and response.
  *
- *   joining ──▶ waiting ──events come──▶ collecting ──enough, or no more at hand──▶ taken
- *      └───────────┴──time is over, cancel()──┴──▶ nothing taken
+ *   joining ──▶ waiting ──events arrive──▶ collecting ──enough, or no more ready──▶ taken
+ *      └───────────┴──timeout, cancel()───────┴──▶ nothing taken
  *
- * A client is a member of the group only until its request ends. So no events wait for a client
- * that may never poll again, and a client that polls counts as alive. Events that it took stay with
- * it until the time to acknowledge is over. Events that arrive too late for a request go back to
- * the queue without using up an attempt.
+ * A client is a member of the group only while its request lasts. So no events are reserved for a
+ * client that may never poll again, and a polling client counts as alive. The client holds the
+ * events that it took until their acknowledgement timeout. Events that arrive too late for a
+ * request return to the queue without using up an attempt.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
@@ -17,34 +16,36 @@ import type { Delivery, Member, Subscriber } from "../../models/events/groups/gr
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { EncodedDelivery } from "./encoded-events.ts";
 
-/** Most events taken at once. */
+/** The maximum number of events per request. */
 export const TAKE_COUNT_MAX = 1000;
-/** Bytes of events above which no more are added to them. */
+/** A response stops collecting events once it reaches this size. */
 export const TAKE_BYTES = 4 * 1024 * 1024;
-/** Turns that a busy group gets to find events for a request that does not wait. */
+/**
+ * The maximum number of ticks that a non-blocking request waits for a busy group to find events.
+ */
 const TURNS_MAX = 100;
 
 export interface TakeOptions {
   readonly topic: string;
   readonly group: string;
-  /** Most events, 1 to TAKE_COUNT_MAX. */
+  /** The maximum number of events, from 1 to TAKE_COUNT_MAX. */
   readonly count: number;
-  /** How long to wait for the first one; 0: not at all, Infinity: for ever. */
+  /** How long to wait for the first event. 0 does not wait, and Infinity waits forever. */
   readonly waitMs: number;
 }
 
-/** Polling for events, for protocols whose clients send requests. */
+/** The polling interface for request-response protocols. */
 export interface EventTakes {
   takeEncoded(options: TakeOptions): EncodedTake;
 }
 
 export interface EncodedTake {
   /**
-   * Resolves with the events taken. Each is a delivery of its own, and its time to acknowledge
-   * begins now. Resolves with none when the wait is over. Rejects when the group is removed.
+   * Resolves to the taken events, or to an empty list on timeout. Each event is a separate delivery
+   * whose acknowledgement timeout starts now. Rejects if the group is deleted.
    */
   readonly taken: Promise<readonly EncodedDelivery[]>;
-  /** Waits no longer: nothing is taken, unless that has happened. */
+  /** Stops waiting. No events are taken unless `taken` has already resolved. */
   cancel(): void;
 }
 
@@ -60,10 +61,10 @@ export class EventTake implements EncodedTake, Subscriber {
   #deliveries: Delivery[] = [];
   #bytes = 0;
   #isLooking = false;
-  /** Deliveries that were there at the last look, and how often it looked. */
+  /** The number of deliveries at the last check, and the number of checks made so far. */
   #seen = 0;
   #looks = 0;
-  /** Without events it ends. */
+  /** True once the wait has expired, so that the request ends even without events. */
   #isTimeOver: boolean;
   #isOver = false;
   readonly #timer: Timer | undefined;
@@ -141,7 +142,7 @@ export class EventTake implements EncodedTake, Subscriber {
     else this.#lookSoon();
   }
 
-  /** Others receive events in the same turn, and more may come in the next one. */
+  /** Defers the check by one tick, because the dispatcher may still deliver more events. */
   #lookSoon(): void {
     if (this.#isLooking || this.#isOver) return;
     this.#isLooking = true;
@@ -152,7 +153,8 @@ export class EventTake implements EncodedTake, Subscriber {
   }
 
   #look(member: Member): void {
-    // They have used up some of the group's rate. deliver() or dropped() follows.
+    // Held-back events have already counted against the rate limit. Wait for deliver() or
+    // dropped().
     if (member.heldBackEvents > 0) return;
     const { length } = this.#deliveries;
     const isGrowing = length > this.#seen;
@@ -165,7 +167,7 @@ export class EventTake implements EncodedTake, Subscriber {
     const isBusy = member.group.pumpScheduled && ++this.#looks < TURNS_MAX;
     if (this.#isTimeOver && !isBusy) this.#end([]);
     else if (this.#isTimeOver) this.#lookSoon();
-    // All events that came were revoked.
+    // All delivered events were revoked, so ask again.
     else this.#ask(member);
   }
 
@@ -184,7 +186,7 @@ export class EventTake implements EncodedTake, Subscriber {
     if (this.#member === undefined) return;
     const { consumers, dispatcher } = this.#model;
     consumers.leave(this.#member, { kind: "closed" }).catch(() => undefined);
-    // Members that are stuck get nothing while there is another one.
+    // Stuck members were skipped while this member was present, and can now receive events.
     dispatcher.requestPump(this.#member.group);
   }
 }

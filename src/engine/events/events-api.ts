@@ -1,10 +1,10 @@
 /**
- * The events interface of CronosDB: what `db.events` is, in one process (open) and over the network
- * (connect) alike. Protocols translate to it and add nothing of their own.
+ * The type of `db.events`, for both an embedded database (open) and a remote one (connect).
+ * Protocols translate to this interface and add no behaviour of their own.
  *
- * Times are Unix milliseconds. Offsets are dense per topic partition, from 0. Every promise that
- * reports a change resolves only when the change is durable (as fsync-mode promises it).
- * Errors are CronosError: INVALID_ARGUMENT names the field, the value and what was expected.
+ * Times are Unix milliseconds. Offsets start at 0 and have no gaps within a topic partition. A
+ * promise that reports a change resolves only when the change is durable, as defined by fsync-mode.
+ * Errors are CronosError; INVALID_ARGUMENT names the field, the value and what was expected.
  */
 import type { AckOptions, ResultsApi } from "./results-api.ts";
 import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
@@ -28,7 +28,7 @@ export interface StoredEvent {
   readonly at: number;
   readonly payload: Uint8Array;
   readonly meta: Readonly<Record<string, string>>;
-  /** Absent: 0. */
+  /** The event's priority, omitted if it is 0. */
   readonly priority?: number;
   readonly createdAt: number;
   readonly partition: number;
@@ -47,18 +47,18 @@ export interface StoredEvent {
  */
 export type EventState = "pending" | "ready" | "retrying" | "running" | "acknowledged" | "dead";
 
-/** How many events were changed, and their states before. */
+/** The number of changed events, broken down by their previous state. */
 export interface ChangedEvents {
   /** The sum of `pending`, `ready`, `retrying` and `running`. */
   readonly changed: number;
   readonly pending: number;
   readonly ready: number;
   readonly retrying: number;
-  /** The signals of their handlers were aborted: see EventDelivery.signal. */
+  /** Events that were being processed. Their signals were aborted: see EventDelivery.signal. */
   readonly running: number;
-  /** Acknowledged or dead, so not changed. Counted when events are selected by ids. */
+  /** Events left unchanged because they were acknowledged or dead. Counted only with `ids`. */
   readonly finished: number;
-  /** Ids that matched no event. */
+  /** The number of ids that matched no event. */
   readonly unknown: number;
 }
 
@@ -71,13 +71,13 @@ export interface PublishReceipt {
   readonly at: number;
   /** True if the id was already published, so nothing was stored. */
   readonly duplicate: boolean;
-  /** The state of the event that this one replaced; absent: there was none, or it was finished. */
+  /** The previous state of the replaced event. Omitted if no unfinished event was replaced. */
   readonly replaced?: EventState;
 }
 
 /** The event that runSchedule() published. */
 export interface RunReceipt extends PublishReceipt {
-  /** Id of its event. */
+  /** The id of the published event. */
   readonly id: string;
 }
 
@@ -94,7 +94,7 @@ export interface BatchError {
 export interface BatchReceipt {
   readonly published: number;
   readonly duplicates: number;
-  /** Replaced events; absent unless `replace` was set. */
+  /** The number of replaced events. Omitted unless `replace` was set. */
   readonly replaced?: number;
   readonly errors: readonly BatchError[];
   /** Smallest and largest offset assigned, over all partitions; -1 when nothing was stored. */
@@ -103,9 +103,9 @@ export interface BatchReceipt {
 }
 
 /**
- * Where a group starts: at its oldest event, at events that fall due from now on, or at an offset.
- * An offset applies to each partition; a partition that has not reached it starts at its end.
- * OUT_OF_RANGE if none has reached it.
+ * Where a group starts: at the oldest event, at events that fall due from now on, or at an offset.
+ * An offset applies to each partition, and a shorter partition starts at its end. The call fails
+ * with OUT_OF_RANGE if no partition has reached the offset.
  */
 export type StartPosition = "earliest" | "latest" | number;
 
@@ -114,7 +114,7 @@ export interface SubscribeOptions {
   readonly topic: string;
   /** Members of a group share deliveries. Default: a private group for this subscription only. */
   readonly group?: string;
-  /** One partition, or all of them (the default). */
+  /** The partition to consume. Default: all partitions. */
   readonly partition?: number;
   /** Where a group that has no position yet starts (default "earliest"). */
   readonly from?: StartPosition;
@@ -131,9 +131,9 @@ export interface SubscribeOptions {
 
 /** How a rejected event is retried. */
 export interface NackOptions {
-  /** Wait before the next attempt, instead of the topic's backoff. */
+  /** The delay before the next attempt, overriding the topic's backoff. */
   readonly delayMs?: number;
-  /** Where it failed, such as `error.stack`. A dead letter stores the first 8 KiB. */
+  /** A stack trace, such as `error.stack`. A dead letter stores the first 8 KiB. */
   readonly stack?: string | undefined;
   /** Makes the event a dead letter at once, without further attempts. */
   readonly final?: boolean | undefined;
@@ -147,7 +147,7 @@ export interface EventDelivery extends StoredEvent {
   readonly deliveryId: string;
   /** The attempt number, starting at 1. */
   readonly attempt: number;
-  /** If this attempt fails, the event becomes a dead letter. */
+  /** True if a failure of this attempt turns the event into a dead letter. */
   readonly isLastAttempt: boolean;
   readonly ackTimeoutMs: number;
   /**
@@ -161,8 +161,8 @@ export interface EventDelivery extends StoredEvent {
   /** Postpones the event: it is delivered again after `delayMs`, as the same attempt. */
   postpone(delayMs: number): Promise<void>;
   /**
-   * Like postpone(), and no other event of its key starts within `delayMs`. INVALID_ARGUMENT if the
-   * group has no `perKey` limit.
+   * Like postpone(), but also holds back the other events with the same key for `delayMs`. Rejects
+   * with INVALID_ARGUMENT if the group has no `perKey` limit.
    */
   postponeKey(delayMs: number): Promise<void>;
   /** Extends the acknowledgement deadline to `ms` from now; default: ackTimeoutMs. */
@@ -215,8 +215,8 @@ export interface EventWorker extends AsyncDisposable {
   /** Resolves after close(). Rejects on a fatal error, such as bad options or no permission. */
   readonly done: Promise<void>;
   /**
-   * Accepts no more events and resolves when the running handlers finish. After `timeoutMs` their
-   * signals are aborted, and they are delivered again as the same attempt.
+   * Stops taking events and resolves when the running handlers finish. After `timeoutMs`, their
+   * signals are aborted and their events are delivered again as the same attempt.
    */
   close(options?: { readonly timeoutMs?: number }): Promise<void>;
 }
@@ -227,15 +227,15 @@ export interface EventWorker extends AsyncDisposable {
  */
 export interface EventSelector {
   readonly topic: string;
-  /** At most 100,000. */
+  /** The ids to select, at most 100,000. */
   readonly ids?: readonly string[];
-  /** Ids that start with this text; all of them when it is empty. */
+  /** Selects the ids that start with this text. An empty prefix selects all events. */
   readonly prefix?: string;
-  /** Events that have all of these tags with these values. */
+  /** Selects the events that have all of these tag values. */
   readonly meta?: Readonly<Record<string, string | number | bigint>>;
 }
 
-/** Which events that are not yet due to list. */
+/** The filter and page of listPending(). */
 export interface PendingQuery {
   readonly topic: string;
   /** Range of due times: `from` is inclusive, `to` exclusive. Default: all pending events. */
@@ -250,7 +250,7 @@ export interface PendingQuery {
 /** Which events to read again, and how fast. */
 export interface ReplayOptions {
   readonly topic: string;
-  /** One partition, or all of them (the default). */
+  /** The partition to read. Default: all partitions. */
   readonly partition?: number;
   /** Range of due times: `from` is inclusive, `to` exclusive. */
   readonly from?: number;
@@ -259,7 +259,9 @@ export interface ReplayOptions {
   readonly startOffset?: number;
   /** Maximum number of events. */
   readonly count?: number;
-  /** 1 = the pace of the due times, 2 = twice as fast; 0 or absent = as fast as possible. */
+  /**
+   * Playback speed: 1 follows the due times, 2 is twice as fast. Default 0: as fast as possible.
+   */
   readonly speed?: number;
 }
 
@@ -285,11 +287,11 @@ export interface ScheduleInput {
   readonly endAt?: number;
   /** Each event is delayed by a random 0 … jitterMs. */
   readonly jitterMs?: number;
-  /** Default "fire-once". */
+  /** How missed occurrences are handled. Default "fire-once". */
   readonly missed?: MissedPolicy;
-  /** Default "allow". */
+  /** Whether to publish while the previous event is unfinished. Default "allow". */
   readonly overlap?: OverlapPolicy;
-  /** Priority of its events; see EventInput. */
+  /** The priority of the schedule's events; see EventInput. */
   readonly priority?: number;
 }
 
@@ -305,14 +307,14 @@ export interface Schedule {
   readonly endAt?: number;
   readonly jitterMs: number;
   readonly missed: MissedPolicy;
-  /** Absent: "allow". */
+  /** The overlap policy, omitted if it is "allow". */
   readonly overlap?: OverlapPolicy;
-  /** Absent: 0. */
+  /** The priority of the schedule's events, omitted if it is 0. */
   readonly priority?: number;
   readonly paused: boolean;
   /** The next occurrence; absent when there are no more. */
   readonly nextAt?: number;
-  /** Events published so far. */
+  /** The number of events published so far. */
   readonly runs: number;
 }
 
@@ -344,7 +346,7 @@ export interface DeadLetterQuery {
 
 /** Settings of a topic. Settings that are absent keep the database's defaults. */
 export interface TopicSettings {
-  /** 1 to 1024; fixed when the topic is created. */
+  /** The number of partitions, 1 to 1024. It is fixed when the topic is created. */
   readonly partitions: number;
   /** Fired and acknowledged events older than this are removed; 0 = keep. */
   readonly retentionMs: number;
@@ -352,10 +354,10 @@ export interface TopicSettings {
   readonly retentionBytes: number;
   /** Deduplication window: how long an id is remembered after its event finishes; 0 = off. */
   readonly dedupTtlMs: number;
-  /** Deliveries of an event to a group before it is a dead letter. */
+  /** The number of attempts that a group makes before an event becomes a dead letter. */
   readonly maxAttempts: number;
   readonly ackTimeoutMs: number;
-  /** Wait before attempt n + 1: backoff × 2^(n-1), at most 1 h. */
+  /** The delay before the first retry. It doubles with each retry, up to 1 h. */
   readonly retryBackoffMs: number;
 }
 
@@ -363,9 +365,9 @@ export interface TopicSettings {
 export interface TopicInfo extends TopicSettings {
   readonly topic: string;
   readonly createdAt: number;
-  /** See pauseTopic(). */
+  /** True if deliveries are paused by pauseTopic(). */
   readonly paused: boolean;
-  /** Events not yet due. */
+  /** The number of events that are not due yet. */
   readonly pending: number;
 }
 
@@ -375,20 +377,20 @@ export interface RateLimit {
   readonly perMs: number;
 }
 
-/** Limits of a group, for all of its members together. Absent: no limit. */
+/** Limits shared by all members of a group. An omitted field means no limit. */
 export interface GroupLimits {
   /** Maximum number of events being processed at the same time. */
   readonly concurrency?: number;
   readonly rate?: RateLimit;
   /**
-   * The same limits for events that share the value of a meta tag. A value that reaches its limit
-   * does not block events with other values. Events without the tag only count for the group.
+   * Limits for each value of a meta tag. A value that reaches its limit does not block events with
+   * other values. Events without the tag count only towards the group's limits.
    */
   readonly perKey?: {
     readonly tag: string;
     /** Events of a key run one at a time in due-time order, and wait for each other's retries. */
     readonly ordered?: boolean;
-    /** With `ordered`: whether a dead letter holds up the rest of its key. Default "block". */
+    /** Whether a dead letter blocks later events of its key, if `ordered`. Default "block". */
     readonly onDead?: "block" | "continue";
     readonly concurrency?: number;
     readonly rate?: RateLimit;
@@ -400,17 +402,15 @@ export interface GroupInfo {
   readonly group: string;
   readonly topic: string;
   readonly partitions: readonly number[];
-  /**
-   * Per partition: the offset after the last event, in firing order, with all earlier ones done.
-   */
+  /** For each partition, the offset up to which all events are finished, in firing order. */
   readonly committedOffsets: ReadonlyMap<number, number>;
   /** Per member (subscription id): one past the highest offset delivered to it. */
   readonly memberOffsets: ReadonlyMap<string, number>;
   /** When a member last joined or left. */
   readonly lastRebalanceAt: number;
-  /** Per partition: events that are due and not acknowledged, nor dead. */
+  /** The number of due but unfinished events in each partition. */
   readonly lag: ReadonlyMap<number, number>;
-  /** See pauseGroup() and limitGroup(). */
+  /** True if deliveries are paused by pauseGroup(). */
   readonly paused: boolean;
   readonly limits: GroupLimits;
 }
@@ -424,17 +424,17 @@ export interface PartitionInfo {
   readonly highWatermark: number;
   /** Oldest stored offset. */
   readonly firstOffset: number;
-  /** Newest stored offset; -1 when there never was one. */
+  /** Newest stored offset, or -1 if the partition has never had an event. */
   readonly lastOffset: number;
-  /** Bytes of the stored events. */
+  /** The total size of the stored events. */
   readonly bytes: number;
 }
 
 /** The number of waiting events, and how late events fire. */
 export interface SchedulerStatus {
-  /** Events not yet due. */
+  /** The number of events that are not due yet. */
   readonly pending: number;
-  /** Events due and waiting for a consumer. */
+  /** The number of due events that are waiting for a consumer. */
   readonly ready: number;
   /** Average delay of first deliveries after their due time, since the database started. */
   readonly delayMsAverage: number;
@@ -442,8 +442,8 @@ export interface SchedulerStatus {
 }
 
 /**
- * A group's new position: either end, an offset (lower ones count as acknowledged; see
- * StartPosition) or a due time (stored events that are due earlier count as acknowledged).
+ * A group's new position: the start, the end, an offset (see StartPosition) or a due time. Stored
+ * events before that position count as acknowledged.
  */
 export type SeekPosition =
   | "earliest"
@@ -482,8 +482,8 @@ export interface EventsApi extends ResultsApi {
   /** Like cancel(), but returns the counts by previous state. */
   cancelEvents(selector: EventSelector): Promise<ChangedEvents>;
   /**
-   * Moves unfinished events to another time (in the past: now), and returns how many. An event that
-   * was already due becomes a new event, from attempt 1.
+   * Moves unfinished events to another time, and returns how many. A past time means now. An event
+   * that was already due becomes a new event, starting from attempt 1.
    */
   reschedule(selector: EventSelector, at: number): Promise<number>;
   /** Like reschedule(), but returns the counts by previous state. */

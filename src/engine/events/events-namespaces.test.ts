@@ -6,7 +6,7 @@ import { open } from "../open/open.ts";
 
 const event = { topic: "t", id: "1", payload: "x" };
 
-test("events of a namespace have nothing in common with those of others", async () => {
+test("events of different namespaces are isolated", async () => {
   const db = await open(":memory:");
   await db.namespaces.create("shop");
   const shop = db.namespace("shop").events;
@@ -35,7 +35,7 @@ test("events of a namespace have nothing in common with those of others", async 
   await db.close();
 });
 
-test("events of a namespace are delivered there, runs of its schedules too", async () => {
+test("events and schedule runs are delivered within their namespace", async () => {
   const db = await open(":memory:");
   await db.namespaces.create("shop");
   const shop = db.namespace("shop").events;
@@ -55,7 +55,7 @@ test("events of a namespace are delivered there, runs of its schedules too", asy
   await db.close();
 });
 
-test("events move with their namespace and go with its purge", async () => {
+test("events move with their namespace and are deleted when it is purged", async () => {
   const { engine: db } = await memoryEngine();
   await db.namespaces.create("a.b");
   const at = Date.now() + 1_000_000;
@@ -82,7 +82,7 @@ test("events move with their namespace and go with its purge", async () => {
   await db.close();
 });
 
-test("remote db.namespace(name).events work there", async (t) => {
+test("remote db.namespace(name).events operates on that namespace", async (t) => {
   const { remote, database, clock } = await serveDatabase(t);
   await database.namespaces.create("shop");
   const { events } = remote.namespace("shop");

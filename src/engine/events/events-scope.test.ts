@@ -7,7 +7,7 @@ import { hasCode } from "../../../test/support/test-shard.ts";
 import type { CoreScope } from "../library/database-api.ts";
 import type { WorkFailure, WorkHandler } from "./events-api.ts";
 
-/** Consumers that count events in the key "done", in the transaction that answers for them. */
+/** Consumers that increment the key "done" in the transaction that acknowledges each event. */
 async function opened(t: TestContext, options: FixtureOptions = {}) {
   const db = await EngineFixture.start(t, options);
   const count = (event: Received | undefined, then?: (tx: CoreScope) => void) => {
@@ -106,7 +106,7 @@ for (const [name, lose] of Object.entries(losses)) {
   });
 }
 
-test("ack() takes a delivery once in a transaction", async (t) => {
+test("ack() accepts a delivery only once in a transaction", async (t) => {
   const { db, count, done } = await opened(t);
   const inbox = await handed(db, "a");
   const [event] = inbox.received;
@@ -140,7 +140,7 @@ test("nack() and postpone() are part of the transaction, too", async (t) => {
 });
 
 for (const attempt of [1, 2]) {
-  test(`attempt ${attempt} of an event is answered and replaced by its next run`, async (t) => {
+  test(`attempt ${attempt} of an event is settled and replaced by its next run`, async (t) => {
     const { db, count } = await opened(t, { topic: { retryBackoffMs: 1000 } });
     const inbox = await handed(db, "first", "then", "last");
     if (attempt === 2) await inbox.nackAll("busy");
@@ -168,7 +168,7 @@ for (const attempt of [1, 2]) {
   });
 }
 
-test("after a restart ack() counts for who has the event, though it is not back yet", async (t) => {
+test("after a restart, the holder of an event can ack() it before resubscribing", async (t) => {
   const { db, count, done } = await opened(t);
   await db.publish("a");
   const [event] = (await db.subscribe({ subscriptionId: "me", heldIds: [] })).received;
@@ -190,7 +190,7 @@ test("ack() of an earlier attempt is refused without a group, too", async (t) =>
   assert.equal(await done(), "1");
 });
 
-test("work() answers no event again that its handler answered in a transaction", async (t) => {
+test("work() does not settle an event that its handler settled in a transaction", async (t) => {
   const { db, done } = await opened(t);
   const warnings: string[] = [];
   const failures: WorkFailure[] = [];
@@ -212,7 +212,7 @@ test("work() answers no event again that its handler answered in a transaction",
   await worker.close();
 });
 
-test("what was answered in a transaction is not handed out after a kill", async (t) => {
+test("an event settled in a transaction is not redelivered after a kill", async (t) => {
   const { db, count, done } = await opened(t);
   await db.publishRange(0, 3);
   for await (const event of db.events.subscribe({ topic: "t", group: "g" })) {

@@ -16,12 +16,12 @@ import { changedEvents, rescheduleTo } from "./event-queries.ts";
 import type { ChangedEvents, AnyEventInput, EventSelector } from "./events-api.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 
-/** Binds the model's operations to a running operation. */
+/** Returns the event operations bound to a running transaction. */
 export function eventsScope(model: EventsModel, tx: Transaction, namespaceId: number): EventsScope {
   return scopeOf(model, tx, { namespaceId, check: (ref) => model.catalog.findWhole(ref) });
 }
 
-/** The same for changes that were routed to this shard's partitions of their topics. */
+/** Like eventsScope(), for changes that were routed to this shard's partitions of a topic. */
 export function routedScope(model: EventsModel, tx: Transaction, namespaceId: number): EventsScope {
   return scopeOf(model, tx, { namespaceId, check: (ref) => model.catalog.findOpen(ref) });
 }
@@ -77,7 +77,7 @@ function scopeOf(
 }
 
 /**
- * Encodes the event into the model's list; throws INVALID_ARGUMENT, or TOO_LARGE, unless it can be
+ * Encodes the event into the model's list. Throws INVALID_ARGUMENT or TOO_LARGE if it cannot be
  * published. `now` is Unix ms.
  */
 export function checkEvent(model: EventsModel, event: AnyEventInput, now: number): void {

@@ -6,7 +6,7 @@ import { EventEncoder } from "../../models/events/messages/event-encoder.ts";
 import type { EncodedSubscribeOptions } from "./encoded-events.ts";
 import type { EventInput } from "./events-api.ts";
 
-test("publish() tells where the event is; of a duplicate, where the first one is", async (t) => {
+test("publish() returns the event's position, or the original's for a duplicate", async (t) => {
   const db = await EngineFixture.start(t);
   const at = db.now + 5;
   const place = { partition: 0, at };
@@ -17,7 +17,7 @@ test("publish() tells where the event is; of a duplicate, where the first one is
   assert.deepEqual(again, { ...place, offset: 2, duplicate: false });
 });
 
-test("publish() of a known id tells when the stored event is due now", async (t) => {
+test("publish() of a known id returns the stored event's current due time", async (t) => {
   const db = await EngineFixture.start(t);
   const at = db.now + 1000;
   const later = db.now + 5000;
@@ -47,7 +47,7 @@ test("publish() of a known id tells when the stored event is due now", async (t)
   assert.deepEqual(await again(), [later, later, later], "of a removed event");
 });
 
-test("publishBatch() stores what is right and says what is wrong, by position", async (t) => {
+test("publishBatch() stores valid events and reports invalid ones by position", async (t) => {
   const db = await EngineFixture.start(t);
   const code = "INVALID_ARGUMENT";
   await db.publish("known");
@@ -84,7 +84,7 @@ test("publishBatch() stores what is right and says what is wrong, by position", 
   await assert.rejects(noArray, { code, message: "Events must be an array: got null" });
 });
 
-test("publishEncoded() stores the event that the bytes are", async (t) => {
+test("publishEncoded() stores the encoded event", async (t) => {
   const db = await EngineFixture.start(t);
   const encoder = new EventEncoder();
   encoder.add(db.event("a", db.now, { meta: { k: "v" } }));
@@ -123,14 +123,14 @@ test("a subscription's options have bounds", async (t) => {
   await db.subscribe(fine);
 });
 
-test("a new group starts where it is told, one that is known where it is", async (t) => {
+test("a new group starts at `from`, and an existing group at its stored position", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 3);
   await db.quiet();
   const idsFrom = async (options: Partial<EncodedSubscribeOptions>) => {
     const inbox = await db.subscribe(options);
     await inbox.close();
-    // What it had in work comes again after the backoff.
+    // The event that was in progress is redelivered after the backoff.
     await db.advance(1000);
     return inbox.ids.join(" ");
   };
@@ -141,7 +141,7 @@ test("a new group starts where it is told, one that is known where it is", async
   assert.equal(await idsFrom({ group: "c", from: "earliest", replay: true }), "e0 e1 e2");
 });
 
-test("credits are cut to the database's bound; an empty group is a private one", async (t) => {
+test("credits are capped at the database's limit, and an empty group name means private", async (t) => {
   const db = await EngineFixture.start(t, { settings: { maxCredits: 2 } });
   await db.publishRange(0, 5);
   const inbox = await db.subscribe({ credits: 100 });

@@ -1,5 +1,6 @@
 /**
- * The events of one open database: EventsApi for the library, EncodedEventsApi for protocols.
+ * Implements EventsApi for the library and EncodedEventsApi for protocols. It resolves topic names
+ * within a namespace and delegates to the specialized services.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
@@ -84,7 +85,7 @@ import type { IsVisible } from "./topic-admin.ts";
 import { Worker } from "./worker.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 
-/** Of a loop in this process, which fetches no more ahead than it needs. */
+/** The default credits of an in-process subscription, which prefetches only as much as it needs. */
 const CREDITS_DEFAULT = 1000;
 
 export interface EventsServiceOptions {
@@ -94,13 +95,13 @@ export interface EventsServiceOptions {
   readonly clock: Clock;
   readonly fireLag: FireLag;
   readonly warn: (message: string) => void;
-  /** The full name of a namespace; undefined if it was removed. */
+  /** Returns a namespace's full name, or undefined if it has been removed. */
   readonly namespaceName: (id: number) => string | undefined;
-  /** Absent: there are none. */
+  /** Checks whether a binding exists. If omitted, there are no bindings. */
   readonly bindings?: KnownBindings;
 }
 
-/** What the services of all namespaces share. */
+/** The state shared by the event services of all namespaces. */
 export class EventsParts {
   readonly schedules: SchedulesService;
   readonly topics: TopicAdmin;
@@ -112,7 +113,7 @@ export class EventsParts {
   readonly results: ResultsService;
   readonly subscriptions = new Set<LocalSubscription>();
   readonly workers = new Set<Worker>();
-  /** Handlers at work may still call the database then, but no others begin. */
+  /** While closing, running handlers may still use the database, but no new handlers start. */
   isClosing = false;
   isClosed = false;
   readonly turns: HandlerTurns;
@@ -132,32 +133,34 @@ export class EventsParts {
   }
 }
 
-/** Which events a service is about. */
+/** The namespace and the visible topics that an events service is restricted to. */
 export interface ServiceScope {
   readonly parts: EventsParts;
   readonly namespaceId: () => number;
   readonly isVisible?: IsVisible | undefined;
 }
 
-/** The events of a namespace: those of this shard, or those of all shards (sharding/topics). */
+/**
+ * The event operations of a namespace, either on this shard or across all shards (sharding/topics).
+ */
 export interface ScopedEvents
   extends EventsApi, Omit<EncodedEventsApi, keyof GuardedEventsApi>, EventTakes, GuardedEventsApi {
   readonly scope: ServiceScope;
-  /** The events of another namespace, whose id is requested with each call and may throw. */
+  /** Returns the service for another namespace. `namespaceId` runs on every call and may throw. */
   inNamespace(namespaceId: () => number): ScopedEvents;
   withTopics(isVisible: IsVisible): ScopedEvents;
-  /** Figures of all namespaces, but only of this shard. */
+  /** Returns this shard's statistics across all namespaces. */
   counts(): EventCounts;
 }
 
-/** The events of this shard. */
+/** The event operations of one namespace on the local shard. */
 export class EventsService implements ScopedEvents {
   readonly scope: ServiceScope;
   readonly #model: EventsModel;
   readonly #clock: Clock;
   readonly #parts: EventsParts;
   readonly #namespaceId: () => number;
-  /** Undefined: all topics. */
+  /** Filters the topics that the user may see. If undefined, all topics are visible. */
   readonly #isVisible: IsVisible | undefined;
 
   private constructor(scope: ServiceScope) {
@@ -174,7 +177,7 @@ export class EventsService implements ScopedEvents {
     };
   }
 
-  /** The events of the namespace "global". */
+  /** Creates the shared state and returns the service for the namespace "global". */
   static start(options: EventsServiceOptions): EventsService {
     return new EventsService({ parts: new EventsParts(options), namespaceId: () => globalTopics });
   }
@@ -351,7 +354,7 @@ export class EventsService implements ScopedEvents {
     if (group === "") throw new CronosError("INVALID_ARGUMENT", "take requires a group name");
     const asked = { topic, group, credits: count, batchSize: 1 };
     const request = subscribeRequest(this.#within(asked));
-    // Otherwise each look at a topic that does not exist would make it and remove it again.
+    // Without this shortcut, every poll of a missing topic would create it and remove it again.
     if (waitMs === 0 && this.#model.catalog.find(request.topic) === undefined) return nothingTaken;
     return new EventTake(this.#model, { clock: this.#clock, request, count, waitMs });
   }
@@ -515,7 +518,7 @@ export class EventsService implements ScopedEvents {
     return workers.some(({ running }) => running > 0) ? closed : undefined;
   }
 
-  /** Waits for the handlers at work, but not for ever; ends subscriptions without an error. */
+  /** Waits up to `timeoutMs` for running handlers, then ends all subscriptions without an error. */
   async close(timeoutMs: number): Promise<void> {
     this.#parts.isClosing = true;
     await Promise.all(Array.from(this.#parts.workers, (worker) => worker.close({ timeoutMs })));
@@ -524,7 +527,7 @@ export class EventsService implements ScopedEvents {
     this.#parts.isClosed = true;
   }
 
-  /** Only the items whose topics the user may see. */
+  /** Returns only the items whose topics the user may see. */
   #visible<Item extends { readonly topic: string }>(items: readonly Item[]): readonly Item[] {
     const isVisible = this.#isVisible;
     return isVisible === undefined ? items : items.filter(({ topic }) => isVisible(topic));
@@ -540,7 +543,7 @@ export class EventsService implements ScopedEvents {
     return topics.filter(({ name }) => this.#isVisible?.(name) !== false);
   }
 
-  /** The request, for topics of the namespace. */
+  /** Returns a copy of the request with its topic name qualified by the namespace. */
   #within<Request extends { readonly topic: string }>(request: Request): InNamespace<Request> {
     return { ...request, topic: this.#topic(request.topic) };
   }

@@ -19,7 +19,7 @@ async function clients(t: TestContext): Promise<[RespConnection, RespConnection]
   return [...both];
 }
 
-test("published() says what is known of an id, unless the transaction changes its event", () => {
+test("published() predicts duplicates unless the transaction has changed the event", () => {
   const expected = ExpectedIds.of({});
   assert.equal(expected.published("t", "a", false), "new");
   assert.equal(expected.published("t", "a", false), "known");
@@ -32,7 +32,7 @@ test("published() says what is known of an id, unless the transaction changes it
   assert.equal(expected.published("u", "d", false), "new");
 });
 
-test("EVENT.PUBLISH inside BEGIN tells that an id is known", async (t) => {
+test("EVENT.PUBLISH inside BEGIN reports a duplicate id", async (t) => {
   const [a] = await clients(t);
   a.ask("BEGIN", publish("old"), publish("new"), publish("new"), publish("old", " REPLACE"));
   await a.expect(ok + duplicate + queued + duplicate + queued);
@@ -42,7 +42,7 @@ test("EVENT.PUBLISH inside BEGIN tells that an id is known", async (t) => {
   await a.expect(ok + queued + ok);
 });
 
-test("COMMIT fails when what was told of an id is not true any more", async (t) => {
+test("COMMIT fails if an earlier duplicate check no longer holds", async (t) => {
   const [a, b] = await clients(t);
   const conflict = "Transaction not committed due to conflict with another transaction";
   const refusal = `-NOT_COMMITTED ${conflict}: event new of topic t\r\n`;

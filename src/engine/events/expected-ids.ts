@@ -1,10 +1,10 @@
 /**
- * The replies of EVENT.PUBLISH inside BEGIN: whether an event with the id already exists, in which
- * case COMMIT will not store the new one.
+ * Predicts the reply of EVENT.PUBLISH inside BEGIN: whether the id is a duplicate, in which case
+ * COMMIT will not store the event.
  *
- * The reply must still be true at COMMIT, or the transaction fails, because the client has relied
- * on it. For events that the transaction itself cancelled or moved before, this cannot be known;
- * their ids must then be new.
+ * The client relies on that reply, so the transaction fails if it is no longer true at COMMIT. No
+ * prediction is possible for events that the transaction has already cancelled or rescheduled;
+ * their ids must turn out to be new.
  */
 import { CronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
@@ -16,15 +16,15 @@ const byTransaction = new WeakMap<object, ExpectedIds>();
 
 export class ExpectedIds {
   readonly #published = new Set<string>();
-  /** Ids, and whole topics, of which the transaction has cancelled or moved events. */
+  /** The ids, or whole topics, whose events the transaction has cancelled or rescheduled. */
   readonly #changed = new Set<string>();
 
-  /** The replies of one transaction. */
+  /** Returns the instance that belongs to a transaction, creating it on first use. */
   static of(transaction: object): ExpectedIds {
     return getOrCreate(byTransaction, transaction, () => new ExpectedIds());
   }
 
-  /** The transaction publishes the event; `isKnown`: there is one with its id now. */
+  /** Records a publish and predicts its result. `isKnown` is true if the id is already stored. */
   published(topic: string, id: string, isKnown: boolean): Expectation {
     const name = nameOf(topic, id);
     const isOwn = this.#published.has(name);
@@ -33,14 +33,14 @@ export class ExpectedIds {
     return isOwn || isKnown ? "known" : "new";
   }
 
-  /** The transaction cancels or moves these. */
+  /** Records that the transaction cancels or reschedules the selected events. */
   changed({ topic, ids }: EventSelector): void {
     if (ids === undefined) this.#changed.add(nameOf(topic));
     else for (const id of ids) this.#changed.add(nameOf(topic, id));
   }
 }
 
-/** Throws, at COMMIT, if a reply is no longer true. */
+/** Throws at COMMIT if the prediction sent to the client turned out to be wrong. */
 export function checkExpected(
   expected: Expectation,
   isDuplicate: boolean,

@@ -1,12 +1,10 @@
-/**
- * How late events were delivered for the first time, since the database was opened.
- */
+/** Tracks the delay between due time and first delivery, since the database was opened. */
 export class FireLag {
   #count = 0;
   #totalMs = 0;
   #maxMs = 0;
 
-  /** `count` events were delivered `lagMs` after they were due. */
+  /** Records that `count` events were delivered `lagMs` after their due time. */
   add(lagMs: number, count: number): void {
     this.#count += count;
     this.#totalMs += lagMs * count;

@@ -60,7 +60,7 @@ test("getGroup() finds a name in every topic; private groups are not listed", as
   await subscription.close();
 });
 
-test("a group shows what is committed and what its members were handed", async (t) => {
+test("a group reports its committed offsets and its members' delivered offsets", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe({ subscriptionId: "s" });
   await db.publishRange(0, 3);
@@ -71,7 +71,7 @@ test("a group shows what is committed and what its members were handed", async (
   assert.deepEqual(group?.memberOffsets, new Map([["s", 3]]));
 });
 
-test("seekGroup() moves the group and refuses what is no position", async (t) => {
+test("seekGroup() moves the group and rejects an invalid position", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 5);
   await db.events.createGroup("g", "t");
@@ -90,7 +90,7 @@ test("seekGroup() moves the group and refuses what is no position", async (t) =>
   await assert.rejects(db.events.seekGroup("g", "x", to), hasCode("NOT_FOUND"));
 });
 
-test("deleteGroup() tells whether there was one", async (t) => {
+test("deleteGroup() returns whether the group existed", async (t) => {
   const db = await EngineFixture.start(t);
   await db.events.createGroup("g", "t");
   const deletions = [];

@@ -1,6 +1,4 @@
-/**
- * Consumer groups, as EventsApi shows them.
- */
+/** Implements the consumer group methods of EventsApi. */
 import { CronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
 import { slipFor } from "../../base/nearest-name.ts";
@@ -68,7 +66,7 @@ export class GroupAdmin {
     });
     this.#model.dispatcher.limit(group);
     if (group.limiter?.storesStarts === true) {
-      // The starts under a shorter rate were only in memory.
+      // With the previous, shorter rate window, delivery start times were kept only in memory.
       await this.#shard.execute((tx) => this.#model.groups.storeRates(tx, group));
     }
     return groupInfo(group);
@@ -82,7 +80,10 @@ export class GroupAdmin {
     return page;
   }
 
-  /** Likewise for groups: see TopicAdmin.refuseMistyped(). */
+  /**
+   * Throws NOT_FOUND if the group does not exist and its name looks like a typo of an existing
+   * group.
+   */
   refuseMistyped(name: string, topicName: TopicRef): void {
     const topic = this.#model.catalog.find(topicName);
     if (topic === undefined) return;
@@ -99,7 +100,7 @@ export class GroupAdmin {
     );
   }
 
-  /** The group, created at the oldest event if there is none. */
+  /** Returns the group, creating it at the oldest event if it does not exist. */
   #ensure(tx: Transaction, name: string, topicName: TopicRef): Group {
     const { catalog, groups } = this.#model;
     const topic = catalog.ensure(tx, topicName);
@@ -110,7 +111,7 @@ export class GroupAdmin {
     return group;
   }
 
-  /** Every topic the group has a position in. */
+  /** Returns the group's state in every topic in which it has a position. */
   get(name: string, namespaceId: number): readonly GroupInfo[] {
     const all = this.#all(this.#model.catalog.topicsIn(namespaceId));
     const found = all.filter((group) => group.name === name);
@@ -169,7 +170,7 @@ function groupInfo(group: Group): GroupInfo {
   };
 }
 
-/** Of any type: callers may be JavaScript. */
+/** Validates a seek position. Its type is unknown because JavaScript callers can pass anything. */
 function checkSeek(position: unknown, now: number): void {
   if (position === "earliest" || position === "latest") return;
   if (typeof position === "object" && position !== null) {

@@ -5,7 +5,7 @@ import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { HandlerTurns } from "./handler-turns.ts";
 
-/** What handlers of four events at a time do, in the order in which they do it. */
+/** Runs four handlers concurrently and returns their steps in execution order. */
 async function orderOf(t: TestContext, handler: (say: (text: string) => void) => unknown) {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 4);
@@ -39,7 +39,7 @@ test("a handler that waits for the event loop lets the others begin", async (t) 
   assert.equal(said.length, 8);
 });
 
-test("turns come in the order in which they were asked for, one at a time", async () => {
+test("handlers start one at a time, in request order", async () => {
   const turns = new HandlerTurns(new SimulatedClock());
   const seen: string[] = [];
   const a = {};

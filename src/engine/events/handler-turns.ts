@@ -1,7 +1,7 @@
 /**
- * Starts handlers in the process of the database one at a time: the next one starts when the one
- * before has returned or awaits something. Otherwise a handler that ends the process in its first
- * moments would fail events whose handlers were done or had not begun: see
+ * Starts in-process handlers one at a time: the next starts once the previous one has returned or
+ * is waiting for I/O or a timer. Otherwise a handler that crashes the process immediately would
+ * also fail events whose handlers had finished or not yet started. See
  * models/events/deliveries/in-work.ts.
  */
 import { Fifo } from "../../base/fifo.ts";
@@ -10,7 +10,7 @@ import type { Clock } from "../../ports/clock.ts";
 export class HandlerTurns {
   readonly #clock: Clock;
   readonly #waiting = new Fifo<() => void>();
-  /** The event whose handler has begun last, and may still be in its first moments. */
+  /** The event whose handler started last and has not yet finished or yielded to the event loop. */
   #begun: object | undefined;
   #isPlanned = false;
 
@@ -18,24 +18,24 @@ export class HandlerTurns {
     this.#clock = clock;
   }
 
-  /** A handler is in its first moments: no other one may begin. */
+  /** True while a handler is starting, during which no other handler may start. */
   get isTaken(): boolean {
     return this.#begun !== undefined;
   }
 
-  /** Calls `wake` at its turn, in the order of the calls. */
+  /** Calls `wake` when the next handler may start. Callers are served in FIFO order. */
   next(wake: () => void): void {
     this.#waiting.push(wake);
     this.#plan();
   }
 
-  /** A handler begins with the event. */
+  /** Records that the event's handler is starting. */
   begin(event: object): void {
     this.#begun = event;
     this.#plan();
   }
 
-  /** The handler is done with the event. */
+  /** Records that the event's handler has finished. */
   end(event: object): void {
     if (this.#begun === event) this.#begun = undefined;
   }
@@ -45,7 +45,7 @@ export class HandlerTurns {
     this.#isPlanned = true;
     this.#clock.afterPromises(() => {
       this.#isPlanned = false;
-      // It has not answered, though all promises have run: it waits for something else.
+      // All microtasks have run, so an unfinished handler must be waiting for I/O or a timer.
       this.#begun = undefined;
       this.#waiting.shift()?.();
       if (this.#waiting.size > 0) this.#plan();

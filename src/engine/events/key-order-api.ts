@@ -12,10 +12,10 @@ export interface BlockedKeysQuery {
 
 /** A key of an ordered group whose events wait behind a dead letter. */
 export interface BlockedKey {
-  /** The value of the tag. */
+  /** The value of the group's `perKey` tag. */
   readonly key: string;
   /** The id of the dead letter. */
   readonly id: string;
-  /** Events of the key that wait, as far as the group has read the topic. */
+  /** The number of blocked events with this key, among those that the group has read so far. */
   readonly waiting: number;
 }

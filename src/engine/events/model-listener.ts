@@ -1,4 +1,4 @@
-/** What the events model reports: counted, timed, and in the log where it went wrong. */
+/** Forwards the events model's notifications to the metrics and the warning log. */
 import { toCronosError } from "../../base/errors.ts";
 import type { EventsListener } from "../../models/events/topics/listener.ts";
 import type { Clock } from "../../ports/clock.ts";

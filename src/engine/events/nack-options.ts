@@ -14,7 +14,10 @@ export const nackOptions = fields<NackOptions>({
 
 const acknowledged: Succeeded = { ok: true };
 
-/** Other arguments are ignored: programs pass a bound ack() as a callback. Throws TOO_LARGE. */
+/**
+ * Converts ack() options to an outcome, or throws TOO_LARGE for an oversized result. Unknown
+ * options are ignored, because programs pass a bound ack() as a callback.
+ */
 export function ackOutcome(options: AckOptions | undefined): Succeeded {
   const result = options?.result;
   if (result === undefined) return acknowledged;
@@ -23,7 +26,7 @@ export function ackOutcome(options: AckOptions | undefined): Succeeded {
   return { ok: true, result };
 }
 
-/** Throws INVALID_ARGUMENT for wrong options of EventDelivery.nack(). */
+/** Converts nack() arguments to an outcome. Throws INVALID_ARGUMENT for invalid options. */
 export function nackOutcome(error = "", options: NackOptions = {}): Failed {
   checkShape(nackOptions, options, "nack() options");
   const { delayMs, stack, final } = options;

@@ -1,4 +1,4 @@
-/** What listings return. */
+/** The result type of paginated listings. */
 
 /**
  * A page of a listing. `next` continues it, and is absent at the end. A page has at most 4 MiB, so

@@ -7,11 +7,11 @@ export interface EventInput {
   readonly id: string;
   /** Due time in Unix ms, 1 or more. A past time is due at once; Unix seconds are rejected. */
   readonly at: number;
-  /** 1 byte to 4 MB. A string is stored as UTF-8, a number as its decimal text. */
+  /** The content, 1 byte to 4 MB. A string is stored as UTF-8, a number as its decimal text. */
   readonly payload: Uint8Array | string | number | bigint;
   /** Small string tags; `partition_key` decides the partition instead of the id. */
   readonly meta?: Readonly<Record<string, string | number | bigint>>;
-  /** -9 to 9, default 0: among due events, higher priorities are delivered first. */
+  /** Among due events, higher priorities are delivered first. From -9 to 9, default 0. */
   readonly priority?: number;
 }
 
@@ -34,8 +34,11 @@ export interface PublishOptions {
    * "unless-running", an attempt in progress continues, and the new event waits for its end.
    */
   readonly replace?: boolean | "unless-running";
-  /** With `replace`: due at most this long after the first of the replaced events was published. */
+  /**
+   * With `replace`, the event is due at most this long after the first replaced event was
+   * published.
+   */
   readonly maxWaitMs?: number;
-  /** With `replace`: keep the due time of the waiting event that is replaced. */
+  /** With `replace`, the event keeps the due time of the waiting event that it replaces. */
   readonly keepTime?: boolean;
 }

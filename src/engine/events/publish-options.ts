@@ -1,5 +1,6 @@
 /**
- * The options of a publish: their check, and their fields in all publish requests of gRPC.
+ * Validates, encodes and decodes publish options. All gRPC publish requests use these field
+ * numbers:
  *
  *   2 allow_duplicate · 4 replace · 6 unless_running · 7 max_wait_ms · 8 keep_time
  */
@@ -12,7 +13,7 @@ export function isReplacing(replace: unknown): boolean {
   return replace === true || replace === "unless-running";
 }
 
-/** INVALID_ARGUMENT when the options contradict each other. */
+/** Throws INVALID_ARGUMENT if the options contradict each other. */
 export function checkPublishOptions(options: PublishOptions): void {
   const { allowDuplicate, replace, maxWaitMs, keepTime } = options;
   if (maxWaitMs !== undefined) checkDelay("Publish maxWaitMs", maxWaitMs);
@@ -42,7 +43,7 @@ export function encodePublishOptions(options: PublishOptions): Buffer {
 
 const noOptions: PublishOptions = { allowDuplicate: false, replace: false };
 
-/** From the varint fields of a request, by number. Undefined: it has none. */
+/** Decodes the options from a request's varint fields, which are keyed by field number. */
 export function decodePublishOptions(fields: ReadonlyMap<number, number> | undefined) {
   if (fields === undefined) return noOptions;
   const isSet = (field: number): boolean => (fields.get(field) ?? 0) !== 0;
@@ -59,5 +60,8 @@ export function decodePublishOptions(fields: ReadonlyMap<number, number> | undef
   return options;
 }
 
-/** Later fields are not collected: a request may have any number of unknown ones. */
+/**
+ * The highest option field number. Higher fields are skipped, since a request may have arbitrarily
+ * many.
+ */
 export const OPTION_FIELD_MAX = 8;

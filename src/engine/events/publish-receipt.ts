@@ -1,4 +1,4 @@
-/** The receipts of single published events, built from the model's outcome. */
+/** Builds per-event publish receipts from the model's outcome. */
 import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
@@ -7,8 +7,8 @@ import type { IndexedReceipt } from "./encoded-events.ts";
 import type { PublishReceipt } from "./events-api.ts";
 
 /**
- * The receipt of the only event of the list, which are both refilled by the next publish;
- * `replaced`: where the events were whose place it took.
+ * Returns the receipt for a list of one event. Call it before the next publish, which overwrites
+ * `list` and `outcome`. `replaced` has the previous states of any replaced events.
  */
 export function receiptOf(
   list: EventList,
@@ -20,7 +20,7 @@ export function receiptOf(
   return { ...receipt, replaced: replaced.first };
 }
 
-/** The receipts of the valid events of the list. */
+/** Returns a receipt for each valid event in the list. */
 export function receiptsOf(list: EventList, outcome: PublishOutcome): IndexedReceipt[] {
   const receipts: IndexedReceipt[] = [];
   for (let index = 0; index < list.count; index++) {

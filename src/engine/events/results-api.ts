@@ -8,7 +8,7 @@ import type { AnyEventInput } from "./publish-api.ts";
 export type { Retry } from "../../models/events/messages/retry-policy.ts";
 export type { BatchChild, BatchState, EventResult, FailurePolicy };
 
-/** What is stored with an acknowledgement. */
+/** Options of ack(). */
 export interface AckOptions {
   /** Text of at most 1 MiB, which result() returns. */
   readonly result?: string | undefined;
@@ -20,17 +20,17 @@ export interface ResultOptions {
   readonly waitMs?: number | undefined;
   /** Also stops waiting when the event's `updates` differs from this number. */
   readonly knownUpdates?: number | undefined;
-  /** Rejects the call with the signal's reason. */
+  /** Aborting this signal rejects the call with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Events that run independently, and one that is delivered when all of them have ended. */
+/** A set of independent child events, and a join event that is delivered when all have finished. */
 export interface BatchInput {
-  /** Unique in the namespace; 1 to 128 characters. */
+  /** The batch's id, unique in the namespace; 1 to 128 characters. */
   readonly id: string;
   /** At most 100,000 events of any topics. Their ids must be new. */
   readonly children: readonly AnyEventInput[];
-  /** Stays pending until every child is acknowledged, dead or cancelled. */
+  /** The event that stays pending until every child is acknowledged, dead or cancelled. */
   readonly join: AnyEventInput;
   /** What happens to the other children when one becomes a dead letter. Default "continue". */
   readonly onFailure?: "continue" | "cancel-rest" | undefined;
@@ -53,8 +53,9 @@ export interface BatchChildrenQuery {
 /** Results, progress, failure policies and batches. */
 export interface ResultsApi {
   /**
-   * Returns the state of an event with its result, progress or final error. Undefined: the event is
-   * unknown, cancelled, or removed by retention. With connect(), a wait survives reconnects.
+   * Returns the state of an event with its result, progress or final error. Returns undefined if
+   * the event is unknown, cancelled, or removed by retention. With connect(), a wait survives
+   * reconnects.
    */
   result(topic: string, id: string, options?: ResultOptions): Promise<EventResult | undefined>;
   /** Stores up to 16 KiB of text as the progress of the event that is being handled. */

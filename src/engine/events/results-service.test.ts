@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { dayMs, openLibrary } from "../../../test/support/library-database.ts";
 
-test("result() waits for the end, for progress, or until its time is over", async (t) => {
+test("result() waits for completion, progress or its timeout", async (t) => {
   const { events, clock } = await openLibrary(t);
   await events.publish({ topic: "t", id: "a", in: 1000, payload: "x" });
   const brief = events.result("t", "a", { waitMs: 500 });

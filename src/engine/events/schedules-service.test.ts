@@ -57,7 +57,7 @@ test("schedule() with jitter delivers a run after its instant, at its schedule t
   assert.ok(at >= start + minute && at <= start + minute + 30_000);
 });
 
-test("schedule() makes up for runs over which the clock jumped, by policy", async (t) => {
+test("schedule() handles runs skipped by a clock jump according to its policy", async (t) => {
   const db = await openAtFullHour(t);
   const start = db.clock.now();
   await db.events.schedule({ ...input, missed: "fire-all" });
@@ -94,7 +94,7 @@ test("runSchedule() publishes a run at once, whatever the rule or a pause says",
   runs.push(db.events.runSchedule("t", "n"), db.events.runSchedule("t", "n"));
   await db.events.pauseSchedule("t", "n", true);
   runs.push(db.events.runSchedule("t", "n"));
-  // An id is not given twice, though a new schedule counts from 0.
+  // Ids are never reused, even though a new schedule counts from 0.
   await db.events.deleteSchedule("t", "n");
   const ended = { ...input, endAt: now };
   assert.equal((await db.events.schedule(ended)).nextAt, undefined);
@@ -113,11 +113,11 @@ test("runSchedule() publishes a run at once, whatever the rule or a pause says",
   assert.deepEqual((await take(db, 4)).map(([id]) => id).toSorted(), ids);
 });
 
-test("runSchedule() counts the run and leaves the next one when it is", async (t) => {
+test("runSchedule() counts the run and does not move the next occurrence", async (t) => {
   const db = await openAtFullHour(t);
   const { nextAt = 0 } = await db.events.schedule(input);
   await db.clock.advance(minute);
-  // In the millisecond of an instant, too.
+  // This also holds in the exact millisecond of an occurrence.
   await db.events.runSchedule("t", "n");
   const [schedule] = await db.events.listSchedules("t");
   assert.deepEqual([schedule?.runs, schedule?.nextAt], [2, nextAt + minute]);

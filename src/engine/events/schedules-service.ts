@@ -1,6 +1,6 @@
 /**
- * Recurring schedules of an open database: the schedule part of EventsApi.
- * models/events/schedules/schedule-runner.ts runs them.
+ * Implements the recurring schedule methods of EventsApi. The schedules are run by
+ * models/events/schedules/schedule-runner.ts.
  */
 import { isDeepStrictEqual } from "node:util";
 import { previewInstants } from "../../models/events/schedules/cron.ts";
@@ -34,7 +34,7 @@ export class SchedulesService {
     this.#clock = clock;
   }
 
-  /** Creates or replaces; creates the topic if it is new. */
+  /** Creates or replaces a schedule, and creates its topic if needed. */
   async schedule(input: ScheduleInput, topic: TopicRef): Promise<Schedule> {
     const { catalog, schedules } = this.#model;
     this.#refuseSeconds(input);
@@ -53,13 +53,13 @@ export class SchedulesService {
     });
   }
 
-  /** Those of a topic, or of all topics of a namespace. */
+  /** Lists the schedules of a topic, or of all topics in the namespace. */
   async list(topic: TopicRef | undefined, namespaceId: number): Promise<readonly Schedule[]> {
     const { catalog } = this.#model;
     const found = topic === undefined ? [...catalog.topicsIn(namespaceId)] : [catalog.find(topic)];
     const ids = found.flatMap((each) => (each?.isWhole !== true ? [] : [each.id]));
-    // Opening a database may move them to the time of the clock. Changes that were lost are not
-    // shown.
+    // Opening the database may have advanced the schedules to the current time. Wait until those
+    // writes are durable or rolled back.
     await this.#shard.tipDurable().catch(() => undefined);
     return ids.toSorted((a, b) => a - b).flatMap((id) => listSchedules(this.#shard.current, id));
   }

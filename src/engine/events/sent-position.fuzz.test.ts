@@ -5,13 +5,13 @@ import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { watch } from "../../../test/support/private-watch.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 
-test("with priorities, kills and retention, too, all that is stored comes once", async (t) => {
+test("every stored event is delivered once despite priorities, kills and retention", async (t) => {
   for (const seed of seeds(4)) {
     const random = new SeededRandom(seed);
     const partitions = 1 + random.below(4);
     const topic = { partitions, retentionMs: 2000 };
     const db = await EngineFixture.start(t, { topic });
-    // Some look at one partition: the keys of it, whatever the priority.
+    // Some subscribers consume one partition, which covers its keys at every priority.
     const asked = seed % 2 === 0 ? { partition: random.below(partitions) } : {};
     const got: string[] = [];
     let resumeId: string | undefined;

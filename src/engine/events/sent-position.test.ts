@@ -6,7 +6,7 @@ import { hasCode } from "../../../test/support/test-shard.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { EncodedSubscribeOptions } from "./encoded-events.ts";
 
-test("a private subscription goes on behind any delivery, over restarts: all once", async (t) => {
+test("a private subscription resumes after any delivery exactly once, across restarts", async (t) => {
   const random = new SeededRandom(3);
   const db = await EngineFixture.start(t, { topic: { partitions: 5 } });
   const got: string[] = [];
@@ -31,7 +31,7 @@ test("a private subscription goes on behind any delivery, over restarts: all onc
   assert.deepEqual(got.toSorted(), stored.toSorted());
 });
 
-test("an id from before the first event of a priority still counts", async (t) => {
+test("an id issued before a priority's first event is still valid", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
   const meta = { partition_key: "b" };
   const isOf = { partition: (await db.publish("a", db.now, { meta })).partition };
@@ -46,7 +46,7 @@ test("an id from before the first event of a priority still counts", async (t) =
   }
 });
 
-test("a priority that begins while the topic is watched is in the next ids", async (t) => {
+test("a priority first used during the subscription is included in later ids", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe({ group: "" });
   await db.publish("a");
@@ -59,7 +59,7 @@ test("a priority that begins while the topic is watched is in the next ids", asy
   assert.deepEqual((await watch(db, { resumeId: inbox.subscription.resumeId() ?? "" })).got, []);
 });
 
-test("who waits for a topic before its first event goes on when the server is back", async (t) => {
+test("a subscriber to a topic without events resumes after a server restart", async (t) => {
   const db = await EngineFixture.start(t);
   const waiting = await db.subscribe({ group: "", topic: "news" });
   const resumeId = waiting.subscription.resumeId() ?? "";
@@ -70,7 +70,7 @@ test("who waits for a topic before its first event goes on when the server is ba
   await assert.rejects(watch(db, { resumeId: (await watch(db, { topic: "news" })).resumeId }));
 });
 
-test("what fires before the first delivery is not missed, wherever it began", async (t) => {
+test("events that fire before the first delivery are not missed, for any start position", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
   const publish = (id: string, partition: number) => {
     const meta = { partition_key: partition === 0 ? "a" : "b" };
@@ -97,7 +97,7 @@ test("what fires before the first delivery is not missed, wherever it began", as
   assert.deepEqual(await sorted({ ...one, partition: 1 }), ["1/1", "1/2", "1/3"]);
 });
 
-test("an event that comes again does not move the position back", async (t) => {
+test("a redelivered event does not move the position back", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 3);
   const inbox = await db.subscribe({ group: "" });
@@ -110,7 +110,7 @@ test("an event that comes again does not move the position back", async (t) => {
   assert.equal(inbox.subscription.resumeId(again?.deliveryId), ids[2]);
 });
 
-test("an id of something else is refused; with a group there is none", async (t) => {
+test("an id from another subscription is rejected, and a named group has no id", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
   await db.publishRange(0, 5);
   const { resumeId } = await watch(db);

@@ -1,6 +1,6 @@
 /**
- * The position of a private subscription, as an id with which another one continues there. Groups
- * do not need it: the database stores their positions.
+ * Tracks a private subscription's position and encodes it as a resume id, from which a new
+ * subscription can continue. Named groups do not need this, because their positions are stored.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
@@ -12,7 +12,7 @@ import { nameOf } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 
-/** The field that errors about a wrong id name. */
+/** The field name reported in errors about an invalid resume id. */
 export const resumeIdField = "resumeId";
 
 const unsent: SentPlace = { sequence: 0, offsetMin: 0 };
@@ -20,26 +20,32 @@ const unsent: SentPlace = { sequence: 0, offsetMin: 0 };
 export class SentPosition {
   readonly #model: EventsModel;
   readonly #member: Member;
-  /** By partition number, ascending. */
+  /** The sent position of each partition, in ascending order of partition number. */
   readonly #sent = new Map<number, SentPlace>();
-  /** Those of `#sent`, as the member had them. */
+  /** The member's partition list as of the last update of `#sent`. */
   #partitions: Member["partitions"] = [];
   #id: string | undefined;
 
-  /** To be made before anything is delivered to the member, but for what it has moved with. */
+  /**
+   * Must be called before the member gets any deliveries, except those that it brought from another
+   * shard.
+   */
   constructor(model: EventsModel, member: Member) {
     this.#model = model;
     this.#member = member;
     const { topic } = member.group;
     if (topic.isDivided && member.partition === undefined) {
-      // The id has all partitions: see joinResumeIds().
+      // The id must cover all partitions; see joinResumeIds().
       for (let number = 0; number < topic.partitionCount; number++) this.#sent.set(number, unsent);
     }
     this.#meetPartitions();
     for (const { deliveryId } of member.deliveries) this.behind(deliveryId);
   }
 
-  /** The id after all deliveries until this one; without one, after those until now. */
+  /**
+   * Advances past the delivery, if one is given, and returns the resume id for the current
+   * position.
+   */
   behind(deliveryId?: string): string {
     this.#meetPartitions();
     const delivery =
@@ -54,7 +60,10 @@ export class SentPosition {
     return (this.#id ??= this.#encode());
   }
 
-  /** The topic gets partitions, with higher numbers, with the first event of each priority. */
+  /**
+   * Starts tracking new partitions. The first event of each priority adds higher-numbered
+   * partitions.
+   */
   #meetPartitions(): void {
     const { partitions } = this.#member;
     if (partitions === this.#partitions) return;
@@ -64,7 +73,7 @@ export class SentPosition {
       const { number } = at.partition;
       if ((this.#sent.get(number) ?? unsent) !== unsent) continue;
       this.#sent.set(number, {
-        // Everything that fired before was sent, or is not wanted.
+        // Every event that fired earlier was either sent or is before the start position.
         sequence: at.settledSequence,
         offsetMin: at.position().offsetMin,
       });
@@ -84,7 +93,9 @@ export class SentPosition {
   }
 }
 
-/** Where a subscription with this id starts. Throws INVALID_ARGUMENT unless it is the topic's. */
+/**
+ * Converts a resume id to a start position. Throws INVALID_ARGUMENT if it is not for this topic.
+ */
 export function resumeTarget(
   { catalog, dispatcher }: EventsModel,
   id: string,
@@ -95,8 +106,8 @@ export function resumeTarget(
   const isOfTopic = place !== undefined && place.topicId === topic?.id;
   const resume = isOfTopic ? sentOf(place, topic, of.partition) : undefined;
   if (resume !== undefined) return { resume };
-  // A topic without events is removed when its consumers leave; they waited for the topic that
-  // exists now.
+  // An empty topic is removed when its consumers leave, so the id may refer to an earlier
+  // placeholder of the topic that exists now.
   if (place !== undefined && isBeginning(place) && catalog.byId(place.topicId) === undefined) {
     return "earliest";
   }
@@ -108,7 +119,7 @@ export function resumeTarget(
   );
 }
 
-/** How far each partition was sent; undefined when the id is not about what is requested. */
+/** Returns each partition's sent position, or undefined if the id is for different partitions. */
 function sentOf(
   { firstPartition, isOfKeys, partitions }: ResumePlace,
   topic: Topic,
@@ -124,7 +135,7 @@ function sentOf(
   return new Map(partitions.map((sent, k) => [firstPartition + k * step, sent]));
 }
 
-/** Nothing was sent, and nothing is left out. */
+/** Returns true if the position is the very start of every partition. */
 function isBeginning({ partitions }: ResumePlace): boolean {
   return partitions.every(({ sequence, offsetMin }) => sequence === 0 && offsetMin === 0);
 }

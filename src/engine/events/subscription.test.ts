@@ -6,14 +6,14 @@ import type { Subscription } from "./events-api.ts";
 
 const request = { topic: "t", group: "g" };
 
-/** The events with an ack() that can be taken out of them. */
+/** Wraps the events so that ack() can be destructured. */
 async function* bound(subscription: Subscription) {
   for await (const event of subscription) {
     yield { id: event.id, attempt: event.attempt, ack: () => event.ack() };
   }
 }
 
-test("the loop gives event after event, which it may acknowledge or give back", async (t) => {
+test("the loop yields events one by one, to be acknowledged or rejected", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 2);
   const seen: string[] = [];
@@ -30,7 +30,7 @@ test("the loop gives event after event, which it may acknowledge or give back", 
   assert.equal(group?.committedOffsets.get(0), 2);
 });
 
-test("leaving the loop without an answer is a failure of the event in work alone", async (t) => {
+test("leaving the loop without settling fails only the event in progress", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 3);
   const leave = async (): Promise<void> => {
@@ -50,7 +50,7 @@ test("leaving the loop without an answer is a failure of the event in work alone
   assert.deepEqual([inbox.ids[2], inbox.attempts[2]], ["e0", 2]);
 });
 
-test("what nobody asked for stays in the store, whatever time passes", async (t) => {
+test("unrequested events stay in the store, however much time passes", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 500, maxAttempts: 2 } });
   await db.publishRange(0, 3);
   const subscription = db.events.subscribe(request);
@@ -59,7 +59,7 @@ test("what nobody asked for stays in the store, whatever time passes", async (t)
   const seen: string[] = [];
   for await (const { id, attempt, ack } of bound(subscription)) {
     seen.push(`${id}@${attempt}`);
-    // Longer than one event has: the time of the others has not begun.
+    // This exceeds one event's timeout, but the timeouts of the others have not started.
     await db.advance(400);
     await ack();
     if (seen.length === 3) break;
@@ -67,7 +67,7 @@ test("what nobody asked for stays in the store, whatever time passes", async (t)
   assert.deepEqual(seen, ["e0@1", "e1@1", "e2@1"]);
 });
 
-test("close() leaves the event in work with its handler, and the others to others", async (t) => {
+test("close() leaves the current event with its handler and releases the rest", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 3);
   const subscription = db.events.subscribe(request);
@@ -81,7 +81,7 @@ test("close() leaves the event in work with its handler, and the others to other
   }
 });
 
-test("an acknowledgement that comes late counts while nobody else has done the work", async (t) => {
+test("a late acknowledgement counts unless another consumer has finished the event", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 500 } });
   await db.publish("a");
   for await (const event of db.events.subscribe(request)) {
@@ -156,7 +156,7 @@ test("the loop throws when the subscription cannot be opened, or is ended", asyn
 
 for (const isAnswering of [false, true]) {
   const who = isAnswering ? "answers late" : "only looks";
-  test(`who subscribes without a group and ${who} is given every event`, async (t) => {
+  test(`a subscriber without a group that ${who} receives every event`, async (t) => {
     const db = await EngineFixture.start(t);
     await db.publishRange(0, 40);
     const seen: string[] = [];

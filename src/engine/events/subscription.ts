@@ -1,8 +1,8 @@
 /**
- * A subscription in the process of the database.
+ * A subscription that runs in the database's own process.
  *
- * Events are fetched when the consumer requests one, plus a few more if it is fast. Events that
- * wait in this buffer could be processed by another consumer.
+ * Events are fetched on demand, and a few are prefetched if the consumer is fast. The buffer is
+ * kept small because another consumer could be processing the events that wait in it.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -22,7 +22,7 @@ import { ackOutcome, nackOutcome } from "./nack-options.ts";
 import type { AckOptions } from "./results-api.ts";
 import { outcomeError } from "../../models/events/deliveries/settler.ts";
 
-/** Events are fetched ahead for so long: the pause between two fetches is a small part of it. */
+/** The amount of work to prefetch. It is much longer than the gap between two fetches. */
 const AHEAD_MS = 10;
 const AHEAD_MAX = 1000;
 
@@ -33,18 +33,18 @@ export class LocalSubscription implements EventSource, Subscriber {
   readonly #joined: Promise<Member>;
   #member: Member | undefined;
   readonly #queue = new Fifo<Delivery>();
-  /** Events in work. */
+  /** The events that handlers are processing. */
   readonly #inWork = new Map<Delivery, LocalEvent>();
   readonly #onClosed: () => void;
   readonly #alive: Timer;
   #waiting: (() => void)[] = [];
-  /** A waiting caller will be woken when it is its turn. */
+  /** True if a wake-up of a waiting caller is already queued. */
   #isCalling = false;
   #ended: CronosError | undefined;
   #closed = false;
-  /** Events that were requested and have not come yet. */
+  /** The number of requested events that have not arrived yet. */
   #asked = 0;
-  /** Events taken since the last fetch, and when that was. */
+  /** The number of events taken since the last fetch, and the time of that fetch. */
   #taken = 0;
   #fetchedAt = 0;
 
@@ -67,7 +67,7 @@ export class LocalSubscription implements EventSource, Subscriber {
       if (this.#waiting.length > 0) this.#fetch();
       return member;
     });
-    // take() throws the error; without a take() no caller waits for it.
+    // The error is stored for take() to throw, which also avoids an unhandled rejection.
     this.#joined.catch((error: CronosError) => this.#end(error));
   }
 
@@ -92,7 +92,7 @@ export class LocalSubscription implements EventSource, Subscriber {
     this.#end(new CronosError("CLOSED", `Subscription ended: ${reason}`));
   }
 
-  /** Ends without an error: the database is closing. */
+  /** Ends the subscription without an error, for example when the database closes. */
   finish(): void {
     this.#closed = true;
     this.#queue.clear();
@@ -141,15 +141,15 @@ export class LocalSubscription implements EventSource, Subscriber {
   }
 
   /**
-   * Takes the next event, if there is one and a handler may begin now; `done` is what the same
-   * handler has just done, and acknowledges next.
+   * Takes the next buffered event if a handler may start now. `done` is the delivery that the same
+   * handler has just finished and is about to acknowledge.
    */
   #next(done?: Delivery): LocalEvent | undefined {
     while (!this.#turns.isTaken) {
       const delivery = this.#queue.shift();
       if (delivery === undefined) return undefined;
-      // It may have been revoked while it waited here. Those of a private subscriber that only
-      // reads are acknowledged already.
+      // Skip deliveries that were revoked while buffered. Those of a read-only private subscriber
+      // are acknowledged in advance and must not be skipped.
       if (!delivery.isOut && !delivery.isAcknowledged) continue;
       this.#taken++;
       this.#model.dispatcher.start(delivery);
@@ -164,8 +164,8 @@ export class LocalSubscription implements EventSource, Subscriber {
   }
 
   /**
-   * Wakes a waiting caller when it is its turn. One that goes from event to event takes those that
-   * were requested for the others, too: more are requested then.
+   * Wakes a waiting caller once a handler may start. If a fast handler has meanwhile consumed the
+   * events requested for that caller, more are fetched instead.
    */
   #callNext(): void {
     if (this.#isCalling || this.#waiting.length === 0) return;
@@ -181,19 +181,22 @@ export class LocalSubscription implements EventSource, Subscriber {
     this.#inWork.delete(delivery);
     this.#turns.end(delivery);
     if (!outcome.ok && outcome.isPostponed !== true) return;
-    // The mark cannot hold a result. If a crash loses it, the same attempt must run again.
+    // The crash-recovery marker cannot hold a result. If a crash loses the result, the same attempt
+    // must run again.
     const isDone = outcome.ok && outcome.result === undefined;
     this.#model.inWork.answered(delivery, isDone ? "acknowledged" : "postponed");
   };
 
-  /** Requests an event for each waiting caller, and as many more as were taken lately. */
+  /**
+   * Requests one event per waiting caller, plus a prefetch based on the recent consumption rate.
+   */
   #fetch(): void {
     const member = this.#member;
     if (member === undefined) return;
     const now = this.#clock.monotonic();
     const perMs = this.#taken / Math.max(now - this.#fetchedAt, 0.01);
     const quick = Math.min(2 * this.#taken, Math.floor(perMs * AHEAD_MS), AHEAD_MAX);
-    // Events that wait here would count as in work for the limits of the group.
+    // Buffered events would count as in progress against the group's limits.
     const ahead = member.group.isLimited ? 0 : quick;
     this.#taken = 0;
     this.#fetchedAt = now;
@@ -213,7 +216,7 @@ export class LocalSubscription implements EventSource, Subscriber {
   }
 }
 
-/** One event. Fields of its own and shared methods: it is made for every event. */
+/** A delivered event. It is a class rather than closures because one is allocated per event. */
 class LocalEvent implements TakenEvent {
   readonly topic: string;
   readonly id: string;
@@ -230,7 +233,7 @@ class LocalEvent implements TakenEvent {
   readonly #delivery: Delivery;
   readonly #onAnswered: (delivery: Delivery, outcome: Outcome) => void;
   #isAnswered = false;
-  /** Created on demand: most handlers do not. */
+  /** The controller is created lazily, because most handlers never read the signal. */
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
 
@@ -289,7 +292,7 @@ class LocalEvent implements TakenEvent {
     const acked = this.#settle(() => ackOutcome(options));
     if (!this.#delivery.group.ephemeral) return acked;
     return acked.catch((error: unknown) => {
-      // The subscription may have ended meanwhile: then no caller waits for this.
+      // NOT_FOUND means that the private subscription has ended, so the acknowledgement is moot.
       if (!isCronosError(error, "NOT_FOUND")) throw error;
     });
   }
@@ -317,7 +320,8 @@ class LocalEvent implements TakenEvent {
   }
 
   /**
-   * A no-op: the handler is in this process, so it counts as working while the database is open.
+   * Removes the deadline. An in-process handler counts as alive while the database is open, so
+   * there is no heartbeat to stop.
    */
   hold(): () => void {
     if (this.#delivery.isOut) {
@@ -326,11 +330,13 @@ class LocalEvent implements TakenEvent {
     return () => {};
   }
 
-  /** An error of `outcomeOf` rejects the promise, and leaves the event unanswered. */
+  /**
+   * Settles the event. If `outcomeOf` throws, the promise rejects and the event stays unsettled.
+   */
   async #settle(outcomeOf: () => Outcome): Promise<void> {
     const outcome = outcomeOf();
     const { consumers } = this.#model;
-    // In the function of a transaction this call only makes the transaction fail.
+    // Inside a transaction callback, settle() fails the transaction and leaves the event unsettled.
     if (!consumers.isInTransaction) {
       this.#isAnswered = true;
       this.#onAnswered(this.#delivery, outcome);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 
-test("configureTopic() shows the settings with the defaults, and what waits", async (t) => {
+test("configureTopic() returns the effective settings and the pending count", async (t) => {
   const db = await EngineFixture.start(t, { settings: { maxRetries: 4, ackTimeoutMs: 777 } });
   const info = await db.events.configureTopic("new", { partitions: 3, retentionBytes: 5 });
   const { maxAttempts, ackTimeoutMs, partitions, retentionBytes, pending, createdAt } = info;
@@ -17,7 +17,7 @@ test("configureTopic() shows the settings with the defaults, and what waits", as
   );
 });
 
-test("listPartitions() tells where stored offsets begin and end", async (t) => {
+test("listPartitions() reports the first and last stored offsets", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
   const empty = { topic: "t", highWatermark: 0, firstOffset: 0, lastOffset: -1, bytes: 0 };
   assert.deepEqual(await db.events.listPartitions("t"), [
@@ -33,7 +33,7 @@ test("listPartitions() tells where stored offsets begin and end", async (t) => {
   await assert.rejects(db.events.listPartitions("x"), hasCode("NOT_FOUND"));
 });
 
-test("schedulerStatus() counts as ready what the group furthest behind waits for", async (t) => {
+test("schedulerStatus() counts the slowest group's backlog as ready", async (t) => {
   const db = await EngineFixture.start(t);
   const status = async (): Promise<readonly number[]> => {
     const { pending, ready } = await db.events.schedulerStatus();
@@ -42,7 +42,7 @@ test("schedulerStatus() counts as ready what the group furthest behind waits for
   await db.publishRange(0, 4);
   await db.publishRange(4, 6, db.now + 1000);
   await db.quiet();
-  // Without a group all that fired waits.
+  // Without a group, every fired event counts as ready.
   assert.deepEqual(await status(), [2, 4]);
   const inbox = await db.subscribe({ credits: 3 });
   assert.deepEqual(await status(), [2, 1]);
@@ -55,7 +55,7 @@ test("schedulerStatus() counts as ready what the group furthest behind waits for
   assert.equal((await db.events.schedulerStatus(7)).pending, 0);
 });
 
-test("deleteTopic() tells whether it was there", async (t) => {
+test("deleteTopic() returns whether the topic existed", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   assert.equal(await db.events.deleteTopic("t"), true);
