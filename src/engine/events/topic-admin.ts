@@ -1,6 +1,4 @@
-/**
- * Topics and partitions, as EventsApi shows them.
- */
+/** Implements the topic and partition methods of EventsApi. */
 import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { nearestName, slipFor } from "../../base/nearest-name.ts";
@@ -16,10 +14,10 @@ import type { Shard } from "../../shard/shard.ts";
 import type { PartitionInfo, SchedulerStatus, TopicInfo, TopicSettings } from "./events-api.ts";
 import type { FireLag } from "./fire-lag.ts";
 
-/** Topics whose names are compared with a mistyped one. */
+/** The maximum number of topic names searched for a typo suggestion. */
 const COMPARED_MAX = 1000;
 
-/** Whether the user may know about the topic of this name. */
+/** Returns true if the user may see the topic with this name. */
 export type IsVisible = (topic: string) => boolean;
 const isAny: IsVisible = () => true;
 
@@ -68,17 +66,17 @@ export class TopicAdmin {
     return topics.flatMap(({ partitions }) => partitions.map((each) => this.#partitionInfo(each)));
   }
 
-  /** Topics of all namespaces, without those that only consumers have named. */
+  /** The number of topics in all namespaces, excluding placeholders created only by subscribing. */
   get count(): number {
     let count = 0;
     for (const { awaited } of this.#model.catalog.topics()) if (awaited === undefined) count++;
     return count;
   }
 
-  /** A hint for consumers of a topic that does not exist, if there is one with a similar name. */
+  /** Returns a "did you mean" warning if the topic does not exist but a similar name does. */
   mistyped(ref: TopicRef, isVisible: IsVisible = isAny): string | undefined {
     const name = nameOf(ref);
-    // Short names are near to all others: "t1" and "s1".
+    // Short names such as "t1" and "s1" all look similar, so they get no hint.
     if (name.length < HINT_LETTERS_MIN) return undefined;
     const nearest = nearestName(name, this.#others(ref, isVisible));
     if (nearest === undefined) return undefined;
@@ -86,8 +84,8 @@ export class TopicAdmin {
   }
 
   /**
-   * Throws NOT_FOUND for a topic that does not exist, if there is one with nearly the same name:
-   * otherwise a mistyped name would report success while the topic that was meant continues.
+   * Throws NOT_FOUND if the topic does not exist but a nearly identical name does. Otherwise a typo
+   * would report success while leaving the intended topic untouched.
    */
   refuseMistyped(ref: TopicRef, isVisible: IsVisible = isAny): void {
     const name = nameOf(ref);
@@ -99,7 +97,7 @@ export class TopicAdmin {
     );
   }
 
-  /** Names of the topics that there are, unless this one is there. */
+  /** Returns the candidate names for a typo suggestion, or none if the topic exists. */
   #others(ref: TopicRef, isVisible: IsVisible): readonly string[] {
     const topic = this.#model.catalog.find(ref);
     if (topic !== undefined && topic.awaited === undefined) return [];
@@ -107,13 +105,13 @@ export class TopicAdmin {
     return names.filter(isVisible).slice(0, COMPARED_MAX);
   }
 
-  /** Without those that only consumers have named. */
+  /** Returns the namespace's topics, excluding placeholders created only by subscribing. */
   #knownIn(namespaceId: number): Topic[] {
     const topics = Array.from(this.#model.catalog.topicsIn(namespaceId));
     return topics.filter(({ awaited }) => awaited === undefined);
   }
 
-  /** Of a partition number or all, in these topics or all of them. */
+  /** Sums the status over `topics` (default: all), optionally for one partition number only. */
   schedulerStatus(
     number: number | undefined,
     topics: Iterable<Topic> = this.#model.catalog.topics(),
@@ -135,12 +133,12 @@ export class TopicAdmin {
     };
   }
 
-  /** Events that fired and wait to be delivered to the group that is furthest behind. */
+  /** Counts the fired events that the slowest group has not received yet. */
   #readyIn(partition: Partition): number {
     let ready = 0;
     for (const at of partition.positions) ready = Math.max(ready, at.waiting);
     if (partition.positions.size > 0) return ready;
-    // Without groups everything that fired waits, except what retention removed for an earlier one.
+    // Without a group, every fired event is ready, except those that retention has already removed.
     return partition.nextSequence - firstSequence(this.#shard.tip, partition);
   }
 

@@ -42,7 +42,7 @@ test("every event is handled once and acknowledged, however slow the handler is"
   assert.deepEqual([eventsReady, deadLetters], [0, 0]);
 });
 
-test("`concurrency` events are in work at the same time, no more", async (t) => {
+test("at most `concurrency` events are in progress at a time", async (t) => {
   const { db, after, work } = await opened(t);
   await db.publishRange(0, 20);
   let inWork = 0;
@@ -59,7 +59,7 @@ test("`concurrency` events are in work at the same time, no more", async (t) => 
   await worker.close();
 });
 
-test("handlers get their share, though one of them goes from event to event", async (t) => {
+test("all handlers get events, even if one handler never waits", async (t) => {
   const { db, after, work } = await opened(t);
   const worker = work({ concurrency: 4 }, ({ id }) => (id.startsWith("quick") ? 0 : after(1000)));
   await db.quiet();
@@ -92,7 +92,7 @@ test("two workers share a short queue evenly", async (t) => {
   await Promise.all(workers.map((worker) => worker.close()));
 });
 
-test("an event whose handler throws is tried again, then dead; others go on", async (t) => {
+test("an event whose handler throws is retried and then dead, while others continue", async (t) => {
   const { db, work, failures } = await opened(t, {
     topic: { maxAttempts: 3, retryBackoffMs: 1000 },
   });
@@ -117,7 +117,7 @@ test("an event whose handler throws is tried again, then dead; others go on", as
   await worker.close();
 });
 
-test("a handler may answer by itself, which is what counts", async (t) => {
+test("a handler's own ack or nack takes precedence", async (t) => {
   const { db, work, failures } = await opened(t, { topic: { maxAttempts: 2 } });
   await db.publishRange(0, 2);
   const start = db.now;
@@ -133,7 +133,7 @@ test("a handler may answer by itself, which is what counts", async (t) => {
   await worker.close();
 });
 
-test("a handler that takes too long has failed, and is told by its signal", async (t) => {
+test("a handler that times out fails, and its signal is aborted", async (t) => {
   const { db, work, failures } = await opened(t, { topic: { maxAttempts: 1 } });
   await db.publish("hangs");
   const reasons: string[] = [];
@@ -151,7 +151,7 @@ test("a handler that takes too long has failed, and is told by its signal", asyn
   await worker.close();
 });
 
-test("a handler that returns when its time is over has failed all the same", async (t) => {
+test("a handler that returns after its timeout still fails", async (t) => {
   const { db, work, failures } = await opened(t, { topic: { maxAttempts: 1 } });
   await db.publish("slow");
   const worker = work({ timeoutMs: 5000 }, (_event, { signal }) => {
@@ -179,7 +179,7 @@ test("a handler that stops because its event was cancelled or moved has not fail
   await worker.close();
 });
 
-test("close() waits for what is in work, and takes nothing more", async (t) => {
+test("close() waits for events in progress and takes no more", async (t) => {
   const { db, after, work } = await opened(t);
   await db.publishRange(0, 3);
   const done: string[] = [];
@@ -208,7 +208,7 @@ test("close() waits for what is in work, and takes nothing more", async (t) => {
   );
 });
 
-test("close({ timeoutMs }) aborts what goes on, which is no failure", async (t) => {
+test("close({ timeoutMs }) aborts running handlers without failing their events", async (t) => {
   const { db, work, failures } = await opened(t);
   await db.publish("long");
   const worker = work({}, (_event, { signal }) => {
@@ -225,7 +225,7 @@ test("close({ timeoutMs }) aborts what goes on, which is no failure", async (t) 
   assert.deepEqual([inbox.ids, inbox.attempts], [["long"], [1]]);
 });
 
-test("close({ timeoutMs }) does not wait for a handler that does not listen", async (t) => {
+test("close({ timeoutMs }) does not wait for a handler that ignores its signal", async (t) => {
   const { db, work } = await opened(t);
   await db.publish("deaf");
   const worker = work({}, () => new Promise(() => {}));
@@ -237,7 +237,7 @@ test("close({ timeoutMs }) does not wait for a handler that does not listen", as
   assert.deepEqual([inbox.ids, inbox.attempts], [["deaf"], [1]]);
 });
 
-test("a worker goes on when its topic was deleted and is there again", async (t) => {
+test("a worker continues after its topic is deleted and recreated", async (t) => {
   const { db, work } = await opened(t);
   const seen: string[] = [];
   const worker = work({}, ({ id }) => void seen.push(id));
@@ -250,7 +250,7 @@ test("a worker goes on when its topic was deleted and is there again", async (t)
   await worker.close();
 });
 
-test("what makes no sense is refused at once, or by `done`", async (t) => {
+test("invalid options are rejected immediately or through `done`", async (t) => {
   const { db } = await opened(t);
   const refused = hasCode("INVALID_ARGUMENT");
   const nothing = (): void => {};

@@ -1,9 +1,9 @@
 /**
- * Handlers at work on the events of a topic: `concurrency` runners, each of which takes an event,
- * holds it while its handler runs, and answers for it.
+ * Implements work(). A worker has `concurrency` runner loops. Each takes an event, holds it while
+ * the handler runs, and then acknowledges or rejects it.
  *
  *   working ──close()──▶ closing ──(the last handler is done)──▶ closed
- *      └──(the subscription ended)──▶ subscribing again, unless trying again would not help
+ *      └──(the subscription ended)──▶ resubscribing, unless the error is permanent
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import { isPermanent } from "../../base/permanent-error.ts";
@@ -25,7 +25,7 @@ import type {
 } from "./events-api.ts";
 
 const CONCURRENCY_MAX = 10_000;
-/** Wait before subscribing again after the subscription ended. */
+/** The delay before resubscribing after the subscription has ended. */
 const RESUBSCRIBE_MS = 1000;
 const WARN_INTERVAL_MS = 1000;
 
@@ -53,7 +53,9 @@ export class Worker implements EventWorker {
   #wakeUp: () => void = () => {};
   /** Ends the wait for handlers that ignore their signals. */
   #giveUp: () => void = () => {};
-  /** Dead letters have a limit of their own: warnings about earlier attempts must not hide them. */
+  /**
+   * Dead-letter warnings are throttled separately, so that warnings about retries cannot hide them.
+   */
   readonly #warnings = { failure: noWarnings(), deadLetter: noWarnings() };
 
   constructor(options: WorkOptions, handler: WorkHandler, parts: WorkerParts) {
@@ -61,7 +63,7 @@ export class Worker implements EventWorker {
     this.#handler = handler;
     this.#parts = parts;
     this.#concurrency = checkOptions(options, handler);
-    // It outlives the span in which it is made.
+    // The worker outlives the caller's trace span, so it must not inherit it.
     this.#source = untraced(() => this.#subscribe())();
     this.done = untraced(() => this.#work())();
   }
@@ -90,7 +92,8 @@ export class Worker implements EventWorker {
   }
 
   async #work(): Promise<void> {
-    // Also while the subscription is away, or closed and a handler hangs.
+    // Keep the process alive even while resubscribing, or while a handler outlasts the
+    // subscription.
     const alive = this.#parts.clock.keepAlive();
     const givenUp = new Promise<void>((resolve) => {
       this.#giveUp = resolve;
@@ -106,7 +109,7 @@ export class Worker implements EventWorker {
     }
   }
 
-  /** One runner: event after event, until the worker is closed. */
+  /** Runs one runner loop, which processes events until the worker is closed. */
   async #run(): Promise<void> {
     while (!this.#isClosing) {
       const source = this.#source;
@@ -122,7 +125,7 @@ export class Worker implements EventWorker {
     }
   }
 
-  /** Subscribes again after a while, for all runners. */
+  /** Resubscribes after a delay. All runners share the new subscription. */
   async #renew(ended: EventSource): Promise<void> {
     await Promise.all([ended.close(), this.#pause()]);
     if (!this.#isClosing) this.#source = this.#subscribe();
@@ -149,10 +152,7 @@ export class Worker implements EventWorker {
     });
   }
 
-  /**
-   * Handles the event, and those that are at hand afterwards: no other code runs between the end of
-   * one and the beginning of the next.
-   */
+  /** Handles `first` and then any buffered events, without running other code in between. */
   async #handle(first: TakenEvent, source: EventSource): Promise<void> {
     for (let event: TakenEvent | undefined = first; event !== undefined;) {
       const current: TakenEvent = event;
@@ -163,7 +163,7 @@ export class Worker implements EventWorker {
         const result = await (isTracing() ? this.#callInSpan(current) : this.#callHandler(current));
         if (this.#options.storeResults === true && typeof result === "string") {
           checkTextSize("Result", result, RESULT_BYTES_MAX);
-          // Before takeAfter(), which marks an unanswered event as done without a result.
+          // This must precede takeAfter(), which marks an unsettled event as done without a result.
           this.#answer(current, () => current.ack({ result }));
         }
         if (!this.#isClosing) event = source.takeAfter(current);
@@ -179,7 +179,7 @@ export class Worker implements EventWorker {
 
   /** Rejects the event whose handler has thrown, and reports the failure. */
   #fail(event: TakenEvent, error: unknown): void {
-    // It was cancelled, moved, or returned by close(): that is no failure of its handler.
+    // An event that was cancelled, rescheduled or released by close() is not a handler failure.
     const isTakenAway = isCronosError(event.signal.reason, "CLOSED");
     const final = isPermanent(error);
     const nack = () => event.nack(thrownText(error), { stack: thrownStack(error), final });
@@ -192,7 +192,7 @@ export class Worker implements EventWorker {
     if (!isTakenAway) this.#report({ event, error });
   }
 
-  /** The event is a dead letter only once its rejection is stored. */
+  /** Logs the dead letter once its rejection is durable, since it is not dead before that. */
   async #logDeadLetter(failure: WorkFailure, stored: Promise<void>): Promise<void> {
     try {
       await stored;
@@ -210,10 +210,12 @@ export class Worker implements EventWorker {
     return inProcessSpan(event, group, () => this.#callHandler(event));
   }
 
-  /** The result settles when the handler is done; it rejects when that throws or takes too long. */
+  /**
+   * Calls the handler and returns its result. The call fails if the handler throws or times out.
+   */
   #callHandler(event: TakenEvent): unknown {
     const { timeoutMs } = this.#options;
-    // The event has the signal, and makes it only if the handler looks at it.
+    // The event doubles as the context, so its signal is created only if the handler reads it.
     const work = this.#parts.clock.handle(() => this.#handler(event, event));
     return timeoutMs === undefined ? work : this.#within(timeoutMs, event, work);
   }
@@ -223,7 +225,8 @@ export class Worker implements EventWorker {
     const expired = new Promise<never>((_, reject) => {
       timer = this.#parts.clock.after(timeoutMs, () => {
         const error = new CronosError("TIMEOUT", `Handler took longer than ${timeoutMs} ms`);
-        // First: a handler that returns because of its signal has not finished its work.
+        // Reject before aborting, so that a handler that returns on abort does not count as a
+        // success.
         reject(error);
         event.abort(error);
       });
@@ -235,7 +238,7 @@ export class Worker implements EventWorker {
     }
   }
 
-  /** Settles an event that its handler did not settle. No caller waits for it. */
+  /** Settles the event in the background, unless its handler has already settled it. */
   #answer(event: TakenEvent, answer: () => Promise<void>): void {
     if (event.isAnswered) return;
     const answered = answer().then(
@@ -244,7 +247,7 @@ export class Worker implements EventWorker {
       },
       (error: unknown) => {
         this.#answers.delete(answered);
-        // Taken away, or closed: the event comes again, or belongs to another consumer.
+        // These errors are harmless: the event will be redelivered or belongs to another consumer.
         if (isCronosError(error, "NOT_FOUND") || isCronosError(error, "CLOSED")) return;
         this.#warn(`Event ${event.topic}/${event.id}: ${toCronosError(error).message}`);
       },
@@ -259,13 +262,13 @@ export class Worker implements EventWorker {
       this.#warn(`Event ${topic}/${id}, attempt ${attempt}: ${thrownTrace(failure.error)}`);
       return;
     }
-    // It may be an async function, whose rejection would end the process.
+    // onFailure may be async, and an unhandled rejection would end the process.
     new Promise((resolve) => resolve(onFailure(failure))).catch((error: unknown) => {
       this.#warn(`onFailure of the worker on ${topic}: ${thrownTrace(error)}`);
     });
   }
 
-  /** Warns once a second at most: what fails may fail thousands of times. */
+  /** Logs at most one warning per second, because a failure may repeat thousands of times. */
   #warn(message: string, kind = this.#warnings.failure): void {
     const now = this.#parts.clock.monotonic();
     if (now - kind.warnedAt < WARN_INTERVAL_MS) {
@@ -279,8 +282,8 @@ export class Worker implements EventWorker {
   }
 
   /**
-   * The process ends: the handlers' signals are aborted, and their events are delivered again as
-   * the same attempt.
+   * Aborts the running handlers when close() times out. Their events are delivered again as the
+   * same attempt.
    */
   #giveBackAll(): void {
     for (const event of this.#running) {
@@ -291,7 +294,9 @@ export class Worker implements EventWorker {
   }
 }
 
-/** When the last warning of a kind was logged, and how many were left out since. */
+/**
+ * Returns the initial throttle state: the time of the last warning and the count suppressed since.
+ */
 function noWarnings(): { warnedAt: number; unsaid: number } {
   return { warnedAt: Number.NEGATIVE_INFINITY, unsaid: 0 };
 }
@@ -311,7 +316,10 @@ function checkOptions({ concurrency = 1, timeoutMs }: WorkOptions, handler: Work
   );
 }
 
-/** The subscription ended for a reason that passes: its topic or group was deleted, a restart. */
+/**
+ * Returns true if the subscription ended for a transient reason, such as a restart or a deleted
+ * topic.
+ */
 function isWorthRetrying(error: unknown): boolean {
   if (!isCronosError(error)) return false;
   return error.kind === "retry" || error.kind === "closed";

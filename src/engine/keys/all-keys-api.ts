@@ -1,4 +1,4 @@
-/** The keys of all shards, which the monitor lists and its jobs delete. */
+/** Access to keys across all shards, for the monitor's listings and bulk deletions. */
 import type { Key } from "../../base/key.ts";
 import type { KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
 
@@ -8,12 +8,12 @@ export interface KeysPlace {
 }
 
 export interface AllKeysApi {
-  /** As scanKeySlice(). */
+  /** Like scanKeySlice(), across all shards. */
   slice(
     place: KeysPlace,
     scan: { readonly from: Key; readonly take: (key: ListedKey) => Taking },
   ): Promise<KeySlice>;
-  /** As neighbourOf(). */
+  /** Like neighbourOf(), across all shards. */
   neighbour(
     place: KeysPlace,
     search: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },

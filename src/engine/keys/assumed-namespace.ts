@@ -1,6 +1,7 @@
 /**
- * What a path will mean once a transaction over several shards has changed the tree of namespaces.
- * The other shards do their part before that, so they are told, and the meta shard checks it.
+ * The namespace that a path will resolve to after a cross-shard transaction has changed the
+ * namespace tree. Other shards run their part before that change, so they are given the expected
+ * result, and the meta shard verifies it.
  */
 import { beingRemoved, missingNamespace } from "../../models/namespaces/namespace-error.ts";
 import { namespaceState } from "../../models/namespaces/namespaces.ts";
@@ -17,7 +18,7 @@ export function namespaceIn(view: ReadView, name: string): AssumedNamespace {
   return { name, id: namespaceState(view, name) };
 }
 
-/** Throws what a look into the tree will throw. */
+/** Returns the namespace, or throws the error that a real lookup would throw. */
 export function liveNamespace(assumed: AssumedNamespace): SessionNamespace {
   if (assumed.id === "missing") throw missingNamespace(assumed.name);
   if (assumed.id === "removed") throw beingRemoved(assumed.name);

@@ -1,4 +1,7 @@
-/** Lists, sets and sorted sets inside a transaction. Outside of one, key-waits.ts adds waiting. */
+/**
+ * Implements lists, sets and sorted sets inside a transaction. Outside a transaction, key-waits.ts
+ * adds blocking to take() and wait().
+ */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";

@@ -5,7 +5,7 @@ import type { Bytes, Value } from "./zmap-api.ts";
 export interface KeyWaitOptions {
   /** The longest time to wait. Default: no limit. */
   readonly waitMs?: number;
-  /** Rejects the call with the signal's reason, unless an element is already being removed. */
+  /** Aborting this signal rejects the call, unless an element is already being removed. */
   readonly signal?: AbortSignal | undefined;
 }
 

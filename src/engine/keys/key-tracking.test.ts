@@ -17,7 +17,7 @@ function change(tracking: KeyTracking, key: Key, by: object = others, namespaceI
   tracking.changed({ key, by, namespaceId, namespace: "global" });
 }
 
-test("KeyTracking tells those who have read a key once, in its namespace", () => {
+test("KeyTracking notifies a key's readers once, within its namespace", () => {
   const tracking = new KeyTracking();
   const own = {};
   const a = tracker(tracking);
@@ -46,7 +46,7 @@ test("KeyTracking tells those who have read a key once, in its namespace", () =>
   );
 });
 
-test("KeyTracking tells of the keys with a prefix together", async () => {
+test("KeyTracking batches the notifications for a prefix", async () => {
   const tracking = new KeyTracking();
   const own = {};
   const all = tracker(tracking);
@@ -61,7 +61,7 @@ test("KeyTracking tells of the keys with a prefix together", async () => {
   assert.equal(tracking.prefixCount, 1);
 });
 
-test("KeyTracking drops the oldest keys above its limits, and tells their readers", () => {
+test("KeyTracking evicts the oldest keys above its limits and notifies their readers", () => {
   const tracking = new KeyTracking();
   const one = tracker(tracking);
   tracking.add(one, []);

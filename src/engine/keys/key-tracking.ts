@@ -1,12 +1,12 @@
 /**
- * Who caches which keys, and hears when one of them changes (CLIENT TRACKING). In one of two ways:
+ * Sends invalidations to clients that cache keys (CLIENT TRACKING). There are two modes:
  *
- *   by reading    the keys that it has read are remembered here; it hears once, and again after it
- *                 has read the key again
- *   by prefix     it hears of all keys that begin so, and nothing is remembered
+ *   by reads    the keys that a client reads are recorded; it is notified once per key, and again
+ *               only after it has read the key again
+ *   by prefix   a client is notified of every key with the prefix, and nothing is recorded
  *
- * Bounds: so many keys are remembered (`keysMax`), and KEPT_BYTES_MAX. Above that the oldest are
- * forgotten, which their readers hear as if they had changed.
+ * The table is bounded by `keysMax` and KEPT_BYTES_MAX. Beyond that, the oldest keys are evicted
+ * and their readers get an invalidation.
  */
 import { joinKey, keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -14,56 +14,56 @@ import { getOrCreate } from "../../base/maps.ts";
 import type { ToldKey } from "./pubsub.ts";
 
 const KEPT_BYTES_MAX = 128 * 1024 * 1024;
-/** About what a remembered key needs beside its bytes, and each more reader of it. */
+/** The approximate memory overhead per tracked key and per reader. */
 const ENTRY_BYTES = 120;
 const READER_BYTES = 40;
 /** Default of tracking-table-max-keys. */
 const KEYS_MAX = 1_000_000;
-/** If more keys must go at once, the readers are told to forget everything. */
+/** If more keys than this must be evicted at once, all clients flush their caches instead. */
 const DROPPED_SINGLY_MAX = 10_000;
 
-/** Somebody who caches keys. */
+/** A client that caches keys. */
 export interface KeyTracker {
-  /** Of newId(). */
+  /** A unique id from KeyTracking.newId(). */
   readonly id: number;
-  /** The context of its own operations, if it does not want to hear of them. */
+  /** The client's own operation context, if it does not want invalidations for its own writes. */
   readonly ignored: object | undefined;
-  /** Whether it may hear of the key; asked for prefixes only. */
+  /** Returns true if the client may learn the key's name. This is checked only in prefix mode. */
   mayKnow(about: ToldKey): boolean;
-  /** These keys have changed, or may have; undefined: all. */
+  /** Invalidates these keys in the client's cache, or all keys if `keys` is undefined. */
   forget(keys: readonly Key[] | undefined): void;
 }
 
 export interface ChangedKey extends ToldKey {
   readonly namespaceId: number;
-  /** The context of the operation that has changed it. */
+  /** The context of the operation that changed the key. */
   readonly by: object;
 }
 
-/** The trackers in the processes of other shards. */
+/** Forwards changes to the trackers in other shards' processes. */
 export interface OtherTrackers {
   readonly isOn: boolean;
   changed(change: ChangedKey): void;
-  /** The first tracker here has come, or the last one has gone. */
+  /** Called when the first local tracker is added or the last one is removed. */
   toggled(): void;
 }
 
 export class KeyTracking {
   others: OtherTrackers | undefined;
   readonly #trackers = new Map<number, KeyTracker>();
-  /** Ids by namespace and key; some may be of trackers that are gone. */
+  /** The tracker ids for each namespace and key. Some ids may belong to removed trackers. */
   readonly #readers = new Map<Key, number | Set<number>>();
-  /** Goes through the keys from the oldest on, as they are dropped. */
+  /** The eviction cursor, which walks the keys in insertion order. */
   #oldest: Iterator<Key> = this.#readers.keys();
   #readersCount = 0;
   #keptBytes = 0;
   #keysMax = KEYS_MAX;
   #lastId = 0;
   readonly #prefixes = new Map<Key, Set<KeyTracker>>();
-  /** Changes of this turn that trackers by prefix will hear together. */
+  /** Changes waiting to be sent to the prefix trackers as one batch. */
   #changes: ChangedKey[] = [];
 
-  /** Somebody tracks keys. Check this before describing a change. */
+  /** True if any client tracks keys. Check this before building a ChangedKey. */
   get isOn(): boolean {
     return this.#trackers.size > 0 || this.others?.isOn === true;
   }
@@ -76,7 +76,7 @@ export class KeyTracking {
     return this.#readers.size;
   }
 
-  /** Readers of all remembered keys together. */
+  /** The total number of (key, reader) pairs. */
   get itemCount(): number {
     return this.#readersCount;
   }
@@ -89,7 +89,7 @@ export class KeyTracking {
     return this.#keysMax;
   }
 
-  /** 0: no limit but that of memory. */
+  /** Sets the maximum number of tracked keys. With 0, only the memory limit applies. */
   set keysMax(count: number) {
     this.#keysMax = count;
     this.#makeRoom();
@@ -99,7 +99,7 @@ export class KeyTracking {
     return ++this.#lastId;
   }
 
-  /** Tracks what it reads or, if there are some, keys with these prefixes, beside earlier ones. */
+  /** Registers a tracker. Any `prefixes` are added to those that it already tracks. */
   add(tracker: KeyTracker, prefixes: readonly Key[]): void {
     this.#trackers.set(tracker.id, tracker);
     if (this.#trackers.size === 1) this.others?.toggled();
@@ -108,7 +108,7 @@ export class KeyTracking {
     }
   }
 
-  /** It hears nothing any more. What it has read is forgotten in time. */
+  /** Unregisters a tracker. The entries for its keys are cleaned up lazily. */
   remove(tracker: KeyTracker): void {
     if (!this.#trackers.delete(tracker.id)) return;
     for (const [prefix, trackers] of this.#prefixes) {
@@ -119,7 +119,7 @@ export class KeyTracking {
     this.others?.toggled();
   }
 
-  /** It has read keys: it hears when they change. */
+  /** Records that the tracker has read the keys, so that it is notified when they change. */
   remember({ id }: KeyTracker, namespaceId: number, keys: readonly Key[]): void {
     const namespace = keyU32(namespaceId);
     for (const key of keys) {
@@ -144,13 +144,13 @@ export class KeyTracking {
     return typeof readers === "object" ? readers.has(id) : readers === id;
   }
 
-  /** A key has changed, and readers see it. */
+  /** Notifies local and remote trackers of a change that has become visible to readers. */
   changed(change: ChangedKey): void {
     this.others?.changed(change);
     this.hear(change);
   }
 
-  /** The same for the trackers of this process alone. */
+  /** Notifies only this process's trackers of a change. */
   hear(change: ChangedKey): void {
     const { namespaceId, key, by } = change;
     this.#tell(joinKey(keyU32(namespaceId), key), by);
@@ -158,13 +158,13 @@ export class KeyTracking {
     if (this.#changes.push(change) === 1) void Promise.resolve().then(() => this.#tellTogether());
   }
 
-  /** Many keys have changed: all forget all. */
+  /** Makes every tracker flush its whole cache. */
   allChanged(): void {
     this.#clear();
     for (const tracker of this.#trackers.values()) tracker.forget(undefined);
   }
 
-  /** Tells the readers of a row's key, and forgets them. */
+  /** Sends an invalidation to a key's readers and stops tracking the key. */
   #tell(row: Key, by: object | undefined): void {
     const readers = this.#readers.get(row);
     if (readers === undefined) return;
@@ -187,7 +187,7 @@ export class KeyTracking {
     for (const [prefix, trackers] of this.#prefixes) {
       const about = changes.filter(({ key }) => key.startsWith(prefix));
       if (about.length === 0) continue;
-      // Most trackers hear the same, which is then encoded once.
+      // Most trackers get the same keys. Sharing the array lets it be encoded only once.
       const all = [...new Set(about.map(({ key }) => key))];
       for (const tracker of trackers) {
         const heard = about.filter((each) => {

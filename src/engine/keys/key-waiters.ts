@@ -1,10 +1,10 @@
 /**
- * Callers that wait for keys, for the blocking commands of all types.
+ * Queues the callers of blocking commands, such as BLPOP, for all key types.
  *
- * Every change of a collection writes its header row, and the shard shows all writes here, whoever
- * makes them. A written key is marked as ready. serve() then lets its waiters try again, in their
- * order of arrival, each in an operation of its own. It runs in a microtask; a caller that runs
- * several operations in a row calls it between them. Without waiters, writes pay nothing.
+ * Every change to a collection writes its header row, and the shard reports all writes here. A
+ * written key is marked as ready. serve() then lets its waiters retry in arrival order, each in its
+ * own operation. It runs in a microtask; a caller that runs several operations in a row calls it
+ * between them. When there are no waiters, writes have no overhead.
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -20,42 +20,49 @@ import { RowsLocked } from "../../shard/spread.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 
 export interface AwaitedKeys {
-  /** Called again when namespaces have changed. A throw ends the wait. */
+  /** Resolves the keyspace, again after each namespace change. If it throws, the wait fails. */
   readonly space: () => Keyspace;
   readonly keys: readonly Key[];
-  /** A key of another type counts as missing. */
+  /** The expected type. A key of another type counts as missing. */
   readonly type: KeyType;
-  /** May be infinite. */
+  /** How long to wait. Infinity waits forever. */
   readonly timeoutMs: number;
 }
 
 export interface WaitRequest<T> extends AwaitedKeys {
   /**
-   * Tries a key that was written, on the tip. A result or a throw ends the wait. If it returns
-   * undefined it must not have written the key, or it would be called forever.
+   * Retries the command on a written key, against the tip (the newest state). Returning a result or
+   * throwing ends the wait. If it returns undefined, it must not have written the key, or it would
+   * be called forever.
    */
   readonly attempt: (key: Key) => T | undefined;
-  /** What must end before an attempt, such as a pause. */
+  /** Returns a promise if attempts must be delayed, for example during a client pause. */
   readonly heldBy?: () => Promise<void> | undefined;
-  /** An attempt is also made when the key is missing. */
+  /** If true, an attempt is also made when the key has been deleted. */
   readonly noticesRemoval?: boolean;
-  /** When an attempt finds nothing, the other waiters of its group are skipped. */
+  /** If an attempt finds nothing, other waiters with the same group are skipped. */
   readonly group?: string;
 }
 
 export interface KeyWait<T> {
-  /** Undefined after the timeout or cancel(). The attempt may not be durable yet. */
+  /**
+   * The attempt's result, which may not be durable yet. It is undefined after a timeout or
+   * cancel().
+   */
   readonly result: Promise<T | undefined>;
-  /** No attempt is made from now on. */
+  /** Ends the wait without further attempts. */
   cancel(): void;
 }
 
 export interface WatchRequest extends AwaitedKeys, Pick<WaitRequest<unknown>, "noticesRemoval"> {
-  /** It may take something, so the waiters behind it wait for the end of each offer. */
+  /**
+   * True if the remote command may remove elements. Later waiters then wait for each offer to
+   * finish.
+   */
   readonly isWrite: boolean;
 }
 
-/** Tells another process that a key may be ready. Must not reject. */
+/** Notifies another process that a key may be ready. The promise must not reject. */
 type Offer = (key: Key) => Promise<unknown>;
 
 interface Waiter {
@@ -66,7 +73,7 @@ interface Waiter {
   space: Keyspace;
   queues: readonly Queue[];
   timer: Timer | undefined;
-  /** By a pause, an exclusive transaction or a lock. */
+  /** True while the waiter is blocked by a pause, an exclusive transaction or a lock. */
   isHeld: boolean;
 }
 
@@ -75,10 +82,13 @@ interface Queue {
   readonly row: Key;
   readonly waiters: Set<Waiter>;
   noticesRemoval: boolean;
-  /** The watchers that have had their turn since the key was written. */
+  /** The remote watchers that have been notified since the key was last written. */
   offered?: WeakSet<Waiter> | undefined;
   isOffering?: boolean;
-  /** It was written during an offer. The others have their turn before the first has another. */
+  /**
+   * True if the key was written during an offer. The current round finishes before a new one
+   * starts.
+   */
   isOutdated?: boolean;
 }
 
@@ -86,7 +96,7 @@ export class KeyWaiters {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #waiters = new Set<Waiter>();
-  /** By header row. */
+  /** The wait queues, keyed by header row. */
   readonly #queues = new Map<Key, Queue>();
   readonly #ready = new Set<Queue>();
   #namespacesChanged = false;
@@ -98,12 +108,16 @@ export class KeyWaiters {
     this.#clock = clock;
   }
 
-  /** Waits for the next writes. The caller has just tried the keys, on the tip. */
+  /**
+   * Waits for writes to the keys. The caller must have just tried them against the newest state.
+   */
   wait<T>(request: WaitRequest<T>): KeyWait<T> {
     return this.#add(request, undefined);
   }
 
-  /** Keeps a place among the waiters for another process, until cancel(). It takes nothing. */
+  /**
+   * Holds a queue position for a waiter in another process until cancel(). It removes no elements.
+   */
   watch(request: WatchRequest, offer: Offer): KeyWait<unknown> {
     return this.#add({ ...request, attempt: () => undefined }, { offer, isWrite: request.isWrite });
   }
@@ -126,7 +140,9 @@ export class KeyWaiters {
     return { result: result as Promise<T | undefined>, cancel };
   }
 
-  /** Serves the waiters of the keys that were written. Not inside an operation. */
+  /**
+   * Serves the waiters of the keys that were written. It must not be called inside an operation.
+   */
   serve(): void {
     if (!this.#isDue) return;
     if (this.#namespacesChanged) this.#followNamespaces();
@@ -215,7 +231,7 @@ export class KeyWaiters {
 
   #attempt(waiter: Waiter, queue: Queue): void {
     const { request } = waiter;
-    // It does not wait for room in the log: later commands would overtake it, and it adds little.
+    // Backpressure is ignored here: an attempt writes little, and later commands would overtake it.
     const held = request.heldBy?.() ?? this.#shard.turns.exclusive?.ended;
     if (held !== undefined) {
       waiter.isHeld = true;
@@ -241,7 +257,7 @@ export class KeyWaiters {
     locked.rerun(retry).catch((error: unknown) => this.#end(waiter).reject(error));
   }
 
-  /** It was skipped for all of its keys meanwhile. */
+  /** Unblocks a waiter and rechecks all its keys, whose writes it may have missed. */
   #release(waiter: Waiter): void {
     waiter.isHeld = false;
     for (const queue of waiter.queues) this.#mark(queue);

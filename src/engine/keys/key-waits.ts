@@ -19,7 +19,7 @@ export interface AwaitedKey {
   readonly namespace: string;
   readonly key: Key;
   readonly type: KeyType;
-  /** The operation that waits for this type. */
+  /** The name of the operation that waits for this key type, such as "list.wait". */
   readonly operation: string;
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
@@ -27,13 +27,13 @@ export interface AwaitedKey {
 
 export interface KeyWaits {
   readonly clock: Clock;
-  /** Resolves when the key exists, which may be the case already, and after the timeout. */
+  /** Resolves as soon as the key exists, or when the timeout expires. */
   readonly until: (awaited: AwaitedKey) => Promise<unknown>;
 }
 
 export interface WaitingTarget {
   readonly namespace: string;
-  /** Absent in a transaction. */
+  /** Provides blocking. It is absent inside a transaction, where calls return immediately. */
   readonly waits?: KeyWaits | undefined;
 }
 
@@ -46,7 +46,10 @@ const awaitedBy: Readonly<Record<string, Pick<AwaitedKey, "type" | "operation">>
   "sorted.wait": sorted,
 };
 
-/** If the operation with this name can wait, repeats `run` until it has a result. */
+/**
+ * Wraps a blocking operation so that `run` is retried until it has a result. Other operations are
+ * returned unchanged.
+ */
 export function withWaiting<Target extends WaitingTarget>(
   name: string,
   run: (target: Target, args: readonly unknown[]) => unknown,
@@ -74,7 +77,7 @@ export function withWaiting<Target extends WaitingTarget>(
   };
 }
 
-/** The end of a wait that the signal cancels. */
+/** Returns the wait's result, and cancels the wait if `signal` aborts. */
 export function endOf(wait: KeyWait<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
   const cancel = (): void => wait.cancel();
   signal?.addEventListener("abort", cancel, { once: true });

@@ -1,6 +1,6 @@
 /**
- * Redis keys for users of the library: one keyspace in each namespace,
- * the same that RESP clients see. Text that is given for bytes is UTF-8.
+ * The library's interface to Redis keys. Each namespace has one keyspace, which RESP clients share.
+ * Strings passed as bytes are encoded as UTF-8.
  */
 import type { ListScope, SetScope, SortedScope } from "./collections-api.ts";
 import type { Bytes, Promised, Value } from "./zmap-api.ts";
@@ -13,9 +13,9 @@ export interface KeySetOptions {
   readonly px?: number;
   /** Keeps the present expiry of the key; otherwise set() removes it. */
   readonly keepTtl?: boolean;
-  /** Only if the key does not exist. */
+  /** Sets the key only if it does not exist. */
   readonly nx?: boolean;
-  /** Only if the key exists. */
+  /** Sets the key only if it exists. */
   readonly xx?: boolean;
   /** Returns the previous value. Fails if the key does not hold a string. */
   readonly get?: boolean;
@@ -23,7 +23,7 @@ export interface KeySetOptions {
 
 /** The result of set(). */
 export interface KeySetResult {
-  /** False when `nx` or `xx` prevented it. */
+  /** False if `nx` or `xx` prevented the write. */
   readonly stored: boolean;
   /** The previous value, if `get` was set. */
   readonly old: Buffer | undefined;
@@ -40,7 +40,7 @@ export interface KeyScanOptions {
   /** A glob pattern, as in Redis: * ? [a-z] \x. */
   readonly match?: string;
   readonly type?: "string" | "hash" | "list" | "set" | "zset" | "stream";
-  /** Only keys after this one. */
+  /** Starts the scan after this key. */
   readonly after?: Bytes;
 }
 

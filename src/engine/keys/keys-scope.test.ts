@@ -50,7 +50,7 @@ test("db.keys counts, expires and deletes keys of any type", async () => {
   await db.close();
 });
 
-test("db.keys tells Redis' errors as INVALID_ARGUMENT with their word", async () => {
+test("db.keys reports Redis errors as INVALID_ARGUMENT with their error prefix", async () => {
   const db = await open(":memory:");
   await db.keys.hash.set("h", { a: "x" });
   await assert.rejects(db.keys.get("h"), (error) => {

@@ -41,26 +41,26 @@ import { change, inOurWords } from "./scope-errors.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
 import { copyOf, keyOf, storedBytes } from "./zmap-scope.ts";
 
-/** Keys that one step of a listing looks at. */
+/** The number of keys examined per page of a scan. */
 const PAGE_KEYS = 256;
 
-/** Binds the model's operations to a running operation and a namespace's keys. */
+/** Returns the key operations bound to a running transaction and a keyspace. */
 export function keysScope(tx: Transaction, keys: KeyContext): KeysScope {
   return new KeysInTransaction(tx, keys);
 }
 
-/** Part of a listing: the keys, and where to continue; undefined at the end. */
+/** One page of a scan. `next` is the position to continue from, or undefined at the end. */
 export interface ScanPage {
   readonly keys: readonly Buffer[];
   readonly next: Key | undefined;
 }
 
-/** Where in the rows a listing starts. */
+/** Returns the position at which a scan starts. */
 export function scanStart({ after }: KeyScanOptions): Key {
   return after === undefined ? "" : `${shortened(keyOf(after))}\0`;
 }
 
-/** The next part of a listing. */
+/** Reads the page of a scan that starts at `from`. */
 export function scanPage(
   view: ReadView,
   keys: KeyContext,
@@ -68,7 +68,7 @@ export function scanPage(
 ): ScanPage {
   const { type } = options;
   const match = options.match === undefined ? undefined : keyOf(options.match);
-  // Rows that come before what the pattern starts with need not be looked at.
+  // Skip the rows that sort before the pattern's literal prefix.
   const first = match === undefined ? "" : shortened(globPrefix(match)).slice(0, PREFIX_BYTES_MAX);
   const start = from > first ? from : first;
   const { keys: found, next } = listKeys(view, keys, { from: start, limit: PAGE_KEYS });
@@ -80,10 +80,12 @@ export function scanPage(
   return { keys: wanted.map(({ key }) => keyToBytes(key)), next: isBehind ? undefined : next };
 }
 
-/** Bytes of a key that stand in its row as they are, however long it is. */
+/**
+ * This many leading bytes of a key always appear verbatim in its row key, even if the key is long.
+ */
 const PREFIX_BYTES_MAX = 800;
 
-/** Methods that are shared: it is made for every operation on a key. */
+/** This is a class rather than closures because one instance is allocated per key operation. */
 class KeysInTransaction implements KeysScope {
   readonly #tx: Transaction;
   readonly #keys: KeyContext;
@@ -235,7 +237,7 @@ function setRules(options: KeySetOptions, now: number): SetOptions {
   };
 }
 
-/** The Unix time, ms, so long after now. */
+/** Converts a time to live into an absolute expiry in Unix ms. */
 function expiryAfter(
   name: string,
   value: number,

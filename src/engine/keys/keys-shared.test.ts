@@ -27,7 +27,7 @@ async function fixture() {
   return { shard, clock, pass, events, service, warnings };
 }
 
-test("KeysService: keys of every namespace expire, those from before the start too", async () => {
+test("KeysService: keys expire in every namespace, including keys from before a restart", async () => {
   const { shard, clock, pass, events, service, warnings } = await fixture();
   const keys = new SessionKeys(service, globalNamespace);
   keys.move({ id: 5, name: "a.b" }, clock.now());
@@ -60,7 +60,7 @@ test("SessionKeys: works in the namespace it was moved to", async () => {
   assert.equal(countKeys(shard.tip, keys.space), 0);
 });
 
-test("KeysShared: expired keys are removed only after a pause", async () => {
+test("KeysShared: expired keys are not removed during a client pause", async () => {
   const { shard, clock, pass, events, service } = await fixture();
   const keys = new SessionKeys(service, globalNamespace);
   keys.move(globalNamespace, clock.now());

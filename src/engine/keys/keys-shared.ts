@@ -1,6 +1,6 @@
 /**
- * What all sessions share for keys: keyspaces, cursors of listings, active expiry, and
- * notifications of changes.
+ * The key state that all sessions share: keyspaces, scan cursors, active expiry and change
+ * notifications.
  */
 import type { Key } from "../../base/key.ts";
 import { collectionIds } from "../../models/keys/collection-ids.ts";
@@ -16,7 +16,7 @@ import type { KeyspaceEventClass, KeyspaceEvents } from "./keyspace-events.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
-/** Keyspaces kept ready. */
+/** The maximum number of cached keyspaces. */
 const SPACES_MAX = 10_000;
 
 export interface KeysSharedOptions {
@@ -25,7 +25,7 @@ export interface KeysSharedOptions {
   readonly random: Random;
   readonly events: KeyspaceEvents;
   readonly warn: (message: string) => void;
-  /** See NamespacesService.current(). Default: none is ever moved. */
+  /** See NamespacesService.current(). The default assumes that namespaces never move. */
   readonly current?: (namespace: SessionNamespace) => SessionNamespace | undefined;
 }
 
@@ -40,7 +40,7 @@ export class KeysShared implements KeyWatcher {
   readonly waiters: KeyWaiters;
   readonly reads: KeyReads;
   readonly newId: () => Key;
-  /** With several shards: what the notifications of a key must wait for. */
+  /** With several shards, returns a promise if the key's notifications must be delayed. */
   heldUntil: ((namespaceId: number, key: Key) => Promise<unknown> | undefined) | undefined;
   readonly #events: KeyspaceEvents;
   readonly #runner: ExpiryRunner;
@@ -77,7 +77,7 @@ export class KeysShared implements KeyWatcher {
     return this.#runner.nextExpiry;
   }
 
-  /** The keyspace of a namespace. */
+  /** Returns the cached keyspace of a namespace. */
   spaceOf(namespace: SessionNamespace): Keyspace {
     const known = this.#spaces.get(namespace.id);
     if (known?.namespace === namespace) return known.space;
@@ -118,7 +118,7 @@ export class KeysShared implements KeyWatcher {
     this.waiters.close();
   }
 
-  /** Searching for a name reads the whole tree, so both outcomes are remembered. */
+  /** Finding a name by id scans the whole namespace tree, so both hits and misses are cached. */
   #namespaceOf(id: number, known: SessionNamespace | undefined): SessionNamespace | undefined {
     if (known === undefined && this.#nameless.has(id)) return undefined;
     const namespace = this.#current(known ?? { id, name: "" });

@@ -5,7 +5,7 @@ import { PubSub } from "./pubsub.ts";
 
 const global = { id: 0, name: "global" };
 
-test("KeyspaceEvents.notify() tells what is switched on, to both kinds of channels", () => {
+test("KeyspaceEvents.notify() publishes enabled classes to both kinds of channels", () => {
   const pubsub = new PubSub();
   const events = new KeyspaceEvents(pubsub);
   const heard: string[] = [];
@@ -45,13 +45,13 @@ for (const [given, shown, enabled] of settings) {
   });
 }
 
-test("KeyspaceEvents.setting refuses a class that there is not", () => {
+test("KeyspaceEvents.setting rejects an unknown class", () => {
   const events = new KeyspaceEvents(new PubSub());
   assert.throws(() => (events.setting = "KEq"), /Invalid event class character: q/);
   assert.equal(events.setting, "");
 });
 
-test("KeyspaceEvents.notify() says which key it is about, however the channel reads", () => {
+test("KeyspaceEvents.notify() attaches the key independently of the channel name", () => {
   const pubsub = new PubSub();
   const events = new KeyspaceEvents(pubsub);
   events.setting = "KEA";

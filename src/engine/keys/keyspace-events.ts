@@ -1,13 +1,13 @@
 /**
- * Keyspace notifications: changes of keys, published over pub/sub if enabled.
+ * Publishes keyspace notifications over pub/sub, if they are enabled.
  *
  *   __keyspace@<space>__:<key>    message: the event      with K
  *   __keyevent@<space>__:<event>  message: the key        with E
  *
- * <space> is 0 for the namespace "global", 1 to 15 for a numbered database, otherwise the name.
- * Subscribers get those of keys that they may read, whatever the channel looks like: a namespace
- * may be called "0", or have "__:" in its name. Which events are published is a setting with a
- * letter for each class; A stands for "g$lshzxetd".
+ * <space> is 0 for the namespace "global", 1 to 15 for a numbered database, and otherwise the name.
+ * Subscribers only get notifications for keys that they may read. That check does not parse the
+ * channel, because a namespace may be called "0" or contain "__:". The setting has one letter per
+ * enabled event class; A stands for "g$lshzxetd".
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -34,13 +34,13 @@ export const keyspaceEventClasses = {
 } as const;
 export type KeyspaceEventClass = keyof typeof keyspaceEventClasses;
 
-/** What A stands for: all classes but the last two. */
+/** The letters that "A" expands to: every class except "miss" and "new". */
 const allLetters = "g$lshzxetd";
 const settingLetters = "Ag$lshzxetdmnKE";
 
 export interface KeyspaceEvent {
   readonly class: KeyspaceEventClass;
-  /** As Redis names it: "set", "del", "expire", … */
+  /** The Redis name of the event, such as "set", "del" or "expire". */
   readonly event: string;
   readonly key: Key;
   readonly namespace: SessionNamespace;
@@ -48,27 +48,27 @@ export interface KeyspaceEvent {
 
 export class KeyspaceEvents {
   readonly #pubsub: PubSub;
-  /** Who caches keys. */
+  /** The state of client-side caching (CLIENT TRACKING). */
   readonly tracking = new KeyTracking();
   #setting = "";
   #letters = "";
-  /** Keys removed because they had expired, since the start or CONFIG RESETSTAT. */
+  /** The number of keys that have expired since startup or CONFIG RESETSTAT. */
   expiredKeys = 0;
-  /** Reads of keys in the same time. */
+  /** The key hits and misses since startup or CONFIG RESETSTAT. */
   readonly reads: KeyReads = { hits: 0, misses: 0 };
-  /** Of a server's clients: expired keys are not removed until it is over. */
+  /** The server's CLIENT PAUSE state. Expired keys are not removed during a pause. */
   pause: { readonly over: Promise<void> | undefined } | undefined;
 
   constructor(pubsub: PubSub) {
     this.#pubsub = pubsub;
   }
 
-  /** Somebody is told of changes. Check this before creating an event. */
+  /** True if notifications or tracking are active. Check this before building an event. */
   get enabled(): boolean {
     return this.#letters !== "" || this.tracking.isOn;
   }
 
-  /** Reads of keys that do not exist are published. */
+  /** True if reads of missing keys are published. */
   get tellsMisses(): boolean {
     return this.#letters.includes("m");
   }
@@ -109,7 +109,7 @@ export class KeyspaceEvents {
   }
 }
 
-/** In a fixed order, with A for the classes that it stands for. */
+/** Formats the setting in canonical order, abbreviating with "A" where possible. */
 function shownSetting(letters: ReadonlySet<string>): string {
   const all = [...allLetters].every((letter) => letters.has(letter));
   const shown = all ? "A" : [...allLetters].filter((letter) => letters.has(letter)).join("");

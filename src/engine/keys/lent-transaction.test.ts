@@ -4,7 +4,7 @@ import { bytes, hasCode, openTestShard, rowsOf } from "../../../test/support/tes
 import type { Transaction } from "../../shard/transaction.ts";
 import { LentTransaction } from "./lent-transaction.ts";
 
-test("LentTransaction does everything until its end, and nothing afterwards", async () => {
+test("LentTransaction forwards every call until end(), and none afterwards", async () => {
   const { shard } = await openTestShard();
   const hooks: string[] = [];
   const steps: readonly ((tx: Transaction) => unknown)[] = [

@@ -18,7 +18,7 @@ export class LentTransaction implements Transaction {
     this.now = lender.now;
   }
 
-  /** From now on everything throws CLOSED. */
+  /** Makes every later call throw CLOSED. */
   end(): void {
     this.#lender = undefined;
   }

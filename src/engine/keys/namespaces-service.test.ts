@@ -6,7 +6,7 @@ import { CronosError } from "../../base/errors.ts";
 import { NamespacesService } from "./namespaces-service.ts";
 import { eventsPrefix } from "../../models/events/topics/rows.ts";
 
-test("NamespacesService.find() forgets paths when they can have another meaning", async () => {
+test("NamespacesService.find() drops its cache when paths may have changed", async () => {
   const { shard } = await openTestShard();
   const namespaces = new NamespacesService(shard);
   await namespaces.api.create("a.b");
@@ -20,7 +20,7 @@ test("NamespacesService.find() forgets paths when they can have another meaning"
   await shard.close();
 });
 
-test("NamespacesService forgets what a lost record said", async () => {
+test("NamespacesService drops cached changes from a lost record", async () => {
   const parts = await openTestShard();
   const { shard, log } = parts;
   const namespaces = new NamespacesService(shard);
@@ -72,7 +72,7 @@ test("Session.namespace is not one whose creation was undone", async () => {
   await engine.close();
 });
 
-test("Session.namespace that is removed in atomically() is gone there, too", async () => {
+test("Session.namespace sees a removal made inside atomically()", async () => {
   const { engine } = await memoryEngine();
   const session = engine.openSession();
   session.writeApart((tx) => session.namespaces.create(tx, "a"));

@@ -1,8 +1,8 @@
 /**
- * Namespaces of an open database: looking them up, and what changes the tree of them.
+ * Looks up, creates, moves and removes the namespaces of an open database.
  *
- * Code that keeps the id of a namespace must compare `version` before using it: `version` changes
- * whenever a path may refer to another namespace than before.
+ * Code that caches a namespace id must check `version` before using it. `version` changes whenever
+ * a path may resolve to a different namespace than before.
  */
 import { keyU32, readKeyU32 } from "../../base/key.ts";
 import { countPrefix, countPrefixEnd, Keyspace } from "../../models/keys/rows.ts";
@@ -30,30 +30,30 @@ import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { NamespacesApi } from "./namespaces-api.ts";
 
-/** Namespaces that one step of a purge deletes: each has 16 databases to search for rows. */
+/** The number of namespaces deleted per purge step. Each has 16 numbered databases to clear. */
 const PURGE_STEP = 100;
-/** Paths whose namespace is remembered. */
+/** The maximum number of cached path lookups. */
 const KNOWN_MAX = 10_000;
 
 const models: readonly RangesOf[] = [keyRanges, (namespaceId) => [new ZSpace(namespaceId)]];
 
 export class NamespacesService {
-  /** For users of the library: each call is an operation of its own. */
+  /** The library's interface, in which each call is a separate transaction. */
   readonly api: NamespacesApi = this.apiFor(() => {});
   readonly #shard: Shard;
-  /** Namespaces of the tip, by path. */
+  /** Caches path lookups against the tip (the newest state). */
   readonly #known = new Map<string, SessionNamespace>();
-  /** Paths by id, once one was requested. */
+  /** Maps ids to paths. It is built on first use. */
   #paths: ReadonlyMap<number, string> | undefined;
-  /** Removes what is not ranges of rows alone. */
+  /** Removes the data of a purged namespace that plain range deletions do not cover. */
   readonly #onPurge: PurgeOptions["onPurge"];
   readonly #onMoved: () => void;
   #version = 1;
   #assumed: ReadonlyMap<number, string> | undefined;
-  /** The operation that runs now, if it has changed the tree. */
+  /** The running transaction, if it has changed the namespace tree. */
   #changing: Transaction | undefined;
 
-  /** `onMoved`: paths mean other keys now, or none. */
+  /** `onMoved` is called after a namespace has been moved or removed. */
   constructor(
     shard: Shard,
     onPurge: PurgeOptions["onPurge"] = () => {},
@@ -66,8 +66,8 @@ export class NamespacesService {
   }
 
   /**
-   * The same for a user with limited rights: `check` throws for what is not allowed, given the tree
-   * as it is when the operation runs.
+   * Like `api`, for a restricted user. `check` runs inside each transaction, so it sees the current
+   * tree, and throws if the operation is not allowed.
    */
   apiFor(check: (namesBelow: NamesBelow) => void): NamespacesApi {
     const checkIn = (tx: Transaction): void => check((path) => namespacesBelow(tx, path));
@@ -87,12 +87,14 @@ export class NamespacesService {
     };
   }
 
-  /** Another number whenever a path can have lost its meaning. */
+  /** A counter that increases whenever a path may resolve differently. */
   get version(): number {
     return this.#version;
   }
 
-  /** The namespace at a path. Throws NOT_FOUND and INVALID_ARGUMENT. */
+  /**
+   * Returns the namespace at a path. Throws NOT_FOUND, or INVALID_ARGUMENT for a malformed path.
+   */
   find(view: ReadView, path: string): SessionNamespace {
     if (path === globalNamespace.name) return globalNamespace;
     if (view !== this.#shard.tip) return { id: findNamespace(view, path), name: path };
@@ -104,12 +106,14 @@ export class NamespacesService {
     return found;
   }
 
-  /** The path of the namespace with this id; undefined if it was removed. */
+  /** Returns the path of the namespace with this id, or undefined if it was removed. */
   pathOf(id: number): string | undefined {
     return pathOfId(id, (base) => this.#pathOfBase(base));
   }
 
-  /** All live namespaces, then the numbered databases in which this shard has stored keys. */
+  /**
+   * Yields all live namespaces, then the numbered databases in which this shard has stored keys.
+   */
   *names(): Iterable<string> {
     const { tip } = this.#shard;
     yield* livePaths(tip);
@@ -133,13 +137,13 @@ export class NamespacesService {
     if (findNamespace(view, name) !== id) throw noSuchNamespace(name);
   }
 
-  /** The same namespace under the name that it has now; undefined: it was removed. */
+  /** Returns the namespace under its current name, or undefined if it was removed. */
   current(namespace: SessionNamespace): SessionNamespace | undefined {
     const { id } = namespace;
     try {
       if (this.find(this.#shard.tip, namespace.name).id === id) return namespace;
     } catch {
-      // It may be somewhere else.
+      // The namespace may have been moved, so look it up by id.
     }
     const name = this.pathOf(id);
     return name === undefined ? undefined : { id, name };
@@ -160,7 +164,7 @@ export class NamespacesService {
     this.#changes(tx);
   }
 
-  /** Deletes a removed namespace with all in and below it. Resolves when that is durable. */
+  /** Deletes a removed namespace with its data and descendants. Resolves when that is durable. */
   async purge(path: string, check: (tx: Transaction) => void = () => {}): Promise<void> {
     let isGone = false;
     while (!isGone) {
@@ -172,12 +176,12 @@ export class NamespacesService {
     }
   }
 
-  /** Whether the operation has another tree than the tip. */
+  /** Returns true if this transaction has uncommitted changes to the namespace tree. */
   isChangedIn(tx: ReadView): boolean {
     return this.#changing === tx;
   }
 
-  /** Runs work for which these ids have these paths already: see assumed-namespace.ts. */
+  /** Runs `work` as if these ids already had these paths. See assumed-namespace.ts. */
   assuming<T>(paths: ReadonlyMap<number, string>, work: () => T): T {
     if (paths.size === 0) return work();
     this.#assumed = paths;
@@ -190,18 +194,18 @@ export class NamespacesService {
     }
   }
 
-  /** What was derived from the tree is to be derived again. */
+  /** Invalidates everything that callers have derived from the namespace tree. */
   touch(): void {
     this.#version++;
   }
 
-  /** The rows are a copy, in which paths have lost their meaning. */
+  /** Drops all caches after replicated rows have moved or removed namespaces. */
   reload(): void {
     this.#changed();
     this.#onMoved();
   }
 
-  /** Now for the rest of the operation, and again when what it did is the tip. */
+  /** Invalidates the caches now, for the rest of the transaction, and again when it is applied. */
   #changes(tx: Transaction): void {
     this.#changed();
     tx.onApplied(() => this.#changed());
@@ -223,7 +227,9 @@ export class NamespacesService {
   }
 }
 
-/** Rows of expiry are left: they are removed when their time has come. */
+/**
+ * Returns the row ranges of a namespace's keys. Expiry rows are omitted; they are removed when due.
+ */
 function keyRanges(namespaceId: number): ReturnType<RangesOf> {
   const { ranges, countKey } = new Keyspace(namespaceId);
   return [...ranges, { start: countKey, end: `${countKey}\0` }];

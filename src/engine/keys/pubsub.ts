@@ -1,8 +1,8 @@
 /**
- * Publish and subscribe: messages go to the current subscribers. Nothing is stored.
+ * In-memory publish/subscribe. Messages go to the current subscribers and are not stored.
  *
- * Three kinds of subscription, each with names of its own: to a channel, to the channels that a
- * pattern matches, to a shard channel. Names are binary strings. A channel belongs to no namespace.
+ * There are three independent kinds of subscription: to a channel, to a channel pattern, and to a
+ * shard channel. Names are binary strings. Channels do not belong to a namespace.
  */
 import { globMatches } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
@@ -10,28 +10,32 @@ import { getOrCreate } from "../../base/maps.ts";
 
 export type SubscriptionKind = "channel" | "pattern" | "shard";
 
-/** A message to deliver. Subscribers that subscribed in the same way get the same object. */
+/** A message to deliver. All subscribers of one channel or pattern get the same object. */
 export interface PubSubMessage {
   readonly kind: SubscriptionKind;
-  /** Set for the kind "pattern". */
+  /** The pattern that matched, if `kind` is "pattern". */
   readonly pattern: string | undefined;
   readonly channel: string;
-  /** Valid for as long as it is kept. */
+  /** The message body. The buffer is not reused, so subscribers may keep it. */
   readonly payload: Uint8Array;
   /** The key of a keyspace notification: only users who may read it get the message. */
   readonly about?: ToldKey | undefined;
 }
 
-/** Binary, as rules are. */
+/**
+ * The key that a notification refers to. Both fields are binary strings, for matching ACL rules.
+ */
 export interface ToldKey {
   readonly key: Key;
-  /** Full name. */
+  /** The full name of the key's namespace. */
   readonly namespace: string;
 }
 
-/** A subscriber. Called while the message is published: must be quick and must not throw. */
+/**
+ * A subscriber. receive() runs synchronously during publish, so it must be fast and must not throw.
+ */
 export interface Subscriber {
-  /** It stands for one in the process of another shard. */
+  /** True if this is a proxy for a subscriber in another shard's process. */
   readonly isRemote?: boolean;
   receive(message: PubSubMessage): void;
 }
@@ -39,7 +43,7 @@ export interface Subscriber {
 type Subscribers = Map<string, Set<Subscriber>>;
 
 export class PubSub {
-  /** Told when a subscription of this process begins (1) or ends (-1). */
+  /** Called when a local subscription begins (1) or ends (-1). */
   onChange: ((kind: SubscriptionKind, name: string, change: 1 | -1) => void) | undefined;
   readonly #subscribers: Readonly<Record<SubscriptionKind, Subscribers>> = {
     channel: new Map(),
@@ -60,13 +64,14 @@ export class PubSub {
     if (subscriber.isRemote !== true) this.onChange?.(kind, name, -1);
   }
 
-  /** The subscribers of this process to this very name. */
+  /** Returns this process's subscribers to exactly this name. */
   own(kind: SubscriptionKind, name: string): Subscriber[] {
     return [...(this.#subscribers[kind].get(name) ?? [])].filter((each) => each.isRemote !== true);
   }
 
   /**
-   * Sends to the channel's subscribers, then to those of matching patterns; returns to how many.
+   * Sends a message to the channel's subscribers, then to matching patterns. Returns the receiver
+   * count.
    */
   publish(channel: string, payload: Uint8Array, about?: ToldKey): number {
     const { channel: channels, pattern: patterns } = this.#subscribers;
@@ -84,13 +89,13 @@ export class PubSub {
     return receivers;
   }
 
-  /** Sends to the subscribers of a shard channel; returns to how many. */
+  /** Sends a message to the subscribers of a shard channel. Returns the receiver count. */
   publishShard(channel: string, payload: Uint8Array): number {
     const subscribers = this.#subscribers.shard.get(channel);
     return send(subscribers, { kind: "shard", pattern: undefined, channel, payload });
   }
 
-  /** How many a message to the channel would reach now. */
+  /** Returns the number of subscribers that a message to the channel would reach. */
   listeners(kind: "channel" | "shard", channel: string): number {
     let count = this.subscriberCount(kind, channel);
     if (kind === "shard") return count;
@@ -100,18 +105,18 @@ export class PubSub {
     return count;
   }
 
-  /** Names with subscribers; those that match `pattern` if one is given. */
+  /** Returns the names that have subscribers, optionally filtered by `pattern`. */
   names(kind: SubscriptionKind, pattern?: string): string[] {
     const names = [...this.#subscribers[kind].keys()];
     return pattern === undefined ? names : names.filter((name) => globMatches(pattern, name));
   }
 
-  /** How many subscribed to this very name. */
+  /** Returns the number of subscribers to exactly this name. */
   subscriberCount(kind: SubscriptionKind, name: string): number {
     return this.#subscribers[kind].get(name)?.size ?? 0;
   }
 
-  /** How many different names of a kind have subscribers. */
+  /** Returns the number of distinct names of this kind that have subscribers. */
   nameCount(kind: SubscriptionKind): number {
     return this.#subscribers[kind].size;
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ScanCursors } from "./scan-cursors.ts";
 
-test("ScanCursors: a cursor is good any number of times, for its own listing only", () => {
+test("ScanCursors: a cursor is reusable, but only for its own scan", () => {
   const cursors = new ScanCursors(1000);
   const cursor = cursors.add("rows", "place");
   assert.equal(cursors.find(cursor, "rows"), "place");

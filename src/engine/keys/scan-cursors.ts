@@ -1,16 +1,16 @@
 /**
- * Cursors of SCAN and HSCAN: numbers that stand for places in the key order.
+ * Maps the numeric cursors of SCAN and HSCAN to positions in the key order.
  *
  * A cursor may be used any number of times, from any connection. Only the newest CURSORS_MAX are
- * known, and none from before a restart: the listing of an unknown cursor starts over. So a listing
- * that ends has shown every key that was there all the time, as Redis guarantees; some twice.
+ * kept, and none survive a restart. A scan with an unknown cursor starts over. So a completed scan
+ * returns every key that existed throughout, possibly twice, which is what Redis guarantees.
  */
 import type { Key } from "../../base/key.ts";
 
 const CURSORS_MAX = 16_384;
 
 interface Place {
-  /** What is listed: prefix of its rows. */
+  /** The row prefix of the keyspace or collection being scanned. */
   readonly of: Key;
   readonly from: Key;
 }
@@ -20,18 +20,18 @@ export class ScanCursors {
   #last: number;
   #step = 1;
 
-  /** `first` is larger than any cursor of an earlier run, such as Unix ms. */
+  /** `first` must exceed every cursor from before the restart; the current Unix ms will do. */
   constructor(first: number) {
     this.#last = first;
   }
 
-  /** Cursors are so far apart from now on, and have this remainder. */
+  /** Makes all future cursors equal to `remainder` modulo `step`. */
   numberFrom(remainder: number, step: number): void {
     this.#last = this.#last * step + remainder;
     this.#step = step;
   }
 
-  /** The cursor, never 0, for a listing of the rows `of` to continue from `from`. */
+  /** Returns a new nonzero cursor that continues the scan of prefix `of` at `from`. */
   add(of: Key, from: Key): number {
     this.#last += this.#step;
     this.#places.set(this.#last, { of, from });
@@ -44,7 +44,7 @@ export class ScanCursors {
     return this.#last;
   }
 
-  /** Where to continue; "" is the start. */
+  /** Returns the cursor's position, or "" (the start) if the cursor is unknown. */
   find(cursor: number, of: Key): Key {
     const place = this.#places.get(cursor);
     return place?.of === of ? place.from : "";

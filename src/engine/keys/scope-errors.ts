@@ -1,18 +1,21 @@
-/** How the library's operations on keys fail: atomically, with an error that names the key. */
+/** Makes the library's key operations fail atomically, with an error that names the key. */
 import { CronosError } from "../../base/errors.ts";
 import { KeyError, WrongTypeError } from "../../models/keys/key-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Bytes } from "./zmap-api.ts";
 
-/** Runs what writes: all of it or, if it throws, nothing, also if the caller continues. */
+/** Runs a write in a savepoint, so that a failure changes nothing even if the caller catches it. */
 export function change<T>(tx: Transaction, key: Bytes, operation: () => T): T {
   return inOurWords(key, () => tx.savepoint(operation));
 }
 
-/** Characters of a key in a message. */
+/** The maximum number of characters of a key in an error message. */
 const KEY_SHOWN_MAX = 100;
 
-/** Runs it; errors in Redis' words become ours, which name the key and keep the first word. */
+/**
+ * Runs the operation and converts Redis-style errors to a CronosError that names the key. The Redis
+ * error prefix is kept in `details.word`.
+ */
 export function inOurWords<T>(key: Bytes, operation: () => T): T {
   try {
     return operation();

@@ -8,7 +8,7 @@ import type { KeysShared } from "./keys-shared.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
 export class SessionKeys implements KeyContext {
-  /** What is shared with other sessions; it watches what happens. */
+  /** The state shared by all sessions, which is notified of key changes. */
   readonly watcher: KeysShared;
   #namespace: SessionNamespace;
   #space: Keyspace;
@@ -24,12 +24,12 @@ export class SessionKeys implements KeyContext {
     return this.#space;
   }
 
-  /** Wall clock, Unix ms. */
+  /** The wall-clock time of the current operation, in Unix ms. */
   get now(): number {
     return this.#now;
   }
 
-  /** The same moment in a numbered database of its namespace; itself for the selected one. */
+  /** Returns a context for another numbered database of the same namespace, with the same time. */
   inDatabase(database: number): KeyContext {
     const id = databaseId(this.#namespace.id, database);
     if (id === this.#namespace.id) return this;
@@ -37,7 +37,7 @@ export class SessionKeys implements KeyContext {
     return { space, now: this.#now, watcher: this.watcher };
   }
 
-  /** Works in that namespace from now on. */
+  /** Sets the namespace and the time for the next operation. */
   move(namespace: SessionNamespace, now: number): void {
     this.#now = now;
     if (namespace === this.#namespace) return;

@@ -1,6 +1,6 @@
 /**
- * Ordered maps for users of the library: bytes to bytes, ordered by the bytes of the keys, one map
- * in each namespace. Text that is given for bytes is UTF-8.
+ * The library's interface to ordered maps. Each namespace has one map from bytes to bytes, sorted
+ * by key. Strings passed as bytes are encoded as UTF-8.
  */
 import type { MutationKind } from "../../models/zmap/mutations.ts";
 import type { KeySelector } from "../../models/zmap/scan.ts";
@@ -68,7 +68,7 @@ export interface ZMapScope {
   readonly d128: ZMapNumbers<string, number | bigint>;
 }
 
-/** The same operations, each returning a promise. */
+/** The methods of `T`, each returning a promise. */
 export type Promised<T> = {
   readonly [Name in keyof T]: T[Name] extends (...args: infer Args) => infer Result
     ? (...args: Args) => Promise<Result>

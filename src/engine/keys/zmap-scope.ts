@@ -31,8 +31,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { Bytes, Value, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api.ts";
 
 /**
- * Binds the model's operations to a running operation and a namespace's rows. What writes one row
- * does so as its last step: only what writes several needs a savepoint.
+ * Returns the ordered-map operations bound to a running transaction and a namespace. Single-row
+ * operations write as their last step, so only multi-row operations need a savepoint.
  */
 export function zmapScope(tx: Transaction, space: ZSpace): ZMapScope {
   return {
@@ -60,7 +60,7 @@ export function zmapScope(tx: Transaction, space: ZSpace): ZMapScope {
   };
 }
 
-/** How a number type is stored; it takes some others, too. */
+/** The encoding of a numeric type `T`. `Taken` is the additional type accepted as input. */
 interface NumberFormat<T, Taken> {
   readonly decode: (value: Uint8Array) => T;
   readonly encode: (value: T | Taken) => Uint8Array;
@@ -100,7 +100,7 @@ function numbers<T, Taken>(
   };
 }
 
-/** Ends excluded where selectors would include them. */
+/** Converts a range for the model. The end selector is set so that `end` is exclusive. */
 function rangeOf({ begin, end, limit, reverse }: ZMapRange): Parameters<typeof zgetRange>[2] {
   if (limit !== undefined && !(Number.isSafeInteger(limit) && limit > 0)) {
     throw new CronosError("INVALID_ARGUMENT", `Limit must be an integer above 0: got ${limit}`);
@@ -114,7 +114,7 @@ function rangeOf({ begin, end, limit, reverse }: ZMapRange): Parameters<typeof z
   };
 }
 
-/** A key as the rows have it. */
+/** Converts a user-supplied key to the binary string used in row keys. */
 export function keyOf(bytes: Bytes): Key {
   return keyFromBytes(bytesOf(bytes));
 }
@@ -123,10 +123,10 @@ function optionalKey(bytes: Bytes | undefined): Key | undefined {
   return bytes === undefined ? undefined : keyOf(bytes);
 }
 
-/** Text as UTF-8. Throws INVALID_ARGUMENT for what is neither text nor bytes. */
+/** Encodes a string as UTF-8 and passes bytes through. Throws INVALID_ARGUMENT for other types. */
 export function bytesOf(bytes: Bytes): Uint8Array {
   if (typeof bytes === "string") return Buffer.from(bytes, "utf8");
-  // Not instanceof: bytes may come from another context, such as that of a test runner.
+  // instanceof would fail for arrays from another VM context, such as a test runner's.
   if (ArrayBuffer.isView(bytes) && bytes.BYTES_PER_ELEMENT === 1) return bytes;
   throw new CronosError(
     "INVALID_ARGUMENT",
@@ -134,7 +134,7 @@ export function bytesOf(bytes: Bytes): Uint8Array {
   );
 }
 
-/** What is stored for a value. */
+/** Converts a value to the bytes to store. A number becomes its decimal text. */
 export function storedBytes(value: Value): Uint8Array {
   return bytesOf(textOfNumber(value));
 }

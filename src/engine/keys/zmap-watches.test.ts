@@ -28,7 +28,7 @@ test("ZMapWatches end with the first change of the value, whoever makes it", asy
   assert.deepEqual(seen, ["a", "a", "b", "c closed"]);
 });
 
-test("ZMapWatches.watch() begins with what is durable then, after others ended", async () => {
+test("ZMapWatches.watch() starts from the current durable value after other watches ended", async () => {
   const { shard } = await openTestShard();
   const watches = new ZMapWatches(shard);
   for (let round = 0; round < 5; round++) {
@@ -50,7 +50,7 @@ test("ZMapWatches see ranges that are deleted", async () => {
   await shard.close();
 });
 
-test("ZMapWatch.cancel() forgets it, twice too; the shard's end ends the others", async () => {
+test("ZMapWatch.cancel() is idempotent, and closing the shard ends the other watches", async () => {
   const { shard } = await openTestShard();
   const watches = new ZMapWatches(shard);
   const one = watches.watch("a");

@@ -1,9 +1,9 @@
 /**
- * Waiting for the value of a key of an ordered map to change.
+ * Lets callers wait until the value of an ordered-map key changes.
  *
- * A watch remembers the durable value of its beginning. While there are watches, the records that
- * become durable are read; one that writes a watched row makes its value be compared again. A
- * change that is reverted before that may go unnoticed.
+ * A watch stores the durable value at the time it starts. While any watch exists, new durable
+ * records are scanned, and a record that writes a watched row triggers a comparison. A change that
+ * is reverted before the comparison may go unnoticed.
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
@@ -14,7 +14,7 @@ import { decodeMutations } from "../../log/mutation-codec.ts";
 import { sameBytes } from "../../shard/read-refresh.ts";
 import type { Shard } from "../../shard/shard.ts";
 
-/** Watches at a time. */
+/** The maximum number of concurrent watches. */
 const WATCHES_MAX = 100_000;
 
 interface Watch {
@@ -22,11 +22,11 @@ interface Watch {
   readonly end: (error: CronosError | undefined) => void;
 }
 
-/** A watch that has begun. */
+/** A handle to an active watch. */
 export interface ZMapWatch {
   /** Resolves when the value has changed; rejects when the database closes. */
   readonly changed: Promise<void>;
-  /** Forgets it: `changed` then never settles. Harmless after the end. */
+  /** Cancels the watch, so that `changed` never settles. It is a no-op once the watch has ended. */
   cancel(): void;
 }
 
@@ -40,12 +40,15 @@ export class ZMapWatches {
     this.#shard = shard;
   }
 
-  /** How many watches there are. */
+  /** The number of active watches. */
   get count(): number {
     return this.#count;
   }
 
-  /** Watches a row from its durable value on. Throws OVERLOADED when there are too many. */
+  /**
+   * Watches a row for changes to its durable value. Throws OVERLOADED if there are too many
+   * watches.
+   */
   watch(row: Key): ZMapWatch {
     if (this.#count >= WATCHES_MAX) {
       throw new CronosError("OVERLOADED", `Watches must be at most ${WATCHES_MAX}`, {
@@ -69,7 +72,7 @@ export class ZMapWatches {
     return { changed, cancel: () => this.#remove(row, watch) };
   }
 
-  /** Ends the watches of some rows as if these had changed. */
+  /** Fires the watches on the selected rows as if those rows had changed. */
   wake(isMeant: (row: Key) => boolean): void {
     for (const [row, watches] of this.#watches) {
       if (isMeant(row)) for (const watch of watches) watch.end(undefined);
@@ -91,7 +94,7 @@ export class ZMapWatches {
     if (this.#records === records) this.#records = undefined;
     if (this.#count === 0 || this.#records !== undefined) return;
     if (fellBehind) {
-      // What the log no longer has may have changed every row.
+      // The trimmed records could have changed any row, so compare them all.
       for (const row of this.#watches.keys()) this.#compare(row);
       if (this.#count > 0) void this.#follow();
       return;

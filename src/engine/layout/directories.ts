@@ -1,4 +1,7 @@
-/** Where the shards of a database are: the meta shard in its directory, the others below that. */
+/**
+ * Locates shards on disk. The meta shard is in the data directory itself, and the others are in
+ * shards/N.
+ */
 import { META, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Disk } from "../../ports/disk.ts";
 
@@ -6,10 +9,10 @@ export function shardDirectory(dataDir: string, shard: number): string {
   return shard === META ? dataDir : `${dataDir}/shards/${shard}`;
 }
 
-/** The numbers of those beside the meta shard, in order. */
+/** Returns the numbers of all shards except the meta shard, in ascending order. */
 export async function furtherShards(disk: Disk, dataDir: string): Promise<number[]> {
   const parent = `${dataDir}/shards`;
-  // What is wrong with the directory is told by who opens it.
+  // Errors are ignored here, because opening the directory reports them.
   if (!(await disk.exists(parent).catch(() => false))) return [];
   const names = (await disk.list(parent)).filter((name) => /^[1-9]\d?$/.test(name));
   return names
@@ -18,7 +21,10 @@ export async function furtherShards(disk: Disk, dataDir: string): Promise<number
     .sort((a, b) => a - b);
 }
 
-/** Those with a file `node`, the meta shard among them: they belong to a cluster, or just did. */
+/**
+ * Returns the shards, including the meta shard, whose `node` file shows that they are or were in a
+ * cluster.
+ */
 export async function shardsOfNode(disk: Disk, dataDir: string): Promise<number[]> {
   const found: number[] = [];
   for (const shard of [META, ...(await furtherShards(disk, dataDir))]) {
@@ -27,7 +33,7 @@ export async function shardsOfNode(disk: Disk, dataDir: string): Promise<number[
   return found;
 }
 
-/** Whether it is a node of a cluster with several shards, even if it stores only the meta shard. */
+/** Returns true for a node of a sharded cluster, even if it stores only the meta shard. */
 export async function isShardedNode(disk: Disk, dataDir: string): Promise<boolean> {
   if (!(await disk.exists(`${dataDir}/shards`).catch(() => false))) return false;
   return (await shardsOfNode(disk, dataDir)).length > 0;

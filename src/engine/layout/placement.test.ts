@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Placement } from "./placement.ts";
 
-test("Placement without owners of maps has them on the meta shard, and moves them alone", () => {
+test("Placement puts maps on the meta shard by default, and can move them separately", () => {
   const even = new Placement().evenlyOver([0, 1, 2, 3]);
   const old = new Placement(even.toJSON());
   const owners = (placement: Placement) => [0, 1, 2, 3].map((id) => placement.ownerOfMap(id));

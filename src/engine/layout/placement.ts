@@ -1,25 +1,28 @@
 /**
- * Where keys and ordered maps are. Both have slots and change with one version, but maps have
- * owners of their own: directories were written in which all of them are on the meta shard.
+ * Assigns keys and ordered maps to shards. Both use slots and share one version number. Maps have a
+ * separate slot table, because older data directories keep all maps on the meta shard.
  */
 import { crc16, SLOTS } from "../../base/crc16.ts";
 import { firstShards, SlotMap } from "../../cluster/slot-map.ts";
 import type { SlotRange, StoredMap } from "../../cluster/slot-map.ts";
 
 export interface StoredPlacement extends StoredMap {
-  /** Absent: the meta shard has all ordered maps. */
+  /** The slot table of ordered maps. If it is absent, the meta shard has all maps. */
   readonly maps?: readonly SlotRange[];
 }
 
 const idBytes = Buffer.alloc(4);
 
-/** That of the namespace "global" is 0, which the meta shard keeps when shards are added. */
+/**
+ * Returns the slot of a namespace's ordered map. "global" has slot 0, which stays on the meta
+ * shard.
+ */
 export function mapSlot(namespaceId: number): number {
   idBytes.writeUInt32BE(namespaceId);
   return crc16(idBytes) % SLOTS;
 }
 
-/** As a SlotMap it is about keys, but `shards` and `isMoving` include ordered maps. */
+/** The inherited SlotMap describes keys, but `shards` and `isMoving` also cover ordered maps. */
 export class Placement extends SlotMap {
   override readonly shards: readonly number[];
   readonly maps: SlotMap;
@@ -38,12 +41,14 @@ export class Placement extends SlotMap {
     return this.maps.ownerOf(mapSlot(namespaceId));
   }
 
-  /** Undefined: it does not move. */
+  /**
+   * Returns the shard that the namespace's map is moving from, or undefined if it is not moving.
+   */
   sourceOfMap(namespaceId: number): number | undefined {
     return this.maps.sourceOf(mapSlot(namespaceId));
   }
 
-  /** The shards from which an owner gets ordered maps. */
+  /** Returns the shards from which `owner` is receiving ordered maps. */
   mapSourcesOf(owner: number): number[] {
     const own = this.maps.ranges.filter((range) => range[2] === owner);
     return [...new Set(own.flatMap(([, , , source]) => source ?? []))];

@@ -1,6 +1,7 @@
 /**
- * Background work starts with the engine, a moment before the shard is linked to the others and
- * takes the locks of its prepared transactions. Until then, it must not change their documents.
+ * Blocks document writes until prepared transactions have been recovered. Background work starts
+ * with the engine, shortly before the shard links to the others and reacquires those transactions'
+ * locks.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";

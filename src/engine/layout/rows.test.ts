@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { hasReached, reachedKey } from "./rows.ts";
 
-test("all shards know the map that the data has reached, also in an older directory", async (t) => {
+test("all shards know the completed map version, also in an older directory", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const { version } = all.shards(0).routes.map;
   const reached = (of: number): boolean[] => {

@@ -1,23 +1,23 @@
 /**
- * The rows of a shard that is one of several. Every row key starts with "X" and the number of its
- * kind; docs/design/formats/shards.md is the long version.
+ * The bookkeeping rows of a shard in a sharded database. Every row key starts with "X" and the
+ * number of its kind. See docs/design/formats/shards.md for details.
  *
  *   kind         row key after "X" + kind   value
  *   0  identity  nothing                    JSON of Identity; not on the meta shard
  *   1  map       nothing                    JSON of StoredPlacement
  *   2  prepared  id of a transaction        u32 n, n bytes JSON of PreparedHead, mutations
- *   3  decision  id of a transaction        empty: it is committed
+ *   3  decision  id of a transaction        empty: the transaction is committed
  *   4  arriving  row key of a header        empty: the key has fields here, but no header yet
  *   5  plan      nothing                    JSON of StoredPlan (plan.ts)
- *   6  points    nothing                    JSON of StoredMap: where points are
- *   7  left      nothing                    JSON of StoredMap: its sources still have old points
+ *   6  points    nothing                    JSON of StoredMap: the placement of points
+ *   7  left      nothing                    JSON of StoredMap whose sources still have old points
  *   8  bypass    nothing                    JSON (series/standing/feed-bypass.ts)
- *   9  ahead     nothing                    JSON of StoredPlacement: maps are being copied for it
- *   10 arrived   number of a source, u8     JSON: the last version for which its maps have come
+ *   9  ahead     nothing                    JSON of StoredPlacement that maps are being copied for
+ *   10 arrived   number of a source, u8     JSON: last version for which its maps were received
  *   11 lead      nothing                    see shard/stamps.ts
- *   12 log end   number of a shard, u8      JSON of LogEnd (log-ends.ts): how far that one has got
+ *   12 log end   number of a shard, u8      JSON of LogEnd (log-ends.ts): that shard's log end
  *                nothing                    JSON of OwnLog
- *   13 reached   nothing                    JSON: the version of the map that all data has reached
+ *   13 reached   nothing                    JSON: the last map version whose moves are complete
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, keyU8 } from "../../base/key.ts";
@@ -46,7 +46,7 @@ export const reachedKey: Key = `X${keyU8(13)}`;
 export const noBytes = new Uint8Array(0);
 
 export interface Identity {
-  /** See database-id.ts. */
+  /** The id of the database; see database-id.ts. */
   readonly database: string;
   readonly shard: number;
 }
@@ -64,26 +64,28 @@ export function placementIn(row: Uint8Array | undefined): Placement {
   return new Placement(row && readJson<StoredPlacement>(row));
 }
 
-/** Whether keys, ordered maps and points were all in the places of this version of the map. */
+/** Returns true if all keys, ordered maps and points have finished moving to this map version. */
 export function hasReached(view: ReadView, version: number): boolean {
   const row = view.get(reachedKey);
   return (row === undefined ? 0 : readJson<number>(row)) === version;
 }
 
-/** The rows with a prefix, each with what follows it. */
+/** Returns the rows that have the prefix, with the prefix stripped from their keys. */
 export function rowsOf(view: ReadView, prefix: Key, limit = Infinity): Row[] {
   return Array.from(view.range(prefix, keyAfterPrefix(prefix), { limit }), ([key, value]): Row => {
     return [key.slice(prefix.length), value];
   });
 }
 
-/** On the meta shard: how many shards may have keys, ordered maps or points. */
+/**
+ * Returns the number of shards that may hold keys, maps or points. `view` must be the meta shard's.
+ */
 export function storedShards(view: ReadView): number {
   const keys = [mapKey, aheadKey, pointsMapKey, leftBehindKey];
   return Math.max(...keys.map((key) => placementIn(view.get(key)).shards.length));
 }
 
-/** Throws INVALID_ARGUMENT if these are not all rows of their database. */
+/** Throws INVALID_ARGUMENT if the view is only one shard of a sharded database. */
 export function checkWhole(view: ReadView, path: string): void {
   const identity = readIdentity(view);
   const count = storedShards(view);

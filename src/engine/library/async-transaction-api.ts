@@ -1,4 +1,4 @@
-/** The argument of an async transaction function, after open() and after connect(). */
+/** The type of `tx` in an async transaction function, for both open() and connect(). */
 import type { DeliveryRef } from "../events/events-scope-api.ts";
 import type {
   AnyEventInput,
@@ -77,7 +77,7 @@ export interface RemoteTransaction {
   series(database: string): RemoteTransactionSeries;
 }
 
-/** The members that jobs/ adds to what the engine and the client implement. */
+/** The members that jobs/ adds on top of the engine's and the client's implementations. */
 export type JobMembers = "jobs" | "workflows" | "jobsIn" | "workflowsIn";
 
 export type CoreTransaction = Omit<RemoteTransaction, JobMembers>;

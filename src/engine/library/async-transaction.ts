@@ -1,4 +1,4 @@
-/** transact() with an async function: what the embedded database and the remote client share. */
+/** The part of async transact() that the embedded database and the remote client share. */
 import { CronosError } from "../../base/errors.ts";
 import { checkShape, text } from "../common/shape.ts";
 import type { BucketApi } from "../documents/library/bucket-api.ts";
@@ -25,12 +25,12 @@ import {
 import { TransactionSlots } from "./transaction-slots.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";
 
-/** Concurrent transactions of one database object; further ones wait. */
+/** The maximum number of concurrent transactions per database object. Additional ones wait. */
 const TRANSACTIONS_MAX = 64;
 
 const checkedEventChanges = checkedBy<RemoteTransactionEvents>("tx.events", remoteEventScopeRows);
 
-/** The data that a transaction works on. Without a namespace, the default one is meant. */
+/** The unchecked operations of a transaction. An omitted namespace means the default namespace. */
 export interface TransactionData extends ItemLimit {
   readonly now: number;
   events(namespace?: string): RemoteTransactionEvents;
@@ -45,10 +45,13 @@ export type AsyncTransact = <T>(
   options?: TransactOptions,
 ) => Promise<T>;
 
-/** Observes a transaction from its call to its end. */
+/** Wraps a transaction, so that the caller can observe its start and end. */
 export type Track = <T>(transact: () => Promise<T>) => Promise<T>;
 
-/** `openLane` is called once for each transaction, and serves all of its attempts. */
+/**
+ * Builds an async transact(). `openLane` is called once per transaction and serves all its
+ * attempts.
+ */
 export function asyncTransact(
   openLane: () => Lane<CoreTransaction> & { close(): void },
   track: Track = (transact) => transact(),
@@ -67,7 +70,7 @@ export function asyncTransact(
   };
 }
 
-/** The argument of the function. It checks arguments, and registers every call in `calls`. */
+/** Builds the `tx` object, which validates arguments and registers every call in `calls`. */
 export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): CoreTransaction {
   const eventsIn = (namespace?: string): RemoteTransactionEvents => {
     return calls.watched(checkedEventChanges(data.events(namespace)), "events.");
@@ -98,7 +101,7 @@ export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): 
       const checked = checkedSeriesWrites({
         write: async (input, options) => {
           const request = requestOf(database, input, options);
-          // Copied, because the caller may reuse its buffer before the commit.
+          // The lines are copied because the caller may reuse its buffer before the commit.
           await data.writeSeries({ ...request, lines: Buffer.from(request.lines) });
         },
       });

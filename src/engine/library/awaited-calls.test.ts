@@ -7,7 +7,7 @@ const fails = async (): Promise<bigint> => {
   throw refusal;
 };
 
-test("AwaitedCalls.allDone() throws what failed while nobody waited for it", async () => {
+test("AwaitedCalls.allDone() throws the error of a call that was not awaited", async () => {
   const operations = new AwaitedCalls();
   const api = operations.watched({ hash: { increment: fails }, name: "x" }, "keys.");
   assert.equal(api.name, "x");
@@ -15,7 +15,7 @@ test("AwaitedCalls.allDone() throws what failed while nobody waited for it", asy
   await assert.rejects(operations.allDone(), refusal);
 });
 
-test("AwaitedCalls.allDone() waits for what is under way", async () => {
+test("AwaitedCalls.allDone() waits for pending calls", async () => {
   const operations = new AwaitedCalls();
   let answer = (_value: number): void => {};
   void operations.watch("get", new Promise<number>((resolve) => (answer = resolve)));
@@ -27,14 +27,14 @@ test("AwaitedCalls.allDone() waits for what is under way", async () => {
   await done;
 });
 
-test("AwaitedCalls.allDone() leaves alone what somebody has seen fail", async () => {
+test("AwaitedCalls.allDone() ignores failures that the caller has observed", async () => {
   const operations = new AwaitedCalls();
   const seen = operations.watched({ fails }).fails();
   await assert.rejects(async () => seen, refusal);
   await operations.allDone();
 });
 
-test("a result that nobody waited for cannot be compared or printed", () => {
+test("a result that was not awaited cannot be compared or printed", () => {
   const left = new AwaitedCalls().watch("keys.increment", Promise.resolve(5n));
   const wait = /keys\.increment\(\) was used before it was ready/;
   assert.throws(() => (left as unknown as bigint) < 0n, wait);

@@ -1,17 +1,17 @@
 /**
- * The operations that the function of a remote transaction has called. It must await each of them.
- * If one without `await` fails, the transaction must fail, too, instead of being applied in part.
+ * Tracks the calls made by an async transaction function, which must await each of them. If a call
+ * fails without being awaited, the transaction must fail too, rather than be applied in part.
  *
- * A missing `await` is detected by `then`: `await` calls it for promises of our own class, too.
+ * A missing `await` is detected by overriding `then`, which `await` calls on a Promise subclass.
  */
 import { CronosError } from "../../base/errors.ts";
 
-/** The outcome of one operation, and whether it is awaited. */
+/** The promise of one call, which records whether it has been awaited. */
 class Operation<T> extends Promise<T> {
   isAwaited = false;
   #name = "";
 
-  /** What then(), catch() and finally() make is a plain promise. */
+  /** Makes then(), catch() and finally() return plain promises. */
   static override get [Symbol.species](): PromiseConstructor {
     return Promise;
   }
@@ -39,7 +39,9 @@ class Operation<T> extends Promise<T> {
     );
   }
 
-  /** `left < 0` with a forgotten `await` would compare a promise, and be false. */
+  /**
+   * Throws on coercion. Otherwise `balance < 0` with a forgotten `await` would silently be false.
+   */
   [Symbol.toPrimitive](): never {
     throw new CronosError(
       "INVALID_ARGUMENT",
@@ -48,7 +50,7 @@ class Operation<T> extends Promise<T> {
   }
 }
 
-/** Those of its class, too. */
+/** Returns the object's enumerable property names, including inherited ones. */
 function namesOf(api: object): string[] {
   const names: string[] = [];
   for (const name in api) names.push(name);
@@ -60,7 +62,7 @@ export class AwaitedCalls {
   /** The error of the first operation that failed without being awaited. */
   #failure: { readonly reason: unknown } | undefined;
 
-  /** The same outcome; an unhandled rejection of it does not end the process. */
+  /** Tracks a call and returns an equivalent promise that never causes an unhandled rejection. */
   watch<T>(name: string, outcome: Promise<T>): Promise<T> {
     const operation = Operation.of(name, outcome);
     this.#open.add(operation);
@@ -77,7 +79,9 @@ export class AwaitedCalls {
     if (this.#failure !== undefined) throw this.#failure.reason;
   }
 
-  /** An interface whose functions are watched, those of its parts included. */
+  /**
+   * Returns a copy of `api` in which every function is tracked, including those of nested objects.
+   */
   watched<Api extends object>(api: Api, path = ""): Api {
     const entries = namesOf(api).map((name): [string, unknown] => {
       const value: unknown = Reflect.get(api, name);

@@ -1,4 +1,4 @@
-/** What the functions say about wrong arguments: test/contracts/arguments.test.ts. */
+/** The errors for invalid arguments are tested in test/contracts/arguments.test.ts. */
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 import { openLibrary } from "../../../test/support/library-database.ts";
@@ -58,7 +58,7 @@ test("numbers are stored as their text, and found by it", async (t) => {
   const rule = { topic: "t", name: "s", cron: "0 0 * * *" };
   const schedule = await db.events.schedule({ ...rule, payload: 1.5, meta: { customer: 7 } });
   assert.deepEqual([String(schedule.payload), schedule.meta], ["1.5", { customer: "7" }]);
-  // What it returns is accepted as an argument.
+  // A returned value is accepted as an argument.
   assert.equal((await db.events.schedule({ ...schedule, cron: "0 1 * * *" })).cron, "0 1 * * *");
 });
 
@@ -79,7 +79,7 @@ test("pauseTopic() and pauseGroup() refuse a name that is mistyped", async (t) =
   assert.equal((await events.pauseTopic("oders", true)).paused, true);
 });
 
-test("what open() gave in earlier versions is still there, and not listed", async (t) => {
+test("members that open() exposed in earlier versions remain, but are not enumerable", async (t) => {
   const db = await openLibrary(t);
   const stats: unknown = Reflect.get(db, "stats");
   assert.ok(typeof stats === "function");

@@ -1,8 +1,8 @@
 /**
- * The database as open() and connect() return it. Its functions check their arguments before they
- * do anything, and errors name what is wrong. The tables of allowed arguments are in arguments/.
+ * Wraps the database that open() and connect() return, so that every function validates its
+ * arguments first. The argument shapes are in operations/.
  *
- * Protocols do not use this: they check types when they decode a request.
+ * Protocols do not use this wrapper, because they check types when they decode a request.
  */
 import { bucketName, checkedBucket } from "../operations/document-operations.ts";
 import { checkedBy, gives, takes } from "../operations/check-calls.ts";
@@ -34,7 +34,7 @@ const checkedNamespace = checkedBy<CoreNamespace>("namespace()", {
   bucket,
 });
 
-/** All but transactions, which are others over the network. */
+/** All members except transact(), which is implemented differently over the network. */
 export type Members = Omit<CoreDatabase, "transact">;
 
 type Functions = Pick<Members, "namespace" | "bucket" | "zmap" | "series">;
@@ -67,7 +67,7 @@ export function checkedMembers(db: Members & ItemLimit): Members {
   };
   return {
     clock: db.clock,
-    // They are requested each time: the database says when they may not be used.
+    // These are getters because the underlying ones throw when used inside a transaction function.
     get events() {
       return eventsOf(db.events);
     },
@@ -87,8 +87,8 @@ export function checkedMembers(db: Members & ItemLimit): Members {
 }
 
 /**
- * Makes the same of the same. It has its functions as fields, which is where test doubles are put
- * in their place.
+ * Memoizes `check` for its latest argument. The result has its functions as own properties, so that
+ * test doubles can replace them.
  */
 function remembered<Api extends object>(check: (api: Api) => Api): (api: Api) => Api {
   let last: { readonly api: Api; readonly checked: Api } | undefined;

@@ -1,4 +1,4 @@
-/** The arguments of the functions inside a transaction, here and over the network. */
+/** Validates the arguments of the operations on a synchronous transaction's `tx` object. */
 import type { CoreScope } from "./database-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import type { KeysScope } from "../keys/keys-api.ts";

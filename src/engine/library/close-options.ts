@@ -9,8 +9,9 @@ const CLOSE_MS_DEFAULT = 30_000;
 const closeOptions = fields<CloseOptions>({ timeoutMs: optional(number) });
 
 /**
- * Throws INVALID_ARGUMENT. What is no plain object is ignored: programs pass `db.close` itself as a
- * listener, which is then called with the name of a signal, or with an event.
+ * Returns the timeout from close()'s options, or throws INVALID_ARGUMENT. An argument that is not a
+ * plain object is ignored, because programs register `db.close` as a listener, which then receives
+ * a signal name or an event.
  */
 export function closeTimeoutMs(given: unknown): number {
   const isObject = typeof given === "object" && given !== null;

@@ -31,7 +31,7 @@ test("Conversation names a key that others have changed, and its namespace", asy
   await engine.close();
 });
 
-test("Conversation forgets everything at rollback(), begin() and close()", async () => {
+test("Conversation discards its writes on rollback(), begin() and close()", async () => {
   const { engine } = await memoryEngine();
   const conversation = engine.converse();
   for (const forget of ["rollback", "begin", "close"] as const) {

@@ -1,10 +1,11 @@
 /**
- * An interactive transaction with the operations of the library, for async functions. Every
- * operation has run when its call returns; the promise only carries the result.
+ * Exposes a session's interactive transaction through the library's operations, for async
+ * transaction functions. Each operation has run by the time its call returns; the promise only
+ * carries the result.
  *
  *   idle ── begin ──> open ── commit or rollback ──> idle
  *
- * Changes of events take effect at commit: before that their results are not known.
+ * Event operations are applied at commit, so their results are not known before then.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -37,9 +38,9 @@ export interface SpreadSession {
   readonly transactions: Transactions;
   keysOf(namespace: string): KeysApi;
   zmapOf(namespace: string): ZMapApi;
-  /** To be called before the transaction uses other data. */
+  /** Must be called before the transaction uses local data other than keys and ordered maps. */
   useOwn(): void;
-  /** The change is made at commit, on the shard of its topic. Absent on a follower. */
+  /** Queues a change to be applied at commit on the topic's shard. It is absent on a follower. */
   readonly changeEvents?: (namespaceId: number, change: EventChange) => void;
   close(): void;
 }
@@ -51,7 +52,7 @@ export interface ConversationParts {
   readonly zmap: NamespaceZMapOptions;
   readonly documents: Documents;
   readonly series: SeriesWriteService;
-  /** The operations on events in a running operation. */
+  /** Returns the event operations bound to a running transaction. */
   readonly eventsIn: (tx: Transaction, namespaceId: number) => EventsScope;
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   readonly checkEvent: (event: AnyEventInput) => void;
@@ -66,17 +67,19 @@ export class Conversation {
     this.#transactions = parts.spread?.transactions ?? parts.session;
   }
 
-  /** The transaction that the caller began and did not end, also if it has ended automatically. */
+  /** The transaction that the caller has begun and not ended, even if it has been aborted since. */
   get transaction(): InteractiveTransaction | undefined {
     return this.#parts.session.transaction;
   }
 
-  /** Whose it is, for the log. */
+  /** Sets the owner's name for log messages. */
   belongsTo(owner: string): void {
     this.#parts.session.owner = owner;
   }
 
-  /** While it is exclusive, all other writes wait: see Session.begin(). */
+  /**
+   * Begins a transaction. An exclusive transaction blocks all other writes; see Session.begin().
+   */
   async begin(isExclusive = false): Promise<void> {
     const { session } = this.#parts;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
@@ -84,8 +87,8 @@ export class Conversation {
   }
 
   /**
-   * Ends the transaction; without one returns the outcome of the one with this token. Throws
-   * CONFLICT if it was not done and never will be.
+   * Commits the open transaction. If none is open, looks up the outcome for `token` instead. Throws
+   * CONFLICT if the transaction was not applied and never will be.
    */
   async commit(token?: Key): Promise<void> {
     const { transaction } = this;
@@ -105,7 +108,7 @@ export class Conversation {
     await session.settled();
   }
 
-  /** Rolls back what is open. */
+  /** Closes the session and rolls back any open transaction. */
   close(): void {
     this.#parts.spread?.close();
     this.#parts.session.close();
@@ -131,7 +134,7 @@ export class Conversation {
     };
   }
 
-  /** The documents of a namespace, bound to the transaction that is open now. */
+  /** Returns a namespace's documents, bound to the currently open transaction. */
   documentsIn(name: string): DocumentSource {
     const { context } = this.#sessionIn(name);
     const { documents } = this.#parts;
@@ -139,7 +142,7 @@ export class Conversation {
     return new LocalDocuments({ documents, context, use, writes: callWrites });
   }
 
-  /** The events of a namespace. Each call must have resolved before the commit. */
+  /** Returns a namespace's event operations. Each call must resolve before the commit. */
   eventsIn(name: string): RemoteTransactionEvents {
     const { checkEvent, eventsIn, spread } = this.#parts;
     return deferredEvents({
@@ -172,7 +175,7 @@ export class Conversation {
     const { session, spread } = this.#parts;
     this.#checkBegun();
     spread?.useOwn();
-    // The session checks that it is still there at commit, and names it in conflicts.
+    // Selecting the namespace makes the session recheck it at commit and name it in conflicts.
     if (session.namespaceName !== namespace) session.useNamespace(namespace);
     void session.namespace;
     return session;

@@ -106,7 +106,10 @@ export interface Database {
 export type CoreScope = Omit<TransactionScope, JobMembers>;
 export type CoreNamespace = Omit<Namespace, JobMembers>;
 
-/** What the engine implements of Database: no jobs, and synchronous transaction functions. */
+/**
+ * The part of Database that the engine implements. It has no jobs and only synchronous
+ * transactions.
+ */
 export interface CoreDatabase extends Omit<Database, JobMembers | "namespace" | "transact"> {
   namespace(name: string): CoreNamespace;
   transact<T>(operation: (tx: CoreScope) => T): Promise<T>;

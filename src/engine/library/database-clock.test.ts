@@ -4,7 +4,7 @@ import { hasCode } from "../../../test/support/test-shard.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { MachineClock } from "./database-clock.ts";
 
-test("MachineClock.after() refuses what is no time or no function, and can be cancelled", () => {
+test("MachineClock.after() validates its arguments and can be cancelled", () => {
   const clock = new MachineClock(new RealClock());
   const after = (...args: unknown[]): unknown => Reflect.apply(clock.after, clock, args);
   assert.throws(() => after("5", () => {}), hasCode("INVALID_ARGUMENT"));

@@ -1,4 +1,4 @@
-/** `db.clock`: the time that the database uses, for its users. */
+/** Implements `db.clock`, which exposes the database's clock to applications. */
 import { CronosError } from "../../base/errors.ts";
 import { invalidArgument } from "../../base/invalid-argument.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -7,10 +7,10 @@ import { checkDelay } from "../events/check-delay.ts";
 import { showOthers } from "../common/show-others.ts";
 import type { AdvanceOptions, Database, DatabaseClock, MovableClock } from "./database-api.ts";
 
-/** How long a handler is waited for that does not end, in real time. */
+/** How long advance() waits by default for a running handler, in real time. */
 const patienceMsDefault = 1000;
 
-/** The machine's time. */
+/** The `db.clock` of a database that uses the system clock. */
 export class MachineClock implements DatabaseClock {
   readonly #clock: Clock;
 
@@ -38,7 +38,7 @@ export class MachineClock implements DatabaseClock {
     };
   }
 
-  /** For programs without types, which may have been written for a database in memory. */
+  /** Gives a clear error to untyped programs that were written for a simulated clock. */
   async advance(): Promise<void> {
     throw new CronosError(
       "INVALID_ARGUMENT",
@@ -52,14 +52,14 @@ function checkAfter(ms: number, fire: () => void): void {
   if (typeof fire !== "function") throw invalidArgument("clock.after() fire", fire, "a function");
 }
 
-/** The database as its users get it. */
+/** Replaces a simulated `database.clock` with its public wrapper, which validates arguments. */
 export function withUsersClock<Db extends Pick<Database, "clock">>(database: Db): Db {
   const { clock } = database;
   if (!(clock instanceof SimulatedClock)) return database;
   return Object.assign(database, { clock: showOthers(clock, new AdvancedClock(clock)) });
 }
 
-/** Time that stands still until it is moved. */
+/** The public wrapper of a simulated clock, which moves only on request. */
 class AdvancedClock implements MovableClock {
   readonly #clock: SimulatedClock;
 

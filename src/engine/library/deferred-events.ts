@@ -12,13 +12,13 @@ import { ackOutcome, nackOutcome } from "../events/nack-options.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 import type { EventChange } from "./event-change.ts";
 
-/** About what is written for an event beside its own bytes. */
+/** The approximate storage overhead of an event, excluding its payload. */
 const EVENT_ROWS_BYTES = 512;
 
 export interface DeferredParts {
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void;
-  /** `heldBytes` is about what it will write. */
+  /** Queues a change for commit. `heldBytes` estimates how much it will write. */
   atCommit(change: EventChange, heldBytes: number): void;
 }
 

@@ -1,9 +1,9 @@
-/** Points in an interactive transaction. Their lines are parsed and stored at commit. */
+/** Writes points in an interactive transaction. Their lines are parsed and stored at commit. */
 import type { Session } from "../sessions/session.ts";
 import type { SeriesWriteService, WriteLines } from "../series/results/write-service.ts";
 import { refuseDropped } from "../series/statements/series-api.ts";
 
-/** About what is kept for a write beside its lines. */
+/** The approximate memory overhead of a queued write, excluding its lines. */
 const WRITE_BYTES = 256;
 
 export function writeAtCommit(

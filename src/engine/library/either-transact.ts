@@ -1,4 +1,4 @@
-/** db.transact(): decides whether a function runs as one operation or interactively. */
+/** Implements db.transact(), which dispatches to a synchronous or an interactive transaction. */
 import { CronosError } from "../../base/errors.ts";
 import type { RemoteTransaction } from "./async-transaction-api.ts";
 import type { Database, TransactionScope } from "./database-api.ts";
@@ -7,7 +7,7 @@ import { checkTransact } from "./transact-arguments.ts";
 import { isThenable } from "./transact.ts";
 
 export interface TransactForms<Scope = TransactionScope, Tx = RemoteTransaction> {
-  /** Absent over the network. */
+  /** Runs a synchronous transaction. A remote database does not provide it. */
   readonly sync?: (<T>(operation: (tx: Scope) => T) => Promise<T>) | undefined;
   readonly async: <T>(operation: (tx: Tx) => Promise<T>, options?: TransactOptions) => Promise<T>;
 }
@@ -15,7 +15,8 @@ export interface TransactForms<Scope = TransactionScope, Tx = RemoteTransaction>
 type AnyOperation = (tx: TransactionScope | RemoteTransaction) => unknown;
 
 export function eitherTransact(forms: TransactForms): Database["transact"] {
-  // Not async: inside another transaction it throws, and leaves no promise that nobody awaits.
+  // This is deliberately not async: a nested call must throw rather than return an unawaited
+  // promise.
   const transact = (operation: AnyOperation, options?: TransactOptions): Promise<unknown> => {
     try {
       checkTransact(operation, options);
@@ -25,7 +26,7 @@ export function eitherTransact(forms: TransactForms): Database["transact"] {
     const interactively = () => forms.async((tx) => promiseOf(operation(tx)), options);
     const isAsync = Reflect.get(operation, Symbol.toStringTag) === "AsyncFunction";
     if (isAsync || forms.sync === undefined) return interactively();
-    // That a function such as `(tx) => pay(tx)` is asynchronous shows only when it has run.
+    // A function such as `(tx) => pay(tx)` is only known to be asynchronous after it has run.
     let hasReturnedPromise = false;
     const done = forms.sync((tx) => {
       const result = operation(tx);
@@ -37,7 +38,7 @@ export function eitherTransact(forms: TransactForms): Database["transact"] {
       return interactively();
     });
   };
-  // The function gets the one of the two interfaces that suits it.
+  // The cast is safe because the function receives whichever of the two `tx` types matches it.
   return transact as Database["transact"];
 }
 

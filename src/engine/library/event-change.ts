@@ -1,4 +1,4 @@
-/** A change of events in an interactive transaction, as plain data until its commit. */
+/** Represents an event operation of an interactive transaction as plain data until the commit. */
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { AnyEventInput, EventSelector, PublishOptions } from "../events/events-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";

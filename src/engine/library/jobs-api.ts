@@ -48,13 +48,13 @@ export interface Job<In, Out = void> extends JobOptions<In> {
 
 /** Options of one job. */
 export interface CallOptions {
-  /** An id that is already known adds nothing. Default: a random one. */
+  /** The job's id. Adding a job with a known id does nothing. Default: a random id. */
   readonly id?: string;
   /** The due time. Default: now. */
   readonly at?: Date | number;
   /** A delay in ms, instead of `at`. */
   readonly in?: number;
-  /** -9 to 9, default 0: among due jobs, higher priorities run first. */
+  /** Among due jobs, higher priorities run first. From -9 to 9, default 0. */
   readonly priority?: number;
   /** Tags, for group limits and for cancelling by tag. */
   readonly meta?: Readonly<Record<string, string | number | bigint>>;
@@ -74,7 +74,10 @@ export interface JobCall<Out = unknown> {
 
 /** Options of batch(). */
 export interface BatchOptions<Out> extends Pick<BatchInput, "onFailure"> {
-  /** Runs once, when every child is done, dead or cancelled. Its default id is the batch's. */
+  /**
+   * The join job, which runs once every child is done, dead or cancelled. Its default id is the
+   * batch's.
+   */
   readonly then: JobCall<Out>;
 }
 
@@ -85,11 +88,11 @@ export interface Handle<Out> {
   result(options?: { readonly signal?: AbortSignal | undefined }): Promise<Out>;
   /** Yields the latest progress report whenever there is a new one, until the job ends. */
   progress(options?: { readonly signal?: AbortSignal | undefined }): AsyncIterable<Json>;
-  /** Returns false if the job has already ended. */
+  /** Cancels the job. Returns false if it has already ended. */
   cancel(): Promise<boolean>;
 }
 
-/** A child of a batch, as its join sees it. */
+/** A child of a batch, as seen by the batch's join job. */
 export interface ChildResult extends Omit<BatchChild, "result"> {
   readonly result?: Json;
 }
@@ -97,16 +100,18 @@ export interface ChildResult extends Omit<BatchChild, "result"> {
 /** One attempt of a job. */
 export interface Run {
   readonly id: string;
-  /** Starts at 1. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
   readonly isLastAttempt: boolean;
   /** Aborted when the job is cancelled or times out. */
   readonly signal: AbortSignal;
   /** The underlying event, for postpone() or an acknowledgement in a transaction. */
   readonly event: EventDelivery;
-  /** Stores up to 16 KiB. A report that cannot reach the database is dropped. */
+  /** Stores a progress report of up to 16 KiB. It is dropped if the database is unreachable. */
   progress(value: Json): Promise<void>;
-  /** In the join of a batch: its children, in their original order. Otherwise empty. */
+  /**
+   * Yields the batch's children in their original order if this is a join job, otherwise nothing.
+   */
   children(): AsyncIterable<ChildResult>;
 }
 
@@ -115,13 +120,15 @@ export type JobWorkOptions = Omit<WorkOptions, "topic" | "storeResults">;
 
 /** Options of workMany(). `concurrency` counts calls of the handler. */
 export interface WorkManyOptions extends JobWorkOptions {
-  /** The most jobs in one call. */
+  /** The maximum number of jobs per handler call. */
   readonly size: number;
   /** How long a job may wait for others to fill its call. Default 0. */
   readonly waitMs?: number;
 }
 
-/** For each job its result, or an Error that fails only this job. Nothing: all jobs are done. */
+/**
+ * One result per job, or an Error that fails only that job. Returning nothing completes all jobs.
+ */
 export type ManyResults<Out> = readonly (Out | Error)[] | void;
 
 /** Jobs in a synchronous transaction. Use their handles after the commit. */
@@ -147,9 +154,9 @@ export interface TransactionJobs {
   ): Promise<Handle<Out>>;
 }
 
-/** Typed jobs. */
+/** Adds typed jobs and runs their workers. */
 export interface JobsApi extends TransactionJobs {
-  /** Runs the handler for each due job. What it returns is stored with the acknowledgement. */
+  /** Runs the handler for each due job. Its return value is stored with the acknowledgement. */
   work<In, Out>(
     job: Job<In, Out>,
     options: JobWorkOptions,

@@ -11,7 +11,7 @@ async function addOne(tx: RemoteTransaction): Promise<number> {
   return count;
 }
 
-test("async transactions are retried after conflicts while simulated time stands", async (t) => {
+test("async transactions are retried after conflicts without advancing simulated time", async (t) => {
   const db = await openLibrary(t);
   const counts = await Promise.all(Array.from({ length: 100 }, () => db.transact(addOne)));
   assert.equal(new Set(counts).size, 100);

@@ -1,7 +1,7 @@
 /**
- * Async transactions in the database's process. Calls run one after the other, as they do on the
- * stream of a remote transaction: a session is in one namespace at a time, and a call on documents
- * may take several turns of the event loop.
+ * Implements async transactions for an embedded database. Calls run one at a time, as they do on a
+ * remote transaction's stream, because a session has one current namespace and a document call may
+ * take several ticks of the event loop.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";

@@ -26,7 +26,7 @@ test("KeysApi.scan lists keys in order, by pattern, type and start", async () =>
   await db.close();
 });
 
-test("db.namespace(name).keys are apart, and join transactions", async () => {
+test("db.namespace(name).keys are isolated and take part in transactions", async () => {
   const db = await open(":memory:");
   const shop = db.namespace("shop").keys;
   await assert.rejects(shop.get("k"), { code: "NOT_FOUND" });

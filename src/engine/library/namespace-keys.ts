@@ -1,6 +1,6 @@
 /**
- * The keys of one namespace, for users of the library: every call is an operation of its own, which
- * finds the namespace by its name.
+ * Implements KeysApi for one namespace. Every call is a separate transaction that looks up the
+ * namespace by name.
  */
 import type { Key } from "../../base/key.ts";
 import { findHeader } from "../../models/keys/keys.ts";
@@ -37,7 +37,7 @@ export const namespaceKeys = implement<KeysApi, Target>(keyOperations, (name) =>
   });
 });
 
-/** Waits for keys of a database with one shard. */
+/** Implements blocking on keys for a database with a single shard. */
 export function localWaits(shard: Shard, parts: Omit<NamespaceKeysOptions, "shard">): KeyWaits {
   const until: KeyWaits["until"] = async ({ namespace, key, type, timeoutMs, signal }) => {
     const context = (): KeyContext => keyContext(shard.tip, parts, namespace);
@@ -57,7 +57,7 @@ async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Bu
     });
     yield* page.keys;
     from = page.next;
-    // Rows in memory are read without waiting, so other clients get a turn after each page.
+    // Reading rows from memory never waits, so yield to the event loop after each page.
     if (from !== undefined) await new Promise<void>((resolve) => nextTurn(resolve));
   }
 }
@@ -66,7 +66,7 @@ function execute<T>(target: Target, run: (tx: Transaction, keys: KeyContext) => 
   return target.shard.execute((tx) => run(tx, keyContext(tx, target, target.namespace)));
 }
 
-/** The KeyContext of a namespace. Throws NOT_FOUND. */
+/** Returns the KeyContext of a namespace. Throws NOT_FOUND if the namespace does not exist. */
 export function keyContext(
   view: ReadView,
   { clock, keys, namespaces }: Omit<NamespaceKeysOptions, "shard">,

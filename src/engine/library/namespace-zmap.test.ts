@@ -46,7 +46,7 @@ test("db.zmap() keeps typed numbers and mutates values", async () => {
   await db.close();
 });
 
-test("db.namespace() has data of its own, which moves and goes with it", async () => {
+test("db.namespace() has its own data, which is moved and deleted with it", async () => {
   const db = await fixture();
   const orders = db.namespace("shop.orders");
   await assert.rejects(orders.zmap.set("k", "v"), { code: "NOT_FOUND" });
@@ -84,7 +84,7 @@ test("db.transact() spans ordered maps of namespaces, all or nothing", async () 
   await db.close();
 });
 
-test("ZMapApi.watch() resolves with a change, rejects with its signal and at the end", async () => {
+test("ZMapApi.watch() resolves on a change, and rejects on abort or close", async () => {
   const db = await fixture();
   const map = db.zmap();
   await map.set("k", "1");

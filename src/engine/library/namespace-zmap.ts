@@ -1,6 +1,6 @@
 /**
- * The ordered map of one namespace, for users of the library: every call is an operation of its
- * own, which finds the namespace by its name.
+ * Implements ZMapApi for one namespace. Every call is a separate transaction that looks up the
+ * namespace by name.
  */
 import type { Shard } from "../../shard/shard.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
@@ -36,7 +36,7 @@ export const namespaceZMap = implement<ZMapApi, Target>(mapOperations, (name) =>
 async function watch(target: Target, ...[key, { signal } = {}]: WatchArguments): Promise<void> {
   const { shard, namespaces, watches, namespace } = target;
   signal?.throwIfAborted();
-  // What was written before is then part of the durable value that the watch begins with.
+  // Wait for earlier writes, so that they are part of the value that the watch starts from.
   await shard.tipDurable();
   const { id } = namespaces.find(shard.tip, namespace);
   const { changed, cancel } = watches.watch(new ZSpace(id).row(keyOf(key)));

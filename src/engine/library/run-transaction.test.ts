@@ -5,10 +5,10 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { runTransaction } from "./run-transaction.ts";
 import type { Lane, TransactionConnection } from "./run-transaction.ts";
 
-/** What happens to one commit: "lost" means that the answer is, "gone" that the request is, too. */
+/** The fate of one commit: "lost" drops the response, and "gone" drops the request. */
 type Fate = "done" | "conflict" | "lost" | "gone" | "refused";
 
-/** A server in memory, and how often commits were done. */
+/** An in-memory server that counts the applied commits. */
 function serverWith(fates: Fate[]): { readonly lane: Lane<string[]>; readonly done: string[][] } {
   const done: string[][] = [];
   const tokens = new Set<string>();
@@ -60,7 +60,7 @@ const cases: readonly (readonly [fates: Fate[], runs: number])[] = [
 ];
 
 for (const [fates, runsExpected] of cases) {
-  test(`runTransaction() does it once when commits are ${fates.join(", ")}`, async () => {
+  test(`runTransaction() commits exactly once when commits are ${fates.join(", ")}`, async () => {
     const { lane, done } = serverWith([...fates]);
     let runs = 0;
     const write = async (tx: string[]): Promise<number> => {
@@ -72,7 +72,7 @@ for (const [fates, runsExpected] of cases) {
   });
 }
 
-test("runTransaction() throws what the server refuses, and does not try again", async () => {
+test("runTransaction() throws the server's error without retrying", async () => {
   const { lane, done } = serverWith(["refused"]);
   await assert.rejects(
     runTransaction(lane, async () => {}, {}),
@@ -81,7 +81,7 @@ test("runTransaction() throws what the server refuses, and does not try again", 
   assert.deepEqual(done, []);
 });
 
-test("runTransaction() waits for a server that is away, without counting it as tries", async () => {
+test("runTransaction() waits for an unreachable server without using up tries", async () => {
   const { lane, done } = serverWith([]);
   let away = 5;
   const connected = async (): Promise<TransactionConnection<string[]>> => {
@@ -99,7 +99,7 @@ test("runTransaction() waits for a server that is away, without counting it as t
   );
 });
 
-test("runTransaction() gives up on a server that is away for longer than retryMs", async () => {
+test("runTransaction() gives up on a server that is unreachable for longer than retryMs", async () => {
   let attempts = 0;
   const connected = async (): Promise<never> => {
     attempts++;
@@ -111,7 +111,7 @@ test("runTransaction() gives up on a server that is away for longer than retryMs
   for (const wrong of [-1, Number.NaN]) await assert.rejects(run(wrong), /retryMs must be 0 or/);
 });
 
-test("runTransaction() runs again when a server of RESP says that it does not lead", async () => {
+test("runTransaction() retries when a RESP server is not the leader", async () => {
   const { lane, done } = serverWith([]);
   let runs = 0;
   await runTransaction(

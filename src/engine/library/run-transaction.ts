@@ -1,14 +1,15 @@
 /**
- * A remote transaction that is applied exactly once, even if the connection is lost.
+ * Runs an async transaction with retries, and applies it exactly once even if the connection is
+ * lost.
  *
  *   begin ── function ── commit(token) ──> done
  *     ▲         │             ├── CONFLICT ───────────────────────┐
- *     │         │             └── no answer ── commit(token) again, over another connection
- *     │         └── connection lost: nothing of it happened ──────┤        ├──> done
+ *     │         │             └── no reply ─── commit(token) again, over another connection
+ *     │         └── connection lost: nothing was applied ─────────┤        ├──> done
  *     └────────────────────── pause ◀─────────────────────────────┴────────┘ CONFLICT
  *
- * The function's own errors roll back and are thrown as they are. The protocols are in
- * redis-connection.ts and remote-transaction.ts.
+ * If the function throws, the transaction is rolled back and the error is rethrown. The wire
+ * protocols are in redis-connection.ts and remote-transaction.ts.
  */
 import { isError } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -20,11 +21,11 @@ import { sleep } from "../../ports/sleep.ts";
 
 const TRIES_DEFAULT = 20;
 /**
- * The outcome of a commit is queried at least so long. Not a number of queries: with a frozen
- * server each one takes until its connection is given up.
+ * The minimum time spent querying a commit's outcome. The limit is a duration rather than a count,
+ * because each query to a frozen server lasts until its connection times out.
  */
 const QUERY_MS_MIN = 30_000;
-/** How long it waits for an unreachable server: it may be restarting. */
+/** How long to wait by default for an unreachable server, which may be restarting. */
 const RETRY_MS_DEFAULT = 30_000;
 /** The upper bound of the random pause between tries. */
 const BACKOFF = { firstMs: 4, maxMs: 1_000 };
@@ -59,41 +60,41 @@ export interface RedisTransactOptions extends TransactOptions {
   readonly addresses?: readonly string[];
 }
 
-/** The argument for the function of one transaction. */
+/** The `tx` object for one attempt of a transaction, with the hooks that control its lifetime. */
 export interface Loan<Tx> {
   readonly lent: Tx;
-  /** Waits for operations without `await`; throws if one of them failed. */
+  /** Waits for calls that were not awaited, and throws if one of them failed. */
   allDone(): Promise<void>;
-  /** From now on every call throws. */
+  /** Makes every later call on the `tx` object throw. */
   end(): void;
-  /** The transaction is done. */
+  /** Called after the transaction has committed. */
   onCommitted?(): void;
 }
 
-/** A connection that has one transaction at a time, and does not come back when it is lost. */
+/** A connection that runs one transaction at a time. It does not reconnect once it is lost. */
 export interface TransactionConnection<Tx> {
-  /** There was no answer, or there will be none. */
+  /** True once the connection has closed or stopped responding. */
   readonly isLost: boolean;
   lend(): Loan<Tx>;
   begin(isExclusive: boolean): Promise<void>;
   /**
-   * Commits the transaction; without an open one, queries the outcome of the one with this token.
-   * Rejects with what isNotCommitted() knows if it was not done and never will be.
+   * Commits the open transaction. If none is open, queries the outcome for `token` instead. If the
+   * transaction was not applied and never will be, the error matches isNotCommitted().
    */
   commit(token: string): Promise<void>;
-  /** Resolves with whether the connection is still there. */
+  /** Rolls back the transaction. Resolves to false if the connection has been lost. */
   rollback(): Promise<boolean>;
 }
 
-/** The place of one transaction: it has a connection, and another one when that is lost. */
+/** Supplies the connection for one transaction, and a new connection if that one is lost. */
 export interface Lane<Tx> {
-  /** Rejects when the server cannot be reached. */
+  /** Returns a live connection. Rejects if the server is unreachable. */
   connected(): Promise<TransactionConnection<Tx>>;
-  /** For the pauses and time limits. Default: the machine's. */
+  /** The clock for backoff and timeouts. Defaults to the system clock. */
   readonly clock?: Clock;
 }
 
-/** The function's result, or why it must run again. */
+/** The function's result, or the error that calls for a retry. */
 type Try<Result> = { readonly result: Result } | { readonly failure: unknown };
 
 export async function runTransaction<Tx, Result>(
@@ -139,8 +140,8 @@ export async function runTransaction<Tx, Result>(
 }
 
 /**
- * A connection with a transaction that has begun. Waits while the server is unreachable, or has no
- * capacity: it may be restarting.
+ * Begins a transaction and returns its connection. Retries while the server is unreachable or
+ * overloaded, since it may be restarting.
  */
 async function beginOn<Tx>(
   lane: Lane<Tx>,
@@ -152,7 +153,7 @@ async function beginOn<Tx>(
   for (let count = 1; ; count++) {
     let connection: TransactionConnection<Tx> | undefined;
     try {
-      // The same connection as long as it is open: after a conflict the server gives it priority.
+      // An open connection is reused, because the server gives it priority after a conflict.
       connection = await lane.connected();
       await connection.begin(isExclusive);
       return connection;
@@ -167,7 +168,9 @@ async function beginOn<Tx>(
   }
 }
 
-/** The final error: why it was not committed, and a likely cause. */
+/**
+ * Builds the error for a transaction that ran out of tries, adding the likely causes of conflicts.
+ */
 function afterTries(tries: number, failure: unknown): unknown {
   if (tries === 1 || !isCronosError(failure, "CONFLICT")) return failure;
   const { message, details } = failure;
@@ -179,7 +182,9 @@ function afterTries(tries: number, failure: unknown): unknown {
   );
 }
 
-/** Resolves with nothing when it is done, or with why it was not. */
+/**
+ * Commits the transaction. Resolves to undefined on success, or to the error if it can be retried.
+ */
 async function commit<Tx>(
   lane: Lane<Tx>,
   connection: TransactionConnection<Tx>,
@@ -196,7 +201,7 @@ async function commit<Tx>(
   }
 }
 
-/** Queries the outcome of a commit without an answer, until it is known. */
+/** Polls for the outcome of a commit whose reply was lost. */
 async function outcomeOf<Tx>(token: string, lane: Lane<Tx>, retryMs: number): Promise<unknown> {
   const { clock = realClock } = lane;
   const end = clock.monotonic() + Math.max(retryMs, QUERY_MS_MIN);
@@ -220,19 +225,22 @@ async function outcomeOf<Tx>(token: string, lane: Lane<Tx>, retryMs: number): Pr
   );
 }
 
-/** Whether the server says that nothing was done, and that the same may be tried again. */
+/** Returns true if the error means that nothing was applied and the transaction can be retried. */
 function isNotCommitted(error: unknown): boolean {
   if (isCronosError(error, "CONFLICT")) return true;
   return isError(error) && error.message.startsWith("NOT_COMMITTED ");
 }
 
-/** Waiting does not help. */
+/** Returns true if retrying cannot fix the error. */
 function isFinal(error: unknown): boolean {
   if (isCronosError(error)) return error.kind !== "retry" && !isNotCommitted(error);
   return isError(error) && /^(WRONGPASS|NOAUTH|NOPERM) /.test(error.message);
 }
 
-/** Of RESP: the server does not lead, or not any more. Nothing that is open there is committed. */
+/**
+ * Returns true for the RESP error of a server that is not the leader. Its open transactions cannot
+ * commit.
+ */
 export function isNotLeadingReply(error: unknown): boolean {
   return isError(error) && error.message.startsWith("TRYAGAIN ");
 }

@@ -1,4 +1,7 @@
-/** The async transactions of an embedded database. close() and a simulated clock wait for them. */
+/**
+ * Tracks an embedded database's async transactions, so that close() and a simulated clock can wait
+ * for them.
+ */
 import type { Clock } from "../../ports/clock.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { within } from "../../ports/sleep.ts";
@@ -23,7 +26,10 @@ export class RunningTransactions {
     return done.finally(forget);
   }
 
-  /** Undefined: none is running. The limit is real time, since a simulated clock stands still. */
+  /**
+   * Waits for the running transactions, or returns undefined if there are none. The timeout is in
+   * real time, because a simulated clock does not advance by itself.
+   */
   finished(timeoutMs: number): Promise<unknown> | undefined {
     if (this.#running.size === 0) return undefined;
     return within(new RealClock(), timeoutMs, Promise.allSettled(this.#running));

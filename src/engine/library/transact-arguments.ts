@@ -1,4 +1,4 @@
-/** The arguments of transact() and of the function of a remote transaction. */
+/** Validates the arguments of transact() and of the operations in an async transaction. */
 import { bucketName } from "../operations/document-operations.ts";
 import { checkedBy } from "../operations/check-calls.ts";
 import { keyOperations, mapOperations } from "../operations/key-operations.ts";
@@ -32,7 +32,7 @@ export function checkTransact(operation: unknown, options: unknown): void {
   checkShape(transactOptions, options, "transact() options");
 }
 
-/** The same for a Redis client. */
+/** Like checkTransact(), but also accepts the options for a Redis client. */
 export function checkRedisTransact(operation: unknown, options: unknown): void {
   checkShape(func, operation, "transact() operation");
   checkShape(redisTransactOptions, options, "transact() options");
@@ -40,7 +40,7 @@ export function checkRedisTransact(operation: unknown, options: unknown): void {
 
 const { watch: _, ...scopeRows } = mapOperations;
 
-/** Parts of a transaction. */
+/** These wrappers validate the arguments of tx.keys() and tx.zmap() operations. */
 export const checkedRemoteKeys = checkedBy<KeysApi>("tx.keys()", keyOperations);
 export const checkedRemoteZMap = checkedBy<Omit<ZMapApi, "watch">>("tx.zmap()", scopeRows);
 

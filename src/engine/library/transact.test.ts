@@ -14,7 +14,7 @@ async function start(t: TestContext, recordBytesMax?: number): Promise<Engine> {
 const mine = new Error("Ann has not enough");
 const event = { topic: "t", id: "a", at: 1, payload: "p" };
 
-test("transact(): an error that is caught stops nothing", async (t) => {
+test("transact(): a caught error does not abort the transaction", async (t) => {
   const db = await start(t);
   const view = new DataView(new ArrayBuffer(2));
   const rows: readonly unknown[] = ["1", Number.NaN, null, undefined, { length: 3 }, view, "2"];
@@ -43,7 +43,7 @@ test("transact(): an error that is caught stops nothing", async (t) => {
   assert.deepEqual(keys, ["after", "h0", "h6", "k0", "k6"]);
 });
 
-test("transact(): what is refused in part for its size is refused whole", async (t) => {
+test("transact(): an operation that is too large leaves no partial writes", async (t) => {
   const db = await start(t, 16_000);
   const fields = Object.fromEntries(Array.from("abcdef", (name) => [name, "x".repeat(1000)]));
   const attempts: readonly ((tx: CoreScope) => unknown)[] = [
@@ -67,7 +67,7 @@ test("transact(): what is refused in part for its size is refused whole", async 
   assert.equal((await db.events.publish({ ...event, id: "small" })).duplicate, true);
 });
 
-test("transact() refuses functions that return promises, and tells their own error", async (t) => {
+test("transact() rejects functions that return promises, and reports their own error", async (t) => {
   const db = await start(t);
   const synchronous = /must be synchronous: it returned a promise. Use await before or after/;
   const late = async (tx: CoreScope): Promise<void> => {
@@ -110,7 +110,7 @@ test("transact() fails when its function calls the database, also if that is cau
     () => db.zmap().set("k", "1"),
     () => db.series("m").createDatabase(),
     () => db.transact(() => 1),
-    // What was taken from it before.
+    // These handles were obtained from the database before the transaction.
     () => keys.set("k", "1"),
     () => keys.scan()[Symbol.asyncIterator]().next(),
     () => events.publish(event),
@@ -137,7 +137,7 @@ test("transact() fails when its function calls the database, also if that is cau
   assert.equal((await db.events.publish(event)).duplicate, false);
 });
 
-test("transact(): what a function was given is of no use in a later one", async (t) => {
+test("transact(): a `tx` cannot be used in a later transaction", async (t) => {
   const db = await start(t);
   let kept: ReturnType<CoreScope["keys"]> | undefined;
   await db.transact((tx) => void (kept = tx.keys()));
@@ -150,7 +150,7 @@ test("transact(): what a function was given is of no use in a later one", async 
   assert.equal(await db.keys.get("a"), undefined);
 });
 
-test("transact(): an event that is acknowledged beside it fails it, and comes again", async (t) => {
+test("transact(): an ack outside `tx` fails the transaction, and the event is redelivered", async (t) => {
   const db = await start(t);
   await db.events.publish(event);
   for await (const taken of db.events.subscribe({ topic: "t", group: "g" })) {

@@ -1,8 +1,9 @@
 /**
- * db.transact() with a synchronous function, which runs as one operation.
+ * Implements db.transact() for a synchronous function, which runs as one shard operation.
  *
- * If the function returns a promise, the operation is undone; either-transact.ts then runs it
- * interactively. Nobody awaits that promise, so it must not become an unhandled rejection.
+ * If the function returns a promise, the operation is rolled back, and either-transact.ts reruns
+ * the function interactively. The first promise is never awaited, so it must be kept from causing
+ * an unhandled rejection.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -14,7 +15,7 @@ import { LentTransaction } from "../keys/lent-transaction.ts";
 export interface TransactorOptions {
   readonly shard: Shard;
   readonly clock: Clock;
-  /** The argument of the function. */
+  /** Builds the `tx` object that the function receives. */
   readonly scopeOf: (tx: Transaction) => CoreScope;
 }
 
@@ -30,7 +31,7 @@ export class Transactor {
     this.#scopeOf = scopeOf;
   }
 
-  /** Throws if a transaction function is running, which then fails: it called the database. */
+  /** Throws, and fails the transaction, if called from inside a transaction function. */
   checkOutside(): void {
     if (this.#isRunning) throw this.#shard.refuseInside();
   }
@@ -56,8 +57,8 @@ export class Transactor {
   }
 
   /**
-   * What an async function throws without waiting for more than promises. Later it is lost, and so
-   * is what comes of using a transaction that is over.
+   * Captures the promise's rejection if it happens within the current microtasks. Later rejections
+   * are discarded, as are errors from using the ended transaction.
    */
   #soonRejection(promise: PromiseLike<unknown>): Promise<Rejection | undefined> {
     const rejection = Promise.resolve(promise).then(
@@ -86,7 +87,6 @@ interface Rejection {
   readonly reason: unknown;
 }
 
-/** Whether the value is a promise. */
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as { readonly then?: unknown } | null | undefined)?.then === "function";
 }

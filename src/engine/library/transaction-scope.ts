@@ -1,4 +1,4 @@
-/** The argument of a transact() function: all kinds of data in one running transaction. */
+/** Builds the `tx` object of a synchronous transact() function, which covers all data models. */
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TransactionSlots } from "./transaction-slots.ts";
 
-test("TransactionSlots.use() lets so many run at a time, in their order", async () => {
+test("TransactionSlots.use() limits concurrency and keeps the order", async () => {
   const places = new TransactionSlots(2);
   const log: string[] = [];
   const ends: (() => void)[] = [];
@@ -34,7 +34,7 @@ function transactWith(places: TransactionSlots) {
   };
 }
 
-test("TransactionSlots refuses one inside another, but not what that left running", async () => {
+test("TransactionSlots rejects nested transactions, but not ones after the outer ended", async () => {
   const own = transactWith(new TransactionSlots(1));
   const other = transactWith(new TransactionSlots(1));
   await assert.rejects(

@@ -1,27 +1,27 @@
 /**
- * How many transactions of one client run at a time; further ones wait for a place.
+ * Limits the number of concurrent transactions per client. Additional ones wait for a free slot.
  *
- * A transaction inside the function of another one is an error: it would wait for the other one, or
- * conflict with it, and both would be retried again and again. Both fail, so the mistake is
- * reported even if nobody awaits the inner one.
+ * Nesting transactions is an error: the inner one would wait for the outer one or conflict with it,
+ * and both would retry endlessly. Both fail, so the mistake is reported even if the inner one is
+ * never awaited.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { CronosError } from "../../base/errors.ts";
 import { Fifo } from "../../base/fifo.ts";
 
-/** The transaction function that code runs in. Code that it did not await may continue after it. */
+/** The async context of a transaction function. Unawaited code keeps it after the function ends. */
 interface Running {
   readonly places: TransactionSlots;
   isOver: boolean;
-  /** It has called transact(). */
+  /** The error to throw if the function has made a nested transact() call. */
   refusal: CronosError | undefined;
-  /** Of other clients. */
+  /** The enclosing transaction, which may belong to another client. */
   readonly outer: Running | undefined;
 }
 
 const running = new AsyncLocalStorage<Running>();
 
-/** Whether the caller runs in the function of an async transaction. */
+/** Returns true if the caller is inside an async transaction function. */
 export function isInAsyncTransaction(): boolean {
   return running.getStore()?.isOver === false;
 }
@@ -34,7 +34,7 @@ export class TransactionSlots {
     this.#free = count;
   }
 
-  /** Runs it when there is a free place. */
+  /** Calls `run` once a slot is free. */
   async use<Result>(run: () => Promise<Result>): Promise<Result> {
     if (this.#free > 0) this.#free--;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -47,7 +47,7 @@ export class TransactionSlots {
     }
   }
 
-  /** Calls the function of a transaction. It fails if refuseNested() refuses meanwhile. */
+  /** Calls a transaction function, and fails if it attempted a nested transaction. */
   async call<Result>(operation: () => Promise<Result>): Promise<Result> {
     const outer = running.getStore();
     const own: Running = { places: this, isOver: false, refusal: undefined, outer };
@@ -60,7 +60,10 @@ export class TransactionSlots {
     }
   }
 
-  /** Inside call(): what transact() returns, which is never an unhandled rejection. */
+  /**
+   * Returns a rejected promise if called inside call(), otherwise undefined. The rejection is
+   * marked as handled.
+   */
   refuseNested(): Promise<never> | undefined {
     for (let one = running.getStore(); one !== undefined; one = one.outer) {
       if (one.places !== this || one.isOver) continue;

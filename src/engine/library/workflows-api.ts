@@ -21,7 +21,7 @@ export interface Workflow<In, Out = void> extends WorkflowOptions<In> {
 /** A workflow, or its name. */
 export type WorkflowRef = string | { readonly name: string };
 
-/** `running` includes a run that waits for a worker. */
+/** The state of a run. `running` includes a run that is waiting for a worker. */
 export type WorkflowState = "running" | "waiting" | "completed" | "failed" | "cancelled";
 
 /** A step in the history of a run. Times are Unix ms. */
@@ -35,7 +35,7 @@ export interface WorkflowStep {
   readonly failures: number;
   /** The end of a sleep, the timeout of a wait, or the time of the next attempt. */
   readonly until?: number;
-  /** The signal that it waits for. */
+  /** The name of the signal that the step waits for. */
   readonly signal?: string;
   readonly child?: { readonly workflow: string; readonly id: string };
   readonly result?: Json;
@@ -98,7 +98,7 @@ export interface TransactionWorkflows {
   cancel(workflow: WorkflowRef, id: string): Promise<boolean>;
 }
 
-/** Durable workflows. */
+/** Starts, executes and inspects durable workflows. */
 export interface WorkflowsApi extends TransactionWorkflows {
   /** Executes the runs of a workflow. A waiting run does not count toward `concurrency`. */
   work<In, Out>(

@@ -1,4 +1,4 @@
-/** Quotas apply to what the server writes by itself. */
+/** Quotas also apply to the server's background writes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -60,7 +60,7 @@ for (const [kind, select] of [
   ["groups", "SELECT sum(v) AS v INTO full..copy FROM m GROUP BY time(1s)"],
   ["copies", "SELECT v INTO full..copy FROM m"],
 ]) {
-  test(`a continuous query that ${kind} waits for room, and then catches up`, async (t) => {
+  test(`a continuous query that ${kind} waits for quota, and then catches up`, async (t) => {
     const { engine, clock, limit, refusals, query, write, copied, problem } =
       await withDatabases(t);
     await query(`CREATE CONTINUOUS QUERY q ON free BEGIN ${select} END`);
@@ -76,7 +76,7 @@ for (const [kind, select] of [
   });
 }
 
-test("a binding that writes points waits for room, and loses no event", async (t) => {
+test("a binding that writes points waits for quota, and loses no event", async (t) => {
   const { engine, clock, limit, refusals, query, copied, problem } = await withDatabases(t);
   await engine.events.configureTopic("t", { maxAttempts: 1 });
   await query('CREATE BINDING b ON full FROM TOPIC "t" INTO copy');

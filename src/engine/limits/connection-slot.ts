@@ -1,16 +1,19 @@
-/** The place of a connection among those of its user, key and namespace. */
+/** Counts a connection against the connection limits of its user, API key and namespace. */
 import type { Subject } from "./subject.ts";
 
 export class ConnectionSlot {
   readonly #connection: unknown;
   #subjects: readonly Subject[] = [];
 
-  /** Slots with the same `connection` count once: calls of gRPC share one. Absent: its own. */
+  /**
+   * Slots with the same `connection` count once, as gRPC calls do. By default each slot counts
+   * separately.
+   */
   constructor(connection?: unknown) {
     this.#connection = connection ?? this;
   }
 
-  /** The first of them that has no room for it. */
+  /** Returns the first subject whose connection limit this slot would exceed. */
   lacking(subjects: readonly Subject[]): Subject | undefined {
     return subjects.find(({ max, connections, connectionCount }) => {
       const isFull = connectionCount >= (max.connections ?? Infinity);
@@ -18,7 +21,7 @@ export class ConnectionSlot {
     });
   }
 
-  /** Counts for these from now on, and for no others. */
+  /** Counts the connection against these subjects instead of the previous ones. */
   move(subjects: readonly Subject[]): void {
     const limited = subjects.filter(({ max }) => max.connections !== undefined);
     const old = this.#subjects;

@@ -19,7 +19,7 @@ test("checkLimitValues() accepts the limits in docs/reference/limits.md, and no 
   }
 });
 
-test("checkLimitValues() refuses what is no limit", () => {
+test("checkLimitValues() rejects invalid values", () => {
   assert.throws(() => checkLimitValues("keys", {}), /at least one of requestsPerSecond, /);
   for (const connections of [0, -1, 1.5, 2 ** 53, Number.NaN]) {
     assert.throws(() => checkLimitValues("users", { connections }), /Invalid connections/);

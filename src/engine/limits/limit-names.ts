@@ -1,12 +1,14 @@
 /**
- * Who can have which limit. Rates and connections are about requests, so everybody who sends or
- * gets requests can have them. What is stored belongs to a namespace or a database, whoever wrote
- * it, so only these have quotas.
+ * Defines which limits apply to which kinds of subject. Rate and connection limits apply to
+ * anything that sends or receives requests. Stored data belongs to a namespace or a database
+ * regardless of who wrote it, so only those have quotas.
  */
 import { CronosError } from "../../base/errors.ts";
 import { invalid } from "../../base/invalid-argument.ts";
 
-/** Each with its singular. Rows have these names: they never change. */
+/**
+ * The kinds of subject and their singular names. The keys are stored in rows and must not change.
+ */
 export const subjectKinds = {
   users: "user",
   keys: "API key",
@@ -16,17 +18,17 @@ export const subjectKinds = {
 export type SubjectKind = keyof typeof subjectKinds;
 export const kindNames = Object.keys(subjectKinds) as SubjectKind[];
 
-/** That of an API key is "database/key". */
+/** Identifies a subject. The name of an API key has the form "database/key". */
 export interface SubjectName {
   readonly kind: SubjectKind;
   readonly name: string;
 }
 
 interface LimitDefinition {
-  /** As it follows a number. */
+  /** The unit as it follows a number in a message. */
   readonly unit: string;
   readonly kinds: readonly SubjectKind[];
-  /** What to do for other kinds. */
+  /** The advice shown if the limit is set on an unsupported kind of subject. */
   readonly instead: string;
 }
 
@@ -72,7 +74,7 @@ export const limitDefinitions = {
 export type LimitName = keyof typeof limitDefinitions;
 export const limitNames = Object.keys(limitDefinitions) as LimitName[];
 
-/** What is absent has no limit. */
+/** The maximum for each limit. An omitted limit is unlimited. */
 export type LimitValues = { readonly [Name in LimitName]?: number };
 
 /** The limits that subjects of a kind can have. */
@@ -80,7 +82,7 @@ export function limitsOfKind(kind: SubjectKind): readonly LimitName[] {
   return limitNames.filter((limit) => definitionOf(limit).kinds.includes(kind));
 }
 
-/** Throws INVALID_ARGUMENT unless a subject of this kind can have these. */
+/** Throws INVALID_ARGUMENT unless the limits are valid for this kind of subject. */
 export function checkLimitValues(kind: SubjectKind, values: LimitValues): void {
   const given = limitNames.filter((limit) => values[limit] !== undefined);
   if (given.length === 0) {

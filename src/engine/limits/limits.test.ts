@@ -20,7 +20,7 @@ async function setUp(t: TestContext) {
   await users.change("ann", ["on", "resetnamespaces", "ns:team.a", "+@all", "-@admin"], names);
   for (const path of ["team.a", "other"]) await engine.namespaces.create(path);
   const ann = users.find("ann") ?? assert.fail();
-  /** The limit that refuses it and the time to wait, or "". */
+  /** Returns the limit that refused the request and the wait time, or "" if it was admitted. */
   const refusal = (request: Partial<LimitedRequest> = {}): string => {
     try {
       limits.admit({ account: ann, namespaces: ["team.a"], amounts: { requests: 1 }, ...request });
@@ -33,7 +33,7 @@ async function setUp(t: TestContext) {
   return { engine, time, limits, ann, refusal };
 }
 
-test("admit() names the longest wait, and a refused request takes nothing", async (t) => {
+test("admit() reports the longest wait, and a refused request is not charged", async (t) => {
   const { time, limits, refusal } = await setUp(t);
   await limits.set(annName, { requestsPerSecond: 2 });
   await limits.set(team, { requestsPerSecond: 100, bytesPerSecond: 10 });
@@ -71,7 +71,7 @@ test("admit() refuses a batch only at its first use of a rate", async (t) => {
   assert.match(refusal({ batch }), /^ann requestsPerSecond/);
 });
 
-test("set() forgets the debt of a rate only if its value is another", async (t) => {
+test("set() resets a rate's debt only if the rate changes", async (t) => {
   const { limits, refusal } = await setUp(t);
   await limits.set(annName, { requestsPerSecond: 1 });
   assert.equal(refusal(), "");
@@ -87,7 +87,7 @@ test("set() forgets the debt of a rate only if its value is another", async (t) 
   );
 });
 
-test("admit() counts a connection once, and for where it is now", async (t) => {
+test("admit() counts a connection once, against its current subjects", async (t) => {
   const { limits, refusal } = await setUp(t);
   await limits.set(team, { connections: 1 });
   const first = new ConnectionSlot("a:1");
@@ -112,7 +112,7 @@ test("set() refuses names that do not exist", async (t) => {
   assert.equal(limits.isOn, false);
 });
 
-test("limitsFor() shows a user the limits that its requests can meet", async (t) => {
+test("limitsFor() shows a user the limits that apply to its requests", async (t) => {
   const { engine, limits, ann } = await setUp(t);
   await engine.series("d").query("CREATE DATABASE d; CREATE DATABASE e; GRANT READ ON d TO ann");
   const all = "users:ann users:default namespaces:other namespaces:team databases:d databases:e";

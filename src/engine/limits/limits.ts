@@ -1,9 +1,10 @@
 /**
- * The limits of a database. Protocols ask admit() before each request, which is about rates and
- * connections. Quotas (quotas.ts) are checked where data is written, whichever way it came.
+ * Enforces a database's limits. Protocols call admit() before each request to check rate and
+ * connection limits. Quotas (quotas.ts) are checked where data is written, so they cover every
+ * write path.
  *
- * While no limit is set, all of it costs a look at `isOn`. What is counted is in the memory of this
- * node, and begins anew with each start.
+ * When no limit is set, the only cost is reading `isOn`. Counters are kept in this node's memory
+ * and reset on restart.
  */
 import { CronosError } from "../../base/errors.ts";
 import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
@@ -23,31 +24,33 @@ export interface LimitsParts extends QuotasParts {
   readonly users: Pick<Users, "find">;
 }
 
-/** Who sends a request: a user, or the holder of an API key. */
+/** The sender of a request: a user, or the holder of an API key. */
 export interface Sender {
   readonly account?: Account | undefined;
   readonly key?: ShownKey | undefined;
 }
 
-/** A sender, and what the request is about. */
+/**
+ * A request's sender and the data that it accesses, which together decide the limits that apply.
+ */
 export interface RequestPlace extends Sender {
   readonly namespaces?: readonly string[] | undefined;
-  /** Of a write of points that is allowed. */
+  /** The target database of an authorized write of points. */
   readonly database?: string | undefined;
 }
 
 export interface LimitedRequest extends RequestPlace {
   readonly amounts: Amounts;
-  /** Of its connection, which is counted from now on. */
+  /** The slot of the request's connection, which is counted from this request on. */
   readonly slot?: ConnectionSlot | undefined;
   /**
-   * The transaction that it is part of. That is one batch: only its first use of a rate can be
-   * refused, or a transaction of more requests than a second allows could never end.
+   * The transaction that the request belongs to. Only a transaction's first use of a rate can be
+   * refused; otherwise one with more requests than a second allows could never finish.
    */
   readonly batch?: object | undefined;
 }
 
-/** One limit of one subject. */
+/** The value and the current usage of one limit of one subject. */
 export interface LimitReport extends SubjectName {
   readonly limit: LimitName;
   readonly max: number;
@@ -55,22 +58,24 @@ export interface LimitReport extends SubjectName {
   readonly refused: number;
 }
 
-/** One limit of all subjects of a kind. */
+/** Statistics for one limit, aggregated over all subjects of a kind. */
 export interface LimitFigures {
   readonly kind: SubjectKind;
   readonly limit: LimitName;
   readonly subjects: number;
-  /** Of the subject that is nearest to its limit: used / max. */
+  /** The highest used / max ratio of any subject. */
   readonly usedRatioMax: number;
   readonly refused: number;
 }
 
-/** Requests of a transaction after which it is asked again: it must not go on for ever. */
+/**
+ * A transaction's rates are rechecked after this many requests, so it cannot bypass them forever.
+ */
 const BATCH_REQUESTS_MAX = 100_000;
 const newline = 10;
 
 export class Limits {
-  /** Some limit is set. */
+  /** True if at least one limit is set. */
   isOn: boolean;
   readonly #parts: LimitsParts;
   readonly #subjects: Subjects;
@@ -78,7 +83,7 @@ export class Limits {
   readonly #listeners = new Set<() => void>();
   /** How often each transaction has used each rate. */
   readonly #batches = new WeakMap<object, Map<Rate, number>>();
-  /** By kind and limit; they outlast the subjects. */
+  /** Refusal counts by subject kind and limit. They are kept when a subject is removed. */
   readonly #refusals = new Map<string, number>();
 
   constructor(parts: LimitsParts) {
@@ -94,7 +99,7 @@ export class Limits {
     this.isOn = this.#subjects.size > 0;
   }
 
-  /** Measures usage and enforces quotas from now on. Harmless when repeated. */
+  /** Starts measuring usage and enforcing quotas. Repeated calls have no effect. */
   start(): void {
     this.#quotas.start();
   }
@@ -103,37 +108,37 @@ export class Limits {
     this.#quotas.close();
   }
 
-  /** The rows are a copy, and were changed. */
+  /** Reloads the limits after another process has changed their rows. */
   reload(): void {
     this.#subjects.reload(this.#parts.shard.tip);
   }
 
-  /** In no order. */
+  /** All subjects that have limits, in no particular order. */
   get subjects(): readonly Subject[] {
     return kindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
   }
 
-  /** Pending events that count for a subject's quota on this shard. */
+  /** Returns the number of pending events on this shard that count towards the subject's quota. */
   pendingHere(subject: Subject): number {
     return this.#quotas.pendingHere(subject);
   }
 
-  /** Bytes that count for a subject's quota on this shard. */
+  /** Returns the bytes on this shard that count towards the subject's quota. */
   storedHere(subject: Subject): number {
     return this.#quotas.storedHere(subject);
   }
 
-  /** Rows have come or gone that quotas were not asked about. */
+  /** Remeasures storage after rows were added or removed without a quota check. */
   measureAgain(): void {
     this.#quotas.measureAgain();
   }
 
-  /** Reports when limits were set or removed. */
+  /** Calls `listener` whenever limits are set or removed. */
   onChange(listener: () => void): void {
     this.#listeners.add(listener);
   }
 
-  /** Counts a request; or throws LIMIT_EXCEEDED, and it takes nothing. */
+  /** Charges a request against its limits, or throws LIMIT_EXCEEDED without charging any rate. */
   admit(request: LimitedRequest): void {
     const { slot } = request;
     const subjects = this.#subjectsOf(request);
@@ -155,8 +160,8 @@ export class Limits {
   }
 
   /**
-   * Counts what belongs to a request that was admitted. Returns how many ms the sender would have
-   * to wait with more.
+   * Charges additional usage to an admitted request. Returns how many ms the sender must wait
+   * before sending more.
    */
   charge(place: RequestPlace, amounts: Amounts): number {
     const now = this.#parts.clock.monotonic();
@@ -166,13 +171,13 @@ export class Limits {
     return Math.max(0, ...used.map(({ rate }) => rate.waitMs(now)));
   }
 
-  /** Counts a connection that was there before its limit, if there is room for it. */
+  /** Counts a connection that was opened before its limit was set, if the limit allows it. */
   assignSlot(slot: ConnectionSlot, place: RequestPlace): void {
     const subjects = this.#subjectsOf(place);
     if (slot.lacking(subjects) === undefined) slot.move(subjects);
   }
 
-  /** The same as admit() for the points of a request, which the sender may write. */
+  /** Like admit(), for a write of points that has already been authorized. */
   admitPoints(
     sender: Sender & Pick<LimitedRequest, "batch">,
     database: string,
@@ -191,7 +196,10 @@ export class Limits {
     this.#quotas.checkDatabase(database);
   }
 
-  /** Replaces the limits of a subject. Rejects with INVALID_ARGUMENT and NOT_FOUND. */
+  /**
+   * Replaces a subject's limits. Rejects with INVALID_ARGUMENT, or NOT_FOUND for an unknown
+   * subject.
+   */
   async set(name: SubjectName, values: LimitValues): Promise<readonly LimitReport[]> {
     checkLimitValues(name.kind, values);
     if (!this.#exists(name)) {
@@ -202,17 +210,17 @@ export class Limits {
     return this.#reportsOf(await this.#subjects.put(name, values));
   }
 
-  /** Resolves with whether the subject had limits. */
+  /** Removes a subject's limits. Resolves to true if it had any. */
   remove(name: SubjectName): Promise<boolean> {
     return this.#subjects.delete(name);
   }
 
-  /** By kind, name and limit. */
+  /** Lists the limits, sorted by subject kind, name and limit. */
   list(isShown: (name: SubjectName) => boolean = () => true): readonly LimitReport[] {
     return this.#subjects.all.filter(isShown).flatMap((subject) => this.#reportsOf(subject));
   }
 
-  /** For each combination that can be set. */
+  /** Returns statistics for every valid combination of subject kind and limit. */
   figures(): readonly LimitFigures[] {
     const reports = this.list();
     return kindNames.flatMap((kind) => {
@@ -225,7 +233,7 @@ export class Limits {
     });
   }
 
-  /** "database/key" */
+  /** Returns the subject name of an API key, in the form "database/key". */
   nameOfKey({ databaseId, name }: ShownKey): string {
     return `${this.#parts.series.catalog.databaseById(databaseId)?.name ?? ""}/${name}`;
   }
@@ -247,7 +255,7 @@ export class Limits {
     if (database !== undefined) add(subjects.of("databases").get(database));
     for (const namespace of namespaces) {
       const over = subjects.over(namespace);
-      // Otherwise everybody could use up the allowance of others, with requests that are denied.
+      // Without this check, denied requests could use up another tenant's allowance.
       if (over.length > 0 && mayEnter(account, namespace)) over.forEach(add);
     }
     return found;
@@ -308,7 +316,7 @@ function mayEnter(account: Account | undefined, namespace: string): boolean {
   return account.access.mayEnter(binary(namespace));
 }
 
-/** Lines that are not empty: each is a point, or meant to be one. */
+/** Counts the non-empty lines. Each counts as a point, even if it is invalid. */
 function countLines(lines: Uint8Array): number {
   let count = 0;
   for (let start = 0; start < lines.length;) {

@@ -1,6 +1,6 @@
 /**
- * The bytes of the points of each database: its blocks, and the chunks of what is not sealed yet.
- * They are measured again each second in which something was written, in steps.
+ * Measures the size of each database's points: its sealed blocks plus its unsealed chunks. The
+ * measurement runs in small steps, and repeats every second while there are writes.
  */
 import type { Key } from "../../base/key.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
@@ -11,7 +11,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 
 const REST_MS = 1_000;
-/** A step ends with one of these: about a millisecond. */
+/** A step ends at either limit, which corresponds to about a millisecond. */
 const STEP_ROWS = 1_000;
 const STEP_BYTES = 4 * 1024 * 1024;
 
@@ -22,10 +22,10 @@ export interface PointBytesParts {
 
 export class PointBytes {
   readonly #parts: PointBytesParts;
-  /** By the id of the policy. */
+  /** The measured bytes, keyed by retention policy id. */
   #bytes: ReadonlyMap<number, number> = new Map();
   #steps: Iterator<void> | undefined;
-  /** Shard.written when the last measuring began, and when that ended. */
+  /** The value of Shard.written when the last measurement began, and the time it ended. */
   #written = -1;
   #endedAt = -Infinity;
 
@@ -45,12 +45,12 @@ export class PointBytes {
 
   step(): void {
     const steps = this.#steps ?? this.#measure();
-    // After a failure it begins again.
+    // Clearing this first makes the measurement restart if the step throws.
     this.#steps = undefined;
     if (steps.next().done !== true) this.#steps = steps;
   }
 
-  /** Does all steps that are due, and resolves with the bytes by the id of the policy. */
+  /** Runs all due steps and resolves to the bytes per retention policy id. */
   async measure(pause: () => Promise<void>): Promise<ReadonlyMap<number, number>> {
     while (this.isDue) {
       this.step();
@@ -59,7 +59,9 @@ export class PointBytes {
     return this.#bytes;
   }
 
-  /** Blocks first: points that are sealed meanwhile are missed once, and not counted twice. */
+  /**
+   * Blocks are read first, so points sealed meanwhile are missed once rather than counted twice.
+   */
   *#measure(): Generator<void, void> {
     const { shard, clock } = this.#parts;
     const { written } = shard;

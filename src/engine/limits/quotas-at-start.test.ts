@@ -26,7 +26,7 @@ for (const [writer, statement] of Object.entries({
   "copying query": continuous("SELECT v INTO full..copy FROM m"),
   binding: 'CREATE BINDING b ON full FROM TOPIC "t" INTO copy',
 })) {
-  test(`a ${writer} that waits for room still waits after a restart`, async (t) => {
+  test(`a ${writer} that waits for quota still waits after a restart`, async (t) => {
     const fixture = await EngineFixture.start(t);
     const full = { kind: "databases", name: "full" } as const;
     const query = (text: string) => fixture.engine.series("full").query(text);

@@ -27,7 +27,7 @@ function later(id: string) {
   return { topic: "t", id, in: 3_600_000, payload: kb };
 }
 
-test("a quota of storage refuses what adds to any model, and nothing that frees", async (t) => {
+test("a storage quota rejects additions to any model, but never deletions", async (t) => {
   const { engine, team, below, limit, used } = await setUp(t);
   await team.keys.set("k", kb);
   await below.keys.hash.set("h", { a: kb, b: "1" });
@@ -73,7 +73,7 @@ test("a quota of storage refuses what adds to any model, and nothing that frees"
   assert.equal(used(), 0);
 });
 
-test("a quota of storage is never exceeded, and a deletion makes room at once", async (t) => {
+test("a storage quota is never exceeded, and a deletion frees space immediately", async (t) => {
   const { team, limit, used } = await setUp(t);
   await limit({ storageBytes: 3_500 });
   const results = await Promise.allSettled([..."abcd"].map((key) => team.keys.set(key, kb)));
@@ -84,7 +84,7 @@ test("a quota of storage is never exceeded, and a deletion makes room at once", 
   assert.ok(used() <= 3_500);
 });
 
-test("what is moved, or removed and not purged, counts where it is", async (t) => {
+test("moved or removed data counts at its current path until it is purged", async (t) => {
   const { engine, limit, used } = await setUp(t);
   await limit({ storageBytes: 1_500 });
   await engine.namespaces.create("outside");
@@ -168,7 +168,7 @@ test("a quota of pending events refuses to move due events to a later time", asy
   const ready = await monitor.search({ topic: "t", states: ["ready"] });
   assert.deepEqual([used(), ready.items.length], [0, 3]);
 
-  // What adds no pending event passes.
+  // Changes that add no pending event are accepted.
   const moves = [await move(["a"]), await move(["a"], at + 1), await move(["b"], 1)];
   assert.deepEqual([used(), moves.map(({ changed }) => changed)], [1, [1, 1, 1]]);
   await assert.rejects(move(["c"]), refused);

@@ -1,11 +1,11 @@
 /**
- * Keeps namespaces and databases within what they may hold. The checks are in the shard and the
- * models, so that no way of writing gets around them; each is there only while a subject needs it.
+ * Enforces the quotas of namespaces and databases. The checks are hooks in the shard and the
+ * models, so no write path can bypass them. Each hook is installed only while some quota needs it.
  *
  *   keys, ordered maps, documents   every operation, by the rows that it writes (row-changes.ts)
  *   events                          every publish, schedule run and move (topic-counts.ts)
- *   points                          before a write, by what was measured last (point-bytes.ts)
- *   series                          every new one
+ *   points                          before a write, by the last measurement (point-bytes.ts)
+ *   series                          whenever a series is created
  *
  * Only writes that add data are rejected. Deletions, acknowledgements, retries and redrives add
  * nothing that is counted.
@@ -42,26 +42,28 @@ export interface QuotasParts {
   readonly warnings: RareWarnings;
 }
 
-/** What a namespace with quotas holds, together with those below it. */
+/** The usage of a namespace that has quotas, including its descendants. */
 interface NamespaceUse {
   readonly subject: Subject;
   readonly topics: TopicCounts;
-  /** Only with a quota of storage. */
+  /** The size of the namespace's rows. It is measured only if there is a storage quota. */
   readonly rows: RowBytes | undefined;
 }
 
-/** Work that is done in steps of a few ms. */
+/** A measurement that runs in steps of a few milliseconds. */
 interface Measure {
   readonly isDue: boolean;
   step(): void;
 }
 
-/** Between two looks for something to measure. */
+/** The interval between checks for a due measurement. */
 const LOOK_MS = 1_000;
-/** A pause is so many times as long as the step before it: measuring takes 5% of the time. */
+/**
+ * Each pause is this many times as long as the preceding step, so measuring uses 5% of the time.
+ */
 const PAUSE_FACTOR = 19;
 const FAILURE_PAUSE_MS = 60_000;
-/** Steps of the first measurement that delay a start: about a millisecond each. */
+/** The maximum number of steps run synchronously at startup. Each takes about a millisecond. */
 const START_STEPS_MAX = 250;
 
 export class Quotas {
@@ -71,7 +73,7 @@ export class Quotas {
   #uses = new Map<Subject, NamespaceUse>();
   #owners: RowOwners<NamespaceUse> | undefined;
   #measures: readonly Measure[] = [];
-  /** Those that get a step before any gets its next one. */
+  /** The measurements that have not had a step yet in the current round. */
   #round: Measure[] = [];
   #namespacesVersion: number;
   #timer: Timer | undefined;
@@ -102,7 +104,7 @@ export class Quotas {
     this.#timer?.cancel();
   }
 
-  /** Limits were set or removed. */
+  /** Updates the hooks and measurements after limits were set or removed. */
   changed(): void {
     if (!this.#isRunning) return;
     const { shard, model } = this.#parts;
@@ -112,7 +114,7 @@ export class Quotas {
     this.#uses = new Map(namespaces.map((subject) => [subject, this.#useOf(subject)]));
     const rows = [...this.#uses.values()].flatMap((use) => use.rows ?? []);
     this.#owners = namespaces.length === 0 ? undefined : this.#newOwners();
-    // Also without quotas of storage: it is how new namespaces are heard of.
+    // The guard is needed even without storage quotas, because it detects new namespaces.
     shard.guard = namespaces.length === 0 ? undefined : (operation) => this.#checkRows(operation);
     model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
     const databases = [...this.#subjects.of("databases").values()];
@@ -122,7 +124,7 @@ export class Quotas {
     this.#wait(0);
   }
 
-  /** 0 on a node that follows. */
+  /** Returns a subject's usage of a quota. On a follower, this is always 0. */
   used(subject: Subject, limit: LimitName): number {
     if (!this.#isRunning) return 0;
     if (subject.kind === "databases") return this.#usedOfDatabase(subject.name, limit);
@@ -135,7 +137,7 @@ export class Quotas {
     return storageOf(use);
   }
 
-  /** Of a namespace with a quota of storage, without what other shards have. */
+  /** Returns the bytes that count towards a namespace's storage quota on this shard only. */
   storedHere(subject: Subject): number {
     const use = this.#uses.get(subject);
     if (use?.rows === undefined) return 0;
@@ -145,7 +147,7 @@ export class Quotas {
     return use.rows.bytes + use.topics.bytes;
   }
 
-  /** The same for a quota of pending events. */
+  /** Returns the pending events that count towards a namespace's quota on this shard only. */
   pendingHere(subject: Subject): number {
     const use = this.#uses.get(subject);
     if (use === undefined || subject.max.pendingEvents === undefined) return 0;
@@ -181,7 +183,9 @@ export class Quotas {
     return this.#subjects.over(path).flatMap((subject) => this.#uses.get(subject) ?? []);
   }
 
-  /** After a namespace was moved or removed, or writes were lost, nothing is where it was. */
+  /**
+   * Discards the cached usage after a namespace was moved or removed, or writes were rolled back.
+   */
   #followNamespaces(): void {
     const { version } = this.#parts.namespaces;
     if (version === this.#namespacesVersion) return;
@@ -200,7 +204,7 @@ export class Quotas {
 
   #checkEvents({ view, namespaceId, pending, bytes, isMoved = false }: StoredEvents): void {
     this.#followNamespaces();
-    // The operation may have made or moved the namespace itself.
+    // The operation itself may have created or moved the namespace.
     const tree = this.#parts.namespaces.isChangedIn(view) ? view : undefined;
     const path = tree && pathOfId(namespaceId, (id) => namespacePaths(tree).get(id));
     const known = (): readonly NamespaceUse[] => this.#owners?.ofNamespace(namespaceId) ?? [];
@@ -239,7 +243,7 @@ export class Quotas {
     if (this.#measures.length > 0) this.#timer = this.#parts.clock.after(ms, () => this.#step());
   }
 
-  /** Schedules the next step. Returns whether it has measured something. */
+  /** Runs one measurement step and schedules the next. Returns false if nothing was measured. */
   #step(): boolean {
     const { clock, warnings } = this.#parts;
     const began = clock.monotonic();

@@ -1,7 +1,7 @@
 /**
- * An allowance per second. It holds at most one second's worth, and may be overdrawn: a request
- * passes while anything is left, whatever its size, and the next ones wait until the debt is made
- * up. So no batch is too large to ever pass, and the average still holds.
+ * A token bucket that holds one second's allowance and may go negative. A request of any size
+ * passes while a token is left, and later requests wait until the debt is repaid. So no batch is
+ * too large to pass, and the average rate still holds.
  *
  * Times are monotonic ms.
  */
@@ -9,11 +9,11 @@ const SECOND_MS = 1_000;
 
 export class Rate {
   readonly perSecond: number;
-  /** All that was taken. */
+  /** The total amount taken since the bucket was created. */
   total = 0;
   #left: number;
   #filledAt: number;
-  /** What was taken in the second that began at `#secondAt`, and in the one before. */
+  /** The amounts taken in the second that began at `#secondAt` and in the previous second. */
   #taken = 0;
   #takenBefore = 0;
   #secondAt: number;
@@ -25,7 +25,7 @@ export class Rate {
     this.#secondAt = now;
   }
 
-  /** Until the next request may pass; 0: now. */
+  /** Returns the time until the next request may pass, or 0 if it may pass now. */
   waitMs(now: number): number {
     this.#advance(now);
     return this.#left >= 1 ? 0 : Math.ceil(((1 - this.#left) * SECOND_MS) / this.perSecond);
@@ -38,7 +38,7 @@ export class Rate {
     this.total += amount;
   }
 
-  /** About what was taken in the last second. */
+  /** Estimates the amount taken during the last second. */
   used(now: number): number {
     this.#advance(now);
     const overlap = 1 - (now - this.#secondAt) / SECOND_MS;

@@ -10,14 +10,14 @@ import { rowChanges } from "./row-changes.ts";
 import { RowOwners } from "./row-owners.ts";
 
 const ROWS = 900;
-/** The last one is of another namespace. */
+/** The last entry belongs to another namespace. */
 const heads = [new Keyspace(0).headers, new Keyspace(0).fields, new ZSpace(0).start];
 const allHeads = [...heads, new ZSpace(7).start];
 
 const write = fc.record({
   kind: fc.constantFrom("put", "delete", "deleteRange"),
   head: fc.constantFrom(...allHeads),
-  // Many writes to few rows, also of one operation.
+  // Writes a few rows many times, also within one operation.
   at: fc.oneof(fc.nat(ROWS), fc.integer({ min: 95, max: 105 })),
   size: fc.oneof(fc.nat(20), fc.nat(ROWS)),
 });
@@ -38,7 +38,7 @@ function apply(tx: Transaction, { kind, head, at, size }: Write): void {
 
 type Write = typeof write extends fc.Arbitrary<infer Value> ? Value : never;
 
-test("RowBytes is exact whenever it is not due, whatever is written while it reads", async () => {
+test("RowBytes is exact after each measurement, despite concurrent writes", async () => {
   const property = fc.asyncProperty(fc.array(action, { maxLength: 25 }), async (actions) => {
     const { shard } = await openTestShard();
     await shard.execute((tx) => {
