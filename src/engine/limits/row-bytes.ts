@@ -1,12 +1,13 @@
 /**
- * The bytes of the keys, ordered maps and documents in a namespace and below it. They are read
- * once, in steps; from then on each operation tells what it changes. They are read again only after
- * one that cannot tell, such as the deletion of a large range.
+ * Measures the size of the keys, ordered maps and documents in a namespace and its descendants. The
+ * rows are scanned once, in steps; after that, each operation reports its size change. They are
+ * rescanned only after an operation whose change is unknown, such as deleting a large range.
  *
  *   due ── step() ──> reading ── step() … ──> exact ── measureAgain() ──> due
  *
- * Rows are read in the order of their keys while writes go on: a change behind the place of reading
- * is added to the sum, one before it will be read. So no snapshot keeps disk space in use.
+ * The scan runs in key order while writes continue. A change to a row already scanned is added to
+ * the sum, and any other change is seen when the scan gets there. So no snapshot has to pin disk
+ * space.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -27,29 +28,29 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { RowChange } from "./row-changes.ts";
 import { idsOfBucket } from "./row-owners.ts";
 
-/** A step ends with one of these: about a millisecond. */
+/** A step ends at either limit, which corresponds to about a millisecond. */
 const STEP_ROWS = 1_000;
 const STEP_BYTES = 1024 * 1024;
-/** Beginning a range takes as long as reading so many rows. */
+/** Opening a range costs as much as reading this many rows. */
 const RANGE_ROWS = 5;
 
 interface Part {
   readonly start: Key;
   readonly end: Key;
-  /** The range has its documents, whose bytes it knows. */
+  /** Set for a bucket's documents, whose size is read from the bucket's statistics instead. */
   readonly bucketId?: number;
 }
 
 interface Reading {
-  /** The next one is the last. */
+  /** The ranges left to scan, in reverse order. */
   readonly parts: Part[];
-  /** Rows before it are in `bytes`. */
+  /** The scan position. Rows before this key are included in `bytes`. */
   next: Key;
   bytes: number;
 }
 
 export class RowBytes {
-  /** While they are read again: the last result, with the changes since. */
+  /** The measured size. During a rescan, it is the previous result plus the changes since. */
   bytes = 0;
   readonly #shard: Pick<Shard, "tip">;
   readonly #path: string;
@@ -69,18 +70,18 @@ export class RowBytes {
     this.#isStale = true;
   }
 
-  /** Takes the first step now, if one is due: for a small namespace that is the only one. */
+  /** Runs the first step of a due scan immediately. A small namespace needs only that step. */
   begin(): void {
     if (!this.#isStale || this.#reading !== undefined) return;
     try {
       this.step();
     } catch (error) {
-      // The next step meets it again, and tells the operator.
+      // The next background step hits the corruption again and logs it.
       if (!isCronosError(error, "CORRUPTION")) throw error;
     }
   }
 
-  /** An operation is about to become part of the tip. */
+  /** Accounts for an operation that is about to be applied. */
   add({ rows, bytes, isIncomplete }: RowChange): void {
     this.bytes = Math.max(0, this.bytes + bytes);
     this.#isStale ||= isIncomplete;
@@ -124,7 +125,7 @@ function dataRanges(namespaceId: number): Part[] {
   return [...new Keyspace(namespaceId).ranges, new ZSpace(namespaceId)];
 }
 
-/** Returns whether all is read. */
+/** Scans rows for one step. Returns true once the scan is complete. */
 function readSome(view: ReadView, reading: Reading): boolean {
   let rows = 0;
   let bytes = 0;

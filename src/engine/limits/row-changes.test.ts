@@ -25,7 +25,7 @@ async function setUp() {
   return { shard, changeOf };
 }
 
-test("rowChanges() reads a bounded part of a deleted range, and says so", async () => {
+test("rowChanges() reads a bounded part of a deleted range and marks it incomplete", async () => {
   const { shard, changeOf } = await setUp();
   const fill = (tx: Transaction): void => {
     for (let n = 1_000; n < 4_000; n++) tx.put(space.row(String(n)), Buffer.alloc(1));

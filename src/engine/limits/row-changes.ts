@@ -1,6 +1,7 @@
 /**
- * What an operation does to the storage of namespaces with a quota. Told by the rows that it writes
- * and not by its name, like shard/frees-space.ts, so that it holds for every command there is.
+ * Computes how an operation changes the storage use of namespaces that have quotas. Like
+ * shard/frees-space.ts, it inspects the written rows rather than the command name, so it covers
+ * every command.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -10,34 +11,38 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { idsOfBucket, kindOfRow } from "./row-owners.ts";
 import type { RowKind, RowOwners } from "./row-owners.ts";
 
-/** Rows of deleted ranges, and their bytes, that are read for an operation. */
+/** The limits on the rows and bytes of deleted ranges that are read per operation. */
 const RANGE_ROWS_MAX = 1_000;
 const RANGE_BYTES_MAX = 1024 * 1024;
 
-/** Of one owner. */
+/** An operation's effect on the storage of one quota owner. */
 export class RowChange {
-  /** By how many bytes each row grows; below 0: shrinks. */
+  /** The size change of each row in bytes, which is negative if the row shrinks. */
   readonly rows: [key: Key, bytes: number][] = [];
   bytes = 0;
-  /** It changes more than `rows` tell. */
+  /** True if the operation changes more than `rows` lists. */
   isIncomplete = false;
-  /** Without entries of indexes: an index that was allowed is built to its end. */
+  /**
+   * The size change excluding index entries, so that an index build can always finish once started.
+   */
   ownBytes = 0;
-  /** It creates a bucket or an index. */
+  /** True if the operation creates a bucket or an index. */
   defines = false;
 
-  /** Whether a quota may refuse it. */
+  /** True if the operation adds data, so that a quota may reject it. */
   get adds(): boolean {
     return this.defines || this.ownBytes > 0;
   }
 }
 
-/** What a row counts for. The figures of buckets have the bytes of documents without keys. */
+/**
+ * Returns a row's size for quota purposes. Documents exclude their key, to match bucket statistics.
+ */
 export function bytesOfRow(key: Key, value: Uint8Array, kind: RowKind): number {
   return kind === "document" ? value.length : key.length + value.length;
 }
 
-/** `before` is what was there before the operation. */
+/** Returns the operation's size changes per owner. `before` is the state before the operation. */
 export function rowChanges<Owner>(
   operation: Pick<Operation, "peek" | "get">,
   before: ReadView,
@@ -85,7 +90,7 @@ class TouchedRows<Owner> implements WriteSink {
     else if (kind !== undefined && kind !== "namespace") this.#touch(key, kind);
   }
 
-  /** No model deletes a range with rows of several namespaces. */
+  /** The start key identifies the owner, because no model deletes a range that spans namespaces. */
   deleteRange(start: Key, end: Key | undefined): void {
     const kind = kindOfRow(start);
     if (kind === undefined || kind === "namespace") return;
@@ -102,7 +107,10 @@ class TouchedRows<Owner> implements WriteSink {
     });
   }
 
-  /** Of a row that was touched. A damaged one can be replaced and deleted, as without a quota. */
+  /**
+   * Returns a touched row's size. A damaged row counts as 0, so it can still be replaced or
+   * deleted.
+   */
   bytesIn(view: Pick<ReadView, "get">, key: Key): number {
     const { kind = "data", owners = [] } = this.rows.get(key) ?? {};
     try {
@@ -120,7 +128,9 @@ class TouchedRows<Owner> implements WriteSink {
     if (owners.length > 0) this.rows.set(key, { kind, owners });
   }
 
-  /** False: not all of it. */
+  /**
+   * Marks the rows of a range as touched. Returns false if the range could not be read completely.
+   */
   #touchRange(start: Key, end: Key | undefined, kind: RowKind): boolean {
     try {
       for (const [key, value] of this.#before.range(start, end)) {
@@ -141,7 +151,7 @@ class TouchedRows<Owner> implements WriteSink {
     const old = this.#before.get(key);
     const known = old === undefined ? [] : idsOfBucket(key, old);
     if (ids.every((id) => known.includes(id))) return;
-    // It may have come from another namespace, with its documents.
+    // The bucket may have been moved here from another namespace, together with its documents.
     for (const change of this.#incomplete(this.#owners.ofRow(key, "bucket"))) change.defines = true;
   }
 

@@ -1,6 +1,6 @@
 /**
- * Finds the namespace of a row, and with it the quotas that it counts for. Rows of keys and ordered
- * maps have the namespace's id in their key, those of documents the id of a bucket or an index.
+ * Finds a row's namespace, and through it the quotas that the row counts towards. The row keys of
+ * keys and ordered maps contain the namespace id. Those of documents contain a bucket or index id.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { readKeyU32 } from "../../base/key.ts";
@@ -20,7 +20,10 @@ import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 
-/** "data": of keys and ordered maps. "bucket" and "namespace" are definitions. */
+/**
+ * "data" rows hold keys and ordered maps, "entry" rows hold index entries, and "bucket" and
+ * "namespace" rows are definitions.
+ */
 export type RowKind = "data" | "document" | "entry" | "bucket" | "namespace";
 
 const ID_BYTES = 4;
@@ -36,15 +39,15 @@ const kinds: ReadonlyMap<Key, RowKind> = new Map([
   [bucketsOf().start, "bucket"],
   [withoutId(childrenOf(0).start), "namespace"],
 ] as const);
-/** Ids of buckets and indexes that are gone are forgotten when they may be as many as the rest. */
+/** The cache of bucket and index ids is rebuilt once it has doubled and grown by this many more. */
 const SPARE_IDS = 1_000;
 
-/** Undefined: it is of no interest to quotas. */
+/** Classifies a row by its key. Returns undefined for rows that quotas ignore. */
 export function kindOfRow(key: Key): RowKind | undefined {
   return key.startsWith(zmapPrefix) ? "data" : kinds.get(key.slice(0, 2));
 }
 
-/** The ids in the definition of a bucket: its own, and those of its indexes. */
+/** Returns the bucket's id followed by its indexes' ids, given the bucket's definition row. */
 export function idsOfBucket(key: Key, value: Uint8Array): readonly number[] {
   const { namespaceId, name } = readBucketKey(key);
   const { id, indexes } = decodeBucket(asBuffer(value), namespaceId, name);
@@ -56,12 +59,14 @@ export interface RowOwnersParts {
   readonly namespaces: Pick<NamespacesService, "pathOf">;
 }
 
-/** Valid until a namespace is moved or removed, or the owners of a path change. */
+/**
+ * A cache of row owners. Replace it when a namespace is moved or removed, or when quotas change.
+ */
 export class RowOwners<Owner> {
   readonly #parts: RowOwnersParts;
   readonly #ownersAt: (path: string) => readonly Owner[];
   readonly #namespaces = new Map<number, { path?: string; owners: readonly Owner[] }>();
-  /** Ids of namespaces by the ids of buckets and indexes, once a row of them was written. */
+  /** Maps bucket and index ids to namespace ids. It is loaded on the first document write. */
   #buckets: Map<number, number> | undefined;
   #idsMax = 0;
 
@@ -74,7 +79,7 @@ export class RowOwners<Owner> {
     return this.#namespace(id).owners;
   }
 
-  /** Not for the row of a namespace. */
+  /** Returns the owners of a row. `kind` must not be "namespace". */
   ofRow(key: Key, kind: RowKind): readonly Owner[] {
     const id = readKeyU32(key, key.startsWith(zmapPrefix) ? zmapPrefix.length : 2);
     const isInBucket = kind === "document" || kind === "entry";
@@ -82,7 +87,7 @@ export class RowOwners<Owner> {
     return namespaceId === undefined ? [] : this.ofNamespace(namespaceId);
   }
 
-  /** An operation writes a namespace, and may go on to write into it. */
+  /** Registers a namespace that an operation is writing, since it may write into it next. */
   noteNamespace(key: Key, value: Uint8Array): readonly Owner[] {
     const parentId = readKeyU32(key, 2);
     const parent = parentId === TOP ? undefined : this.#namespace(parentId).path;
@@ -94,13 +99,13 @@ export class RowOwners<Owner> {
     return this.#ownersAt(path);
   }
 
-  /** The same for a bucket. */
+  /** Registers a bucket that an operation is writing, since it may write into it next. */
   noteBucket(key: Key, ids: readonly number[]): void {
     const buckets = this.#knownBuckets();
     for (const id of ids) buckets.set(id, readKeyU32(key, 2));
   }
 
-  /** To be called between two operations. */
+  /** Drops the id cache if it has grown too large. Call this only between operations. */
   forgetOld(): void {
     if ((this.#buckets?.size ?? 0) > this.#idsMax) this.#buckets = undefined;
   }

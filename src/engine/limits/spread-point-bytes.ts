@@ -1,4 +1,4 @@
-/** The bytes of the points that other shards have, asked for once a second. */
+/** Polls the other shards once a second for the size of their points. */
 import { META } from "../../cluster/slot-map.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -9,9 +9,9 @@ const REST_MS = 1_000;
 export class SpreadPointBytes {
   readonly #points: SpreadPoints;
   readonly #clock: Pick<Clock, "monotonic">;
-  /** Of each shard, by the id of the policy. */
+  /** Each remote shard's bytes, keyed by retention policy id. */
   #bytes: readonly ReadonlyMap<number, number>[] = [];
-  /** Infinity while they are asked. */
+  /** The time of the next poll, or Infinity while a poll is in flight. */
   #dueAt = -Infinity;
 
   constructor(points: SpreadPoints, clock: Pick<Clock, "monotonic">) {
@@ -31,7 +31,7 @@ export class SpreadPointBytes {
 
   step(): void {
     this.#dueAt = Infinity;
-    // While a shard is down, the figures of before hold.
+    // While a shard is down, the previous values remain in use.
     void this.#ask()
       .catch(() => {})
       .then(() => (this.#dueAt = this.#clock.monotonic() + REST_MS));

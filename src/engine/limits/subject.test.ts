@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { CronosError } from "../../base/errors.ts";
 import { isQuotaRefusal, Subject } from "./subject.ts";
 
-test("Subject.refuse() counts, and has the time to wait in its text, too", () => {
+test("Subject.refuse() counts the refusal and puts the retry delay in the message", () => {
   const told: string[] = [];
   const subject = new Subject({ kind: "namespaces", name: "team" }, (limit) => told.push(limit));
   subject.change({ eventsPerSecond: 5, storageBytes: 10 }, 0);
@@ -22,7 +22,7 @@ test("Subject.refuse() counts, and has the time to wait in its text, too", () =>
   assert.equal(new CronosError("NOT_FOUND", "retry after 1 ms").retryAfterMs, undefined);
 });
 
-test("Subject counts the bytes of a request once: as it came, or as points of a database", () => {
+test("Subject counts a request's bytes once, as request bytes or as database bytes", () => {
   const amounts = (["users", "databases"] as const).map((kind) => {
     const subject = new Subject({ kind, name: "x" }, () => {});
     subject.change({ bytesPerSecond: 1 }, 0);

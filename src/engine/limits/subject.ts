@@ -1,21 +1,23 @@
-/** A user, API key, namespace or database that has limits, with what this node has counted. */
+/** A user, API key, namespace or database that has limits, and its usage counters on this node. */
 import { CronosError } from "../../base/errors.ts";
 import { limitDefinitions, subjectKinds } from "./limit-names.ts";
 import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";
 import { Rate } from "./rate.ts";
 
-/** The limit of each amount that a request has. */
+/** Maps each quantity of a request to the rate limit that it counts against. */
 const rateLimits = {
   requests: "requestsPerSecond",
   bytes: "bytesPerSecond",
-  /** The line protocol in a request whose sender has paid for the bytes already. */
+  /**
+   * Line protocol bytes, charged only to the database because the sender has already been charged.
+   */
   databaseBytes: "bytesPerSecond",
   events: "eventsPerSecond",
   points: "pointsPerSecond",
 } as const;
 type AmountName = keyof typeof rateLimits;
 
-/** What a request takes of the rates. */
+/** The quantities that a request charges against rate limits. */
 export type Amounts = { readonly [Name in AmountName]?: number };
 
 export interface SubjectRate {
@@ -24,7 +26,9 @@ export interface SubjectRate {
   readonly rate: Rate;
 }
 
-/** Nobody knows when others leave, events fire or data is deleted: these are guesses. */
+/**
+ * The suggested retry delays. They are guesses, since it is unknown when capacity will be freed.
+ */
 const RETRY_MS = 1_000;
 const STORAGE_RETRY_MS = 10_000;
 
@@ -33,10 +37,10 @@ export class Subject implements SubjectName {
   readonly name: string;
   max: LimitValues = {};
   rates: readonly SubjectRate[] = [];
-  /** With how many slots each has: see connection-slot.ts. */
+  /** The open connections and the number of slots that each has. See connection-slot.ts. */
   readonly connections = new Map<unknown, number>();
   readonly refused = new Map<LimitName, number>();
-  /** What it uses in the processes of other shards. */
+  /** The subject's usage in other shards' processes. */
   elsewhere = { connections: 0, storageBytes: 0, pendingEvents: 0 };
   readonly #onRefused: (limit: LimitName, count: number) => void;
 
@@ -50,7 +54,7 @@ export class Subject implements SubjectName {
     return this.connections.size + this.elsewhere.connections;
   }
 
-  /** A rate with a new value begins without debt. */
+  /** Replaces the limits. A rate whose value changes starts with a full allowance. */
   change(max: LimitValues, now: number): void {
     const before = this.rates;
     this.max = max;
@@ -86,7 +90,7 @@ export class Subject implements SubjectName {
   }
 }
 
-/** Whether it is a refusal for what is stored, which waiting alone may not end. */
+/** Returns true for a quota error, which unlike a rate limit may not clear by waiting. */
 export function isQuotaRefusal({ code, details: { limit } }: CronosError): boolean {
   return code === "LIMIT_EXCEEDED" && (limit === "storageBytes" || limit === "pendingEvents");
 }

@@ -11,7 +11,7 @@ async function setUp() {
   return { shard, open, subjects: open() };
 }
 
-test("Subjects are there again after they were read again", async () => {
+test("Subjects are restored from their stored rows", async () => {
   const { shard, open, subjects } = await setUp();
   await subjects.put({ kind: "keys", name: "home/a:b" }, { pointsPerSecond: 5 });
   await subjects.put({ kind: "users", name: "zoë" }, { connections: 1 });
@@ -34,7 +34,7 @@ test("Subjects are there again after they were read again", async () => {
   await shard.close();
 });
 
-test("Subjects.over() finds a namespace and those above it, by whole names", async () => {
+test("Subjects.over() finds a namespace and its ancestors by whole names", async () => {
   const { shard, subjects } = await setUp();
   for (const name of ["a", "a.b.c", "ab"]) {
     await subjects.put({ kind: "namespaces", name }, { connections: 1 });
@@ -49,7 +49,7 @@ test("Subjects.over() finds a namespace and those above it, by whole names", asy
   await shard.close();
 });
 
-test("Subjects follow the rows that another node writes, and keep what they counted", async (t) => {
+test("Subjects follow rows written by another node and keep their counters", async (t) => {
   const { shard, subjects: leading } = await setUp();
   const attach = t.mock.method(shard, "attach");
   const onChange = t.mock.fn();

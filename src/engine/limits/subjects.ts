@@ -1,11 +1,11 @@
 /**
- * The subjects that have limits: rows, and all of them in memory.
+ * Stores the subjects that have limits. Each has a row, and all are cached in memory.
  *
  *   row key                          value
  *   "L" + kind + ":" + name, UTF-8   JSON of LimitValues (limit-names.ts)
  *
- * Limits belong to a name, like the rules of users: they stay when what has the name is removed,
- * and apply to what gets it next. A change is seen once it is durable.
+ * Limits are attached to a name, as ACL rules are. They remain when the named object is deleted,
+ * and apply to the next object with that name. A change becomes visible once it is durable.
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
@@ -33,9 +33,9 @@ export interface SubjectsParts {
 
 export class Subjects {
   readonly #parts: SubjectsParts;
-  /** By row key. */
+  /** All subjects, keyed by row key. */
   readonly #all = new Map<Key, Subject>();
-  /** Names of users are binary here, as in engine/auth. */
+  /** The subjects by kind and name. User names are binary strings here, as in engine/auth. */
   readonly #byKind = new Map(kindNames.map((kind) => [kind, new Map<string, Subject>()]));
 
   constructor(parts: SubjectsParts) {
@@ -52,7 +52,7 @@ export class Subjects {
     return this.#all.size;
   }
 
-  /** By kind, then by name. */
+  /** All subjects, sorted by kind and then by name. */
   get all(): readonly Subject[] {
     return kindNames.flatMap((kind) => {
       return [...this.of(kind).values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
@@ -63,7 +63,7 @@ export class Subjects {
     return this.#byKind.get(kind) ?? new Map();
   }
 
-  /** The namespace and those above it, as far as they have limits. */
+  /** Returns the subjects for the namespace and each of its ancestors that has limits. */
   over(namespace: string): Subject[] {
     const limited = this.of("namespaces");
     const found: Subject[] = [];
@@ -83,7 +83,7 @@ export class Subjects {
       if (tx.get(key) === undefined && this.size >= SUBJECTS_MAX) {
         throw new CronosError("TOO_LARGE", `At most ${SUBJECTS_MAX} subjects can have limits`);
       }
-      // Who fills the disk can be stopped when it is full, too.
+      // It must be possible to limit a client even after it has filled the disk.
       tx.useReserve(key.length + value.length);
       tx.put(key, value);
     });
@@ -92,7 +92,7 @@ export class Subjects {
     return subject;
   }
 
-  /** Resolves, once that is durable, with whether it had limits. */
+  /** Removes a subject's limits. Once that is durable, resolves to true if it had any. */
   async delete(name: SubjectName): Promise<boolean> {
     const key = rowKey(name);
     const wasThere = await this.#parts.shard.execute((tx) => {
@@ -105,7 +105,7 @@ export class Subjects {
     return wasThere;
   }
 
-  /** Returns whether anything has changed: a node that follows does this for many requests. */
+  /** Loads the rows and returns true if anything changed. A follower calls this frequently. */
   #load(view: ReadView): boolean {
     const gone = new Set(this.#all.keys());
     let hasChanged = false;
@@ -114,7 +114,7 @@ export class Subjects {
       const text = Buffer.from(value).toString();
       if (text === JSON.stringify(this.#all.get(key)?.max)) continue;
       const name = nameIn(key);
-      // A kind of a later version.
+      // Skip subject kinds that were added by a later version.
       if (name === undefined) continue;
       this.#set(name, JSON.parse(text) as LimitValues);
       hasChanged = true;

@@ -1,6 +1,7 @@
 /**
- * The pending events and the bytes of the topics in a namespace and below it. Between two counts
- * what is published is added and nothing is taken away, so a count is needed only before a refusal.
+ * Tracks the pending events and bytes of the topics in a namespace and its descendants. Between
+ * recounts, publishes are added and nothing is subtracted. The totals are therefore upper bounds,
+ * and a recount is only needed before rejecting a write.
  */
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { withDatabases } from "../../models/namespaces/databases.ts";
@@ -9,12 +10,15 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
-/** Counts become old: events fire, and retention removes them. */
+/** The age at which counts are stale, because events fire and retention removes them. */
 const OLD_MS = 1_000;
-/** So many partitions are counted whenever somebody asks; for more, each 100 cost a ms of rest. */
+/**
+ * Up to this many partitions are recounted on every request. With more, recounts are spaced 1 ms
+ * apart per PARTITIONS_PER_MS partitions.
+ */
 const FEW_PARTITIONS = 1_000;
 const PARTITIONS_PER_MS = 100;
-/** Finding a namespace takes as long as counting so many partitions. */
+/** Looking up a namespace costs as much as counting this many partitions. */
 const NAMESPACE_PARTITIONS = 20;
 
 export interface TopicCountsParts {
@@ -45,7 +49,7 @@ export class TopicCounts {
     this.bytes += bytes;
   }
 
-  /** Makes the figures exact, unless that was done a moment ago and is much work. */
+  /** Recounts the totals, unless an expensive recount ran very recently. */
   count(tree: ReadView = this.#parts.shard.tip): void {
     const { clock, model } = this.#parts;
     const now = clock.monotonic();

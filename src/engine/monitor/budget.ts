@@ -1,4 +1,6 @@
-/** The time that one answer may take, spent in slices between which others have their turn. */
+/**
+ * Limits the time spent on one monitor request, and yields to the event loop between time slices.
+ */
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Tally } from "../../models/events/monitor/tallies.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -7,14 +9,14 @@ import type { AllKeysApi } from "../keys/all-keys-api.ts";
 
 const ANSWER_MS = 200;
 const TURN_MS = 3;
-/** For a clock that stands still. */
+/** Forces a yield after this many slices even if the clock does not advance, as in simulations. */
 const TURN_SLICES_MAX = 64;
 
 export interface MonitorParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly model: EventsModel;
-  /** Undefined: all keys are on this shard. */
+  /** Returns cross-shard key access, or undefined if all keys are on this shard. */
   readonly allKeys?: () => AllKeysApi | undefined;
 }
 
@@ -31,7 +33,10 @@ export class Budget {
     this.#turnEndsAt = now + TURN_MS;
   }
 
-  /** To be awaited after each slice. False: the time is over. Rejects with CLOSED. */
+  /**
+   * Await this after each slice of work. Resolves to false once the budget is used up, and rejects
+   * with CLOSED on shutdown.
+   */
   async goOn(): Promise<boolean> {
     const { clock, model } = this.#parts;
     const now = clock.monotonic();
@@ -43,7 +48,7 @@ export class Budget {
     return true;
   }
 
-  /** Reads on in the tallies; false if the time is over before they are complete. */
+  /** Advances the tallies until they are complete. Returns false if the budget runs out first. */
   async complete(tallies: Iterable<Tally>): Promise<boolean> {
     for (const tally of tallies) {
       while (!tally.isComplete) {
@@ -55,7 +60,7 @@ export class Budget {
   }
 }
 
-/** Completes the tallies that an answer had no time for, so that a later one finds them ready. */
+/** Completes in the background any tallies that a request ran out of time for. */
 export class TallyReader {
   readonly #parts: MonitorParts;
   readonly #waiting = new Set<Tally>();
@@ -64,7 +69,7 @@ export class TallyReader {
     this.#parts = parts;
   }
 
-  /** Whether they are complete now. */
+  /** Advances the tallies within the budget. Returns true if they are now complete. */
   async read(tallies: readonly Tally[], budget: Budget): Promise<boolean> {
     if (await budget.complete(tallies)) return true;
     const isIdle = this.#waiting.size === 0;
@@ -74,7 +79,7 @@ export class TallyReader {
   }
 
   async #readAll(): Promise<void> {
-    // A damaged row is reported to the next request, which meets it too.
+    // Errors are ignored here, because the next request hits the same damaged row and reports it.
     await new Budget(this.#parts, Infinity).complete(this.#waiting).catch(() => false);
     this.#waiting.clear();
   }

@@ -1,4 +1,4 @@
-/** Which events a search or a job is about, and the scans that find them. */
+/** The event filter of searches and bulk jobs, and its conversion to scans. */
 import { invalid } from "../../base/invalid-argument.ts";
 import { keyU48Max } from "../../base/key.ts";
 import type { EventState } from "../../models/events/changes/event-state.ts";
@@ -14,24 +14,26 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import { sharedGroups } from "./viewer.ts";
 import { CronosError } from "../../base/errors.ts";
 
-/** All that is given must hold. */
+/** An event matches if it satisfies every given field. */
 export interface EventFilter extends ContentFilter {
-  /** Absent: all topics. */
+  /** The topic to search. Defaults to all topics. */
   readonly topic?: string | undefined;
-  /** Of events: the group whose state counts. Of dead letters: the one they died in. */
+  /** The group whose event states are used or, for dead letters, the group in which they failed. */
   readonly group?: string | undefined;
-  /** Absent: any. */
+  /** The states to include. Defaults to all states. */
   readonly states?: readonly EventState[] | undefined;
-  /** Due, or of dead letters died, at or after / before. */
+  /**
+   * The range [from, to) of due times or, for dead letters, of the times of their final failure.
+   */
   readonly from?: number | undefined;
   readonly to?: number | undefined;
-  /** Of dead letters: a glob pattern for their last error. */
+  /** A glob pattern that a dead letter's last error must match. */
   readonly error?: string | undefined;
-  /** Of dead letters: the pattern under which the list of errors counts them. */
+  /** Selects the dead letters that the error summary groups under this pattern. */
   readonly pattern?: string | undefined;
 }
 
-/** Throws INVALID_ARGUMENT for times that are none, or in seconds. */
+/** Throws INVALID_ARGUMENT if the time range is invalid or appears to be in seconds. */
 export function checkTimes(times: Pick<EventFilter, "from" | "to">, now: number): void {
   for (const name of ["from", "to"] as const) {
     const time = times[name];
@@ -43,7 +45,7 @@ export function checkTimes(times: Pick<EventFilter, "from" | "to">, now: number)
   if (to <= from) throw invalid("to", to, `a time after from, ${from}`);
 }
 
-/** Undefined: the topic has no such group. */
+/** Builds the scan for one topic. Returns undefined if the topic lacks the filter's group. */
 export function eventScan(
   model: EventsModel,
   topic: Topic,
@@ -66,7 +68,10 @@ export function deadScan(
   return { groups, from, to, error, pattern, matches: contentMatcher(filter), reverse };
 }
 
-/** Those of the topics that the filter means. NOT_FOUND if it names topic and group, wrongly. */
+/**
+ * Returns the topics' groups that match the filter. Throws NOT_FOUND if the filter names both a
+ * topic and a group, and that group does not exist.
+ */
 export function groupsOf(
   model: EventsModel,
   topics: readonly Topic[],
@@ -78,7 +83,9 @@ export function groupsOf(
   return group === undefined ? all : all.filter(({ name }) => name === group);
 }
 
-/** Throws UNAVAILABLE while a scan would miss dead letters, and look whole. */
+/**
+ * Throws UNAVAILABLE while dead letters are being indexed, since a scan would silently miss some.
+ */
 export function requireIndexed(groups: readonly Group[]): void {
   if (groups.every(({ isIndexed, deadLetters }) => isIndexed || deadLetters === 0)) return;
   throw new CronosError("UNAVAILABLE", "Dead letters of an earlier version are being indexed");

@@ -52,7 +52,7 @@ test("an event that is done at once leaves no row; its times are in memory", asy
   assert.deepEqual(await kindsOf(db, "a"), []);
 });
 
-test("that an event was cancelled is known for a week", async (t) => {
+test("an event's cancellation is remembered for a week", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("a", T0 + 5000);
   await db.events.cancel({ topic, ids: ["a"] });
@@ -67,7 +67,7 @@ test("that an event was cancelled is known for a week", async (t) => {
   assert.equal(await lifeOf(db, "a"), undefined);
 });
 
-test("a flood of changes is not noted whole", async (t) => {
+test("a flood of changes is recorded only in part", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 3000, T0 + 5000);
   assert.equal(await db.events.cancel({ topic, prefix: "e" }), 3000);
@@ -77,7 +77,7 @@ test("a flood of changes is not noted whole", async (t) => {
   );
 });
 
-test("a watcher hears what fires and settles, and how much it missed", async (t) => {
+test("a watcher receives fired and settled events, and the number it missed", async (t) => {
   const db = await EngineFixture.start(t, { topic: { maxAttempts: 1 } });
   const heard: Notice[] = [];
   let ends = 0;

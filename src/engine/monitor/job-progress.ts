@@ -1,6 +1,7 @@
 /**
- * A job's row is on the meta shard. A step on another shard stores the job's progress with the
- * topic, in the operation that changes the events, so a lost answer loses no counts.
+ * Stores a bulk job's progress on the topic's shard; the job's own row is on the meta shard.
+ * Progress is written in the transaction that changes the events, so a lost response loses no
+ * counts.
  */
 import { keyU32 } from "../../base/key.ts";
 import {
@@ -13,7 +14,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { JobRow } from "./job.ts";
 
-/** For each topic. Only the progress of a job whose last answer was lost is ever needed. */
+/** The maximum number of progress rows per topic. A row is only needed if a response was lost. */
 const ROWS_MAX = 128;
 
 type Progress = Pick<JobRow, "scanned" | "matched" | "sample" | "createdAt">;
@@ -30,7 +31,10 @@ export function storeProgress(tx: Transaction, job: JobRow): void {
   tx.useReserve(value.length + 32);
 }
 
-/** The job with the counts of all its steps. What those have changed does not match again. */
+/**
+ * Returns the job with the locally stored counts, if they are newer. The cursor need not advance,
+ * because changed events no longer match.
+ */
 export function withProgress(view: ReadView, job: JobRow): JobRow {
   const row = view.get(jobProgressPrefix + keyU32(job.topicId ?? 0) + keyU32(job.id));
   const stored = row && readJson<Progress>(row);

@@ -1,4 +1,4 @@
-/** One step of a job: finds the next events or keys, and says how to change them. */
+/** Plans one step of a bulk job: finds the next events or keys and returns the change to apply. */
 import { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -25,16 +25,18 @@ import { isOfDeadLetters, unfinishedStates } from "./job.ts";
 import type { JobRow } from "./job.ts";
 import type { AllKeysApi } from "../keys/all-keys-api.ts";
 
-/** What one operation changes, and about the bytes that it rewrites for that. */
+/**
+ * The maximum number of events that one step changes, and roughly the bytes that it may rewrite.
+ */
 const STEP_EVENTS = 500;
 const STEP_BYTES = 256 * 1024;
-/** Of a job with a pace. */
+/** The step frequency of a rate-limited job. */
 const STEPS_PER_SECOND = 10;
 const SAMPLE_IDS = 10;
 const SAMPLE_KEY_BYTES = 500;
 
 export interface StepParts extends MonitorParts {
-  /** Undefined: the namespace was removed. */
+  /** Returns a namespace's key context, or undefined if the namespace was removed. */
   readonly keysOf: (namespaceId: number) => KeyContext | undefined;
   readonly namespaceName: (namespaceId: number) => string | undefined;
 }
@@ -43,18 +45,18 @@ export interface JobStep {
   /** The job after the step. */
   readonly row: JobRow;
   readonly count: number;
-  /** To be run in the same turn of the event loop. */
+  /** Applies the step. It must run in the same event-loop tick in which the step was planned. */
   change(tx: Transaction): void;
 }
 
-/** Throws NOT_FOUND if the namespace, the topic or the group is gone. */
+/** Plans the job's next step. Throws NOT_FOUND if its namespace, topic or group was deleted. */
 export function nextStep(parts: StepParts, known: JobRow): JobStep {
   const job = withProgress(parts.shard.tip, known);
   const taken = new Taken(job);
   return stepTo(parts, { job, taken }, stepOf(parts, { job, taken }));
 }
 
-/** Of a job about keys that are on several shards. They are deleted when it resolves. */
+/** Runs one step of a key deletion across shards. The keys are already deleted when it resolves. */
 export async function spreadStep(parts: StepParts, job: JobRow, all: AllKeysApi): Promise<JobStep> {
   const namespace = parts.namespaceName(job.namespaceId);
   if (namespace === undefined) throw namespaceRemoved();
@@ -83,13 +85,13 @@ function stepTo(parts: StepParts, { job, taken }: Stepping, stepped: Stepped): J
   return { row, count: taken.count, change };
 }
 
-/** Counts the events of a step, as long as it has room for them. */
+/** Counts the items of a step and refuses more once the step is full. */
 class Taken {
   count = 0;
   readonly sample: string[];
   readonly #countMax: number;
   readonly #bytesMax: number;
-  /** What holds the events, and is rewritten. */
+  /** The stored blocks that contain the selected events and will be rewritten. */
   readonly #holders = new Set<object>();
   #bytes = 0;
 
@@ -163,7 +165,7 @@ function namespaceRemoved(): CronosError {
   return new CronosError("NOT_FOUND", "The job's namespace was removed");
 }
 
-/** What is published, or dies, after this time is left alone. */
+/** Returns the job's cutoff time. Events published or dead-lettered after it are not changed. */
 function newestOf({ createdAt, asOf = Infinity }: JobRow): number {
   return Math.min(createdAt, asOf);
 }
@@ -181,7 +183,7 @@ function eventsStep(
   const places: Place[] = [];
   const take = ({ event }: Found): boolean => {
     const { bytes, start, end } = event;
-    // One that this job has moved may be met again.
+    // The scan may encounter an event again after this job has rescheduled it.
     const isThere = action === "move" && scheduleTime(bytes, start, end) === at;
     if (isThere || event.createdAt > newest) return true;
     if (!taken.add(bytes.subarray(start, end), bytes)) return false;
@@ -194,7 +196,7 @@ function eventsStep(
     take,
   });
   const change = (tx: Transaction): void => {
-    // What is cancelled goes, but notes of it may be longer than a short event.
+    // Cancelling frees space, but its history entry may be larger than a small event.
     if (action === "cancel") tx.useReserve();
     model.changes.changeAt(
       tx,

@@ -1,11 +1,11 @@
 /**
- * A job: work on many events or keys that the database does by itself, at a pace.
+ * A bulk job changes many events or keys in the background, optionally at a limited rate.
  *
  *   running ⇄ paused
  *      └──▶ done | stopped | failed
  *
- * Its row is this as JSON, and is written by the operations that do its work. So it goes on after a
- * restart, or on another node, and changes no event twice.
+ * The job is stored as JSON, in the same transactions that do its work. So it resumes after a
+ * restart or failover, and never changes an event twice.
  */
 import { invalid } from "../../base/invalid-argument.ts";
 import type { Key } from "../../base/key.ts";
@@ -23,7 +23,7 @@ export type JobState = (typeof jobStates)[number];
 
 export const unfinishedStates: readonly EventState[] = ["pending", "ready", "retrying", "running"];
 
-/** The operation whose rights each action on events needs. */
+/** Maps each action on events to the operation whose permissions it requires. */
 export const operationOf: Readonly<Record<Exclude<JobAction, "delete-keys">, keyof EventsApi>> = {
   cancel: "cancel",
   move: "reschedule",
@@ -33,44 +33,47 @@ export const operationOf: Readonly<Record<Exclude<JobAction, "delete-keys">, key
 
 export interface JobRequest {
   readonly action: JobAction;
-  /** It has a topic; that of `delete-keys` has a prefix and nothing else. */
+  /** The filter must name a topic, except for `delete-keys`, which takes only a prefix. */
   readonly filter: EventFilter;
-  /** Only counts. */
+  /** If true, the job counts matches without changing anything. */
   readonly dryRun?: boolean | undefined;
-  /** Of `move`: the new time. Of the others: when the job begins. */
+  /** The new due time for `move`. For other actions, the time at which the job starts. */
   readonly at?: number | undefined;
   readonly perSecond?: number | undefined;
-  /** It ends after so many events. */
+  /** The maximum number of events to change. */
   readonly limit?: number | undefined;
-  /** As `createdAt`, but earlier: that of the dry run whose count somebody has agreed to. */
+  /** An earlier cutoff than `createdAt`: the time of the dry run whose count the user confirmed. */
   readonly asOf?: number | undefined;
 }
 
 export interface Job extends JobRequest {
   readonly id: number;
   readonly state: JobState;
-  /** Who started it. */
+  /** The name of the user who started the job. */
   readonly user: string;
-  /** Shard time. Events that are published later, or die later, are left alone. */
+  /** The creation time, in shard time. Events published or dead-lettered later are not changed. */
   readonly createdAt: number;
   readonly endedAt?: number | undefined;
   readonly scanned: number;
-  /** Events that it has changed, or would. */
+  /** The number of events changed so far, or matched in a dry run. */
   readonly matched: number;
-  /** Ids of the first ones. */
+  /** The ids of the first few matches. */
   readonly sample: readonly string[];
-  /** Why it has failed. */
+  /** The error message, if the job has failed. */
   readonly error?: string | undefined;
 }
 
 export interface JobRow extends Job {
   readonly namespaceId: number;
-  /** Absent: it is about keys. */
+  /** The id of the job's topic. It is absent for a job on keys. */
   readonly topicId?: number | undefined;
   readonly keys?: Key | undefined;
   readonly events?: ScanCursor | undefined;
   readonly letters?: DeadCursor | undefined;
-  /** Of a divided topic: its homes when the job began, and how many of their shards are done. */
+  /**
+   * For a divided topic, its partitions' shards when the job began, and how many shards are
+   * finished.
+   */
   readonly parts?: { readonly homes: readonly number[]; readonly done: number } | undefined;
 }
 

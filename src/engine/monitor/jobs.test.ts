@@ -8,12 +8,12 @@ const topic = "t";
 const HOUR_MS = 3_600_000;
 const monitorOf = ({ engine }: EngineFixture) => engine.monitors.of("global");
 
-/** Lets time pass in steps, as a job with a pace needs it. */
+/** Advances the clock in small steps, as a rate-limited job requires. */
 async function pass(db: EngineFixture, ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= 100) await db.advance(100);
 }
 
-/** e0 … e29 are dead; every third of them of another error. */
+/** Makes e0 … e29 dead letters. Every third one has a different error. */
 async function withDeadLetters(t: TestContext): Promise<EngineFixture> {
   const db = await EngineFixture.start(t, { topic: { maxAttempts: 1 } });
   await db.publishRange(0, 30);
@@ -42,7 +42,7 @@ test("a dry run counts, and changes nothing", async (t) => {
   assert.deepEqual(await monitorOf(db).jobs(), []);
 });
 
-test("a job begins at its time, keeps its pace, pauses, and goes on after a kill", async (t) => {
+test("a job starts on time, keeps its rate, pauses, and resumes after a kill", async (t) => {
   const db = await withDeadLetters(t);
   const filter = { topic, group: "g", pattern: "SMTP 421 from *" };
   const { id } = await monitorOf(db).startJob({
@@ -68,7 +68,7 @@ test("a job begins at its time, keeps its pace, pauses, and goes on after a kill
   assert.equal(new Set((await db.subscribe()).ids).size, 20);
 });
 
-test("letters that die again are not taken by the same job", async (t) => {
+test("dead letters that fail again are not retried twice by one job", async (t) => {
   const db = await withDeadLetters(t);
   const inbox = await db.subscribe();
   await db.advance(1);
@@ -150,7 +150,7 @@ test("a job whose filter does not suit its action is refused", async (t) => {
     await assert.rejects(monitorOf(db).startJob(request), message);
 });
 
-test("a job that is held to its dry run leaves alone what has come since", async (t) => {
+test("a job tied to its dry run ignores events that arrived since", async (t) => {
   const db = await EngineFixture.start(t);
   const publish = (id: string) => db.events.publish({ topic, id, at: T0 + HOUR_MS, payload: "x" });
   await publish("counted");

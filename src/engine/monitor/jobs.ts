@@ -1,4 +1,4 @@
-/** Keeps the jobs of a database (job.ts), and runs them. Dry runs are only in memory. */
+/** Stores and runs a database's bulk jobs (job.ts). Dry runs are kept only in memory. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyU32 } from "../../base/key.ts";
 import { jobPrefix, jsonValue, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
@@ -13,23 +13,23 @@ import { nextStep, spreadStep } from "./job-step.ts";
 import type { StepParts } from "./job-step.ts";
 import type { AwayReads } from "./topic-reads.ts";
 
-/** Of real ones, and of dry runs. */
+/** These limits apply separately to real jobs and to dry runs. */
 const OPEN_JOBS_MAX = 32;
 const ENDED_JOBS_MAX = 100;
-/** Wait while the database takes no writes. */
+/** The retry delay while the database is not accepting writes. */
 const RETRY_MS = 1000;
 
 export interface JobsParts extends StepParts {
   readonly metrics: EngineMetrics;
-  /** See AwayReads. */
+  /** Runs a step on the shard that has the job's topic. See AwayReads. */
   readonly awayStep?: AwayReads["step"];
 }
 
 export class Jobs {
   readonly #parts: JobsParts;
-  /** Oldest first. */
+  /** All jobs by id, oldest first. */
   #rows = new Map<number, JobRow>();
-  /** Resolves when the job rests: it is over or paused, or waits for its time. */
+  /** A promise per active job, which resolves when the job ends, pauses or starts waiting. */
   readonly #working = new Map<number, Promise<void>>();
   readonly #timers = new Map<number, Timer>();
   #lastId = 0;
@@ -40,7 +40,7 @@ export class Jobs {
     this.rebuild(parts.shard.tip);
   }
 
-  /** Goes on with the jobs that were running. */
+  /** Resumes the jobs that were running. */
   start(): void {
     this.#isStarted = true;
     for (const id of this.#rows.keys()) this.#wake(id);
@@ -71,7 +71,7 @@ export class Jobs {
     return this.#rows.get(id);
   }
 
-  /** Resolves with its id when it is stored. */
+  /** Creates a job and resolves to its id once it is stored. */
   async add(
     place: Pick<JobRow, "namespaceId" | "topicId">,
     request: JobRequest,
@@ -95,7 +95,7 @@ export class Jobs {
     return id;
   }
 
-  /** Pauses, resumes or stops a job. One that is over stays as it is. */
+  /** Pauses, resumes or stops a job. A finished job is left unchanged. */
   async setState(
     id: number,
     state: Extract<JobState, "running" | "paused" | "stopped">,
@@ -108,12 +108,15 @@ export class Jobs {
     this.#wake(id);
   }
 
-  /** Resolves when the job rests, or after so long. */
+  /** Resolves when the job ends, pauses or starts waiting, or after `ms` at the latest. */
   async rested(id: number, ms: number): Promise<void> {
     await within(this.#parts.clock, ms, Promise.resolve(this.#working.get(id)));
   }
 
-  /** Sets the row at once, together with `also`; resolves when that is durable. */
+  /**
+   * Writes the job's row and runs `also` in one synchronous transaction. Resolves when it is
+   * durable.
+   */
   #save(row: JobRow, also?: (tx: Transaction) => void): Promise<void> {
     const { shard } = this.#parts;
     if (row.dryRun !== true) {
@@ -121,7 +124,7 @@ export class Jobs {
         const value = jsonValue(row);
         also?.(tx);
         tx.put(jobPrefix + keyU32(row.id), value);
-        // Jobs free space on a full disk.
+        // Jobs must be able to run on a full disk, because they are used to free space.
         tx.useReserve(value.length + 16);
       });
     }
@@ -154,7 +157,7 @@ export class Jobs {
     return this.#isStarted && this.#rows.get(id)?.state === "running";
   }
 
-  /** Takes steps until the job has to wait; resolves with the time to go on at. */
+  /** Runs steps until the job has to wait, and resolves to the time at which it should continue. */
   async #work(id: number): Promise<number> {
     const { shard, clock, model } = this.#parts;
     try {
@@ -185,10 +188,10 @@ export class Jobs {
     const { count, change } = step;
     const now = this.#rows.get(job.id);
     if (now === undefined) return count;
-    // It may have been paused or stopped meanwhile.
+    // The job may have been paused or stopped during the step.
     const { state, endedAt } = now.state === "running" ? step.row : now;
     const row = now === job ? step.row : { ...step.row, state, endedAt };
-    // What has only been looked at may be looked at again after a restart.
+    // A step without matches is not stored, because repeating it after a restart is harmless.
     if (count === 0 && !isOver(row)) this.#rows.set(row.id, row);
     else await this.#save(row, change);
     const isCancelling = job.action === "cancel" && job.dryRun !== true;
@@ -200,7 +203,8 @@ export class Jobs {
     const row = this.#rows.get(id);
     if (row === undefined || isOver(row) || !this.#isStarted) return;
     const isPassing = error.kind === "retry" || this.#parts.shard.cause !== undefined;
-    // A quota may never have room for a whole step, and nobody would learn why the job waits.
+    // Quota errors fail the job. A whole step may never fit, and the job would wait without
+    // explanation.
     if (isPassing && error.code !== "NOT_FOUND" && error.code !== "LIMIT_EXCEEDED") return;
     const endedAt = this.#parts.clock.now();
     await this.#save({ ...row, state: "failed", error: error.message, endedAt });

@@ -1,4 +1,4 @@
-/** A page of the changes that operators have made, as far as a viewer may know of them. */
+/** Lists the audit log entries that a viewer is allowed to see. */
 import { adminRequest } from "../auth/admin-request.ts";
 import type { Change, ChangeLog } from "../auth/change-log.ts";
 import { pageLimit } from "../common/page.ts";
@@ -8,19 +8,22 @@ import type { Viewer } from "./viewer.ts";
 export interface ChangesQuery {
   readonly topic?: string | undefined;
   readonly group?: string | undefined;
-  /** Of an event. */
+  /** Selects the entries that mention this event id. */
   readonly id?: string | undefined;
   readonly limit?: number | undefined;
   readonly after?: string | undefined;
 }
 
 export interface ChangesPage {
-  /** Newest first. */
+  /** The entries, newest first. */
   readonly changes: readonly Change[];
   readonly next?: string | undefined;
 }
 
-/** Changes of no topic, such as those of users, are for their makers and for administrators. */
+/**
+ * Returns a page of entries. Entries without a topic, such as user changes, are visible only to
+ * their author and to administrators.
+ */
 export async function listChanges(
   log: ChangeLog,
   viewer: Viewer,

@@ -19,7 +19,7 @@ async function allPages(monitor: Monitor, query: KeysQuery): Promise<readonly st
   return found.sort();
 }
 
-test("pages have each level and key once that the user may read", async (t) => {
+test("pages contain each readable level and key exactly once", async (t) => {
   const { engine } = await EngineFixture.start(t);
   const text = fc.string({ unit: fc.constantFrom("a", "b", ":"), maxLength: 4 });
   const wishes = fc.record({
@@ -66,7 +66,7 @@ test("keys have type, size and expiry; a prefix without keys has neighbours", as
   assert.deepEqual(await allPages(monitor, { prefix: `${long}2`, limit: 1 }), [`${long}2`]);
 });
 
-test("a job deletes the keys with a prefix at its pace, and goes on after a kill", async (t) => {
+test("a job deletes the keys with a prefix at its rate, and resumes after a kill", async (t) => {
   const db = await EngineFixture.start(t);
   const monitor = () => db.engine.monitors.of("global");
   const doomed = Array.from({ length: 30 }, (_, at) => `b:${at}`);

@@ -1,4 +1,7 @@
-/** A page of the keys with a prefix that a viewer may read, and of the levels below it. */
+/**
+ * Lists the readable keys under a prefix. With a separator, deeper keys are grouped into "levels",
+ * like the subdirectories in a directory listing.
+ */
 import { isUtf8 } from "node:buffer";
 import { globPrefix } from "../../base/glob.ts";
 import { keyToBytes } from "../../base/key.ts";
@@ -19,10 +22,10 @@ import type { Viewer } from "./viewer.ts";
 
 export interface KeysQuery {
   readonly prefix?: string | undefined;
-  /** Absent: there are no levels. */
+  /** The separator between levels. If omitted, the listing is flat. */
   readonly separator?: string | undefined;
   readonly after?: string | undefined;
-  /** Of levels and keys together. */
+  /** The maximum number of levels and keys combined. */
   readonly limit?: number | undefined;
 }
 
@@ -30,7 +33,7 @@ export interface KeysPage {
   readonly levels: readonly Key[];
   readonly items: readonly ListedKey[];
   readonly next?: string | undefined;
-  /** If nothing has the prefix: the nearest keys. */
+  /** The nearest keys before and after the prefix. They are set only if no key has the prefix. */
   readonly before?: Key | undefined;
   readonly behind?: Key | undefined;
 }
@@ -92,7 +95,8 @@ class Page {
   take(listed: ListedKey): Taking {
     if (!this.#isWanted(listed.key)) return "taken";
     const found = levelOf(listed.key, this.#prefix, this.#separator);
-    // A level that is no text could not be asked for: its keys are listed instead.
+    // A level that is not valid UTF-8 cannot be used as a query prefix, so its keys are listed
+    // instead.
     const level = found !== undefined && isText(found) ? found : undefined;
     const hasRoom = this.levels.length + this.items.length < this.#limit;
     this.isFull = !hasRoom || !this.#room.take((level ?? listed.key).length + 64);
@@ -103,14 +107,16 @@ class Page {
   }
 }
 
-/** What the keys begin with that the viewer may read, in order. */
+/** Returns the sorted literal prefixes of the key patterns that the viewer may read. */
 function readableStarts({ access }: Viewer): readonly Key[] {
   if (access === undefined) return [""];
   const rules = ruleSetsOf(access.state).flatMap(({ keys }) => keys.filter(({ read }) => read));
   return rules.map(({ pattern }) => placeOf(globPrefix(pattern))).sort();
 }
 
-/** Leaps over the keys of others; undefined: no key from there on is readable. */
+/**
+ * Skips ahead to the next position that the viewer may read. Returns undefined if there is none.
+ */
 function readableFrom(place: Key, starts: readonly Key[]): Key | undefined {
   if (starts.some((start) => place.startsWith(start))) return place;
   return starts.find((start) => start > place);

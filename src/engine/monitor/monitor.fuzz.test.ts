@@ -1,6 +1,6 @@
 /**
- * A random life of a topic, with two groups, kills and retention. Searches, timelines, errors and
- * jobs must agree with what each event's own state is.
+ * Runs a random workload on a topic with two groups, kills and retention. Searches, timelines,
+ * errors and jobs must agree with the state of each individual event.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -80,7 +80,8 @@ class World {
     await this.#noteDeadLetters();
     for (const id of this.#ids) {
       const { whereabouts: found, history = [] } = (await this.monitor.life(topic, id)) ?? {};
-      // What was cancelled or moved for one group stays a dead letter of the other, without its id.
+      // An event cancelled or moved for one group remains a dead letter of the other, but loses its
+      // id.
       const place = placeOf(found?.event);
       const left = this.#onceDead(id).filter(({ event }) => placeOf(event) !== place);
       for (const { state, dueAt, event } of left)
@@ -116,7 +117,7 @@ class World {
     for (const each of items) this.#deadLetters.set(placeOf(each), each);
   }
 
-  /** What is left of the events with this id that have been dead letters. */
+  /** The remains of earlier events with this id that became dead letters. */
   #onceDead(id: string): EventWhereabouts[] {
     const { shard, model } = this.db.engine.shardParts.topics;
     const stored = model.catalog.find(topic);
@@ -143,7 +144,7 @@ class World {
     const received = inbox.received.shift();
     if (received === undefined) return;
     const error = this.pick([undefined, "HTTP 503 from 10.0.0.1", "no user 7", "no user 8"]);
-    // It may have been cancelled meanwhile.
+    // The event may have been cancelled meanwhile.
     await (error === undefined ? inbox.ack(received) : inbox.nack(received, error)).catch(() => {});
   }
 }
@@ -248,9 +249,9 @@ async function run(t: TestContext, seed: number): Promise<void> {
   }
 }
 
-/** Its search meets the dead letter of a cancelled event before retention has removed anything. */
+/** This seed's search finds the dead letter of a cancelled event before retention has run. */
 const cancelledDeadLetterSeed = 237_282_316;
-/** Such a dead letter is redriven. */
+/** This seed redrives the dead letter of a cancelled event. */
 const redrivenSeed = 214_263_611;
 
 for (const seed of new Set([...seeds(8, 200), cancelledDeadLetterSeed, redrivenSeed])) {

@@ -9,7 +9,7 @@ const names = { isCommand: () => true, isCategory: () => true };
 const monitorOf = ({ engine }: EngineFixture): Monitor => engine.monitors.of("global");
 const sum = (counts: readonly number[] = []): number => counts.reduce((a, b) => a + b, 0);
 
-test("a group's standing has what waits, what is out, and the age of the oldest", async (t) => {
+test("a group's status has its waiting and in-flight events and the oldest one's age", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("later", T0 + 3_600_000);
   await db.publish("first");
@@ -33,7 +33,7 @@ test("a group's standing has what waits, what is out, and the age of the oldest"
   assert.deepEqual(last?.totals, { acknowledged: 3, failed: 1, died: 0 });
 });
 
-test("a group's standing says when a rate that is used up allows the next start", async (t) => {
+test("a group's status says when an exhausted rate allows the next start", async (t) => {
   const db = await EngineFixture.start(t);
   const limit = (events: number) => {
     return db.events.limitGroup("g", topic, { rate: { events, perMs: 100_000 } });
@@ -58,7 +58,7 @@ test("a group's standing says when a rate that is used up allows the next start"
   assert.deepEqual(inbox.ids, ["c"]);
 });
 
-test("a topic without groups has all that fired waiting, but for what was cancelled", async (t) => {
+test("in a topic without groups, all fired events wait, except cancelled ones", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("gone");
   await db.publish("b", T0 + 10);
@@ -131,7 +131,7 @@ test("a search looks at ids, tags and payloads, in all topics and any letter cas
   }
 });
 
-test("a search that runs out of time says so, and goes on where it was", async (t) => {
+test("a search that times out says so, and resumes where it stopped", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 20_000, T0 + 5);
   let now = db.clock.monotonic();

@@ -1,7 +1,7 @@
 /**
- * What an operator asks about events: who is behind, what is due when, what became of one, what
- * fails; and jobs that change many. Every answer is bounded in rows and time, however many events
- * there are, and shows nothing that is not durable.
+ * The operator's view of events: backlogs, timelines, event histories, failures and bulk jobs.
+ * Every request is bounded in rows and time regardless of the number of events, and returns only
+ * durable data.
  */
 import { CronosError } from "../../base/errors.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
@@ -42,12 +42,14 @@ import type { Timelines } from "./timelines.ts";
 import type { DeadErrors, EventLife, TopicReads } from "./topic-reads.ts";
 import type { Viewer } from "./viewer.ts";
 
-/** Most jobs are done by then, and their answer says so. */
+/**
+ * How long startJob() waits. Most jobs finish in this time, so the response reports them as done.
+ */
 const JOB_ANSWER_MS = 200;
-/** Of rates that were recorded before, or by another node. */
+/** The interval assumed for recorded rates when this node is not recording them. */
 const INTERVAL_MS_USUAL = 10_000;
 
-/** What the monitors of all viewers share. */
+/** The state shared by the monitors of all viewers. */
 export interface SharedMonitor extends MonitorParts, Pick<RateHistoryParts, "series"> {
   readonly reads: () => TopicReads;
   readonly jobs: Jobs;
@@ -57,7 +59,7 @@ export interface SharedMonitor extends MonitorParts, Pick<RateHistoryParts, "ser
 
 export interface TimelineQuery extends TimeAxis {
   readonly topic?: string | undefined;
-  /** Most topics, and the one after which they begin. */
+  /** The maximum number of topics, and the topic name after which the page starts. */
   readonly limit: number;
   readonly after?: string | undefined;
 }
@@ -71,12 +73,12 @@ export class Monitor {
     this.#viewer = viewer;
   }
 
-  /** Of topics that the viewer was allowed to list; undefined for one that is gone meanwhile. */
+  /** Returns each topic's status, or undefined if it was deleted. The caller checks permissions. */
   topics(names: readonly string[]): Promise<readonly (TopicStanding | undefined)[]> {
     return this.#parts.reads().topics(names.map((name) => this.#idOf(name)));
   }
 
-  /** The same for groups. */
+  /** Returns each group's status, or undefined if it was deleted. The caller checks permissions. */
   groups(
     names: readonly { readonly topic: string; readonly group: string }[],
   ): Promise<readonly (GroupStanding | undefined)[]> {
@@ -100,7 +102,7 @@ export class Monitor {
     return this.#shownPage("replay", await this.#parts.reads().search(idsOf(topics), filter));
   }
 
-  /** Undefined: nothing is known of the id. */
+  /** Returns an event's current state and history, or undefined if the id is unknown. */
   async life(topicName: string, id: string): Promise<EventLife | undefined> {
     this.#viewer.require("get", topicName);
     checkWellFormed("Event id", id);
@@ -111,7 +113,7 @@ export class Monitor {
     return this.#durable({ ...life, whereabouts: shown });
   }
 
-  /** Tells what fires and settles from now on; the result ends that. */
+  /** Reports the topic's events as they fire and settle. Returns a function that stops watching. */
   watch(topic: string, watcher: Watcher): () => void {
     this.#viewer.require("replay", topic);
     return this.#parts.reads().watch(this.#viewer.topic(topic).id, watcher);
@@ -143,7 +145,7 @@ export class Monitor {
     return this.#durable({ ...page, schedules });
   }
 
-  /** Of schedules that the viewer was given. */
+  /** Adds the latest run to schedules that the viewer has already been allowed to list. */
   withLastRuns(schedules: readonly Schedule[]): Promise<readonly ListedSchedule[]> {
     const idOf = ({ topic }: Schedule): number => this.#viewer.find(topic)?.id ?? 0;
     return this.#parts.reads().withLastRuns(schedules.map((each) => [idOf(each), each]));
@@ -168,7 +170,7 @@ export class Monitor {
     const { action, filter, at } = request;
     checkJob(request);
     this.#requireAction(request);
-    // What a filter matches tells what the events hold.
+    // Read permission is required too, because a filter's matches reveal the events' content.
     const topics = action === "delete-keys" ? [] : this.#topicsOf("replay", filter);
     await this.#parts.reads().checkGroup(idsOf(topics), filter);
     contentMatcher(filter);
@@ -182,7 +184,7 @@ export class Monitor {
     return this.job(id);
   }
 
-  /** Newest first, without dry runs. */
+  /** Lists the jobs that the viewer may see, newest first, excluding dry runs. */
   jobs(): Promise<readonly Job[]> {
     this.#requireJobs();
     const shown = this.#parts.jobs.all.filter((job) => job.dryRun !== true && this.#shows(job));
@@ -209,7 +211,7 @@ export class Monitor {
     viewer.requireAccess(listKeysRequest(viewer.namespace));
   }
 
-  /** Jobs are for those who may look at events, or at keys. */
+  /** Throws unless the viewer may read either events or keys. */
   #requireJobs(): void {
     const viewer = this.#viewer;
     if (!viewer.allows(listKeysRequest(viewer.namespace))) viewer.require("replay");
@@ -223,14 +225,17 @@ export class Monitor {
     return viewer.allows({ ...listKeysRequest(viewer.namespace), ranges });
   }
 
-  /** The text that a job looks for in payloads tells what is in them. */
+  /**
+   * Hides a job's search text from viewers who may not see payloads, since it reveals their
+   * content.
+   */
   #shownJob(job: Job): Job {
     const { topic = "", text, skipsPayloads = false } = job.filter;
     if (text === undefined || skipsPayloads || this.#viewer.seesPayloads(topic)) return job;
     return { ...job, filter: { ...job.filter, text: hiddenText } };
   }
 
-  /** A search for text must not tell what is in payloads that are not shown. */
+  /** Excludes payloads from a text search if the viewer may not see them. */
   #allowedFilter<Filter extends EventFilter>(
     operation: string,
     topics: readonly Topic[],
@@ -250,7 +255,9 @@ export class Monitor {
     return this.#durable({ ...page, items });
   }
 
-  /** A topic that does not exist has no schedules. */
+  /**
+   * Returns the topics whose schedules to list. A missing topic gives an empty list, not an error.
+   */
   #scheduleTopics({ topic }: SchedulesQuery): readonly Topic[] {
     this.#viewer.require("listSchedules", topic);
     const isMissing = topic !== undefined && this.#viewer.find(topic) === undefined;
@@ -266,12 +273,15 @@ export class Monitor {
     return this.#viewer.topics(operation, filter.topic);
   }
 
-  /** No topic has the id 0. */
+  /** Returns the topic's id, or the unused id 0 if it does not exist. */
   #idOf(name: string): number {
     return this.#viewer.find(name)?.id ?? 0;
   }
 
-  /** It was read at the tip. Throws UNAVAILABLE if another node may lead. */
+  /**
+   * Returns the result once the state that it was read from is durable. Throws UNAVAILABLE if this
+   * node may have lost leadership.
+   */
   async #durable<Answer>(answer: Answer): Promise<Answer> {
     const { shard } = this.#parts;
     await shard.tipDurable();

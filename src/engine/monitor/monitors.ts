@@ -1,4 +1,7 @@
-/** The part of a database that operators look through: see monitor.ts. */
+/**
+ * Owns the monitor's shared state and background work, and creates a Monitor per viewer
+ * (monitor.ts).
+ */
 import type { Account, Users } from "../auth/users.ts";
 import { Jobs } from "./jobs.ts";
 import type { JobsParts } from "./jobs.ts";
@@ -12,12 +15,12 @@ import { Viewer } from "./viewer.ts";
 
 export interface MonitorsParts extends JobsParts, RateHistoryParts {
   readonly users: Users;
-  /** Throws NOT_FOUND. */
+  /** Returns a namespace's id, or throws NOT_FOUND. */
   readonly namespaceId: (name: string) => number;
 }
 
 export class Monitors {
-  /** Of the topics of this shard. */
+  /** Reads the topics of the local shard. */
   readonly own: OwnReads;
   readonly #parts: MonitorsParts;
   readonly #shared: SharedMonitor;
@@ -32,22 +35,22 @@ export class Monitors {
     this.#shared = { ...parts, jobs, rates, reads: () => this.#spread ?? this.own };
   }
 
-  /** Topics may be on other shards from now on. */
+  /** Routes all further reads through `reads`, because topics may now be on other shards. */
   spreadOver(reads: TopicReads & AwayReads): void {
     this.#spread = reads;
   }
 
-  /** Begins the work that only a leader does. */
+  /** Starts the bulk jobs, which run only on the leader. */
   start(): void {
     this.#shared.jobs.start();
   }
 
-  /** From now on the figures of topics and groups are written at this interval. */
+  /** Starts recording topic and group statistics at this interval. 0 stops the recording. */
   recordRates(intervalMs: number): void {
     this.#shared.rates.record(intervalMs);
   }
 
-  /** For the events of a namespace, as far as the account may see them. */
+  /** Returns a monitor for a namespace, restricted to the account's permissions. */
   of(namespace: string, account?: Account): Monitor {
     const namespaceId = (): number => this.#parts.namespaceId(namespace);
     const { model } = this.#parts;

@@ -1,4 +1,4 @@
-/** The place at which a page ended, as text: JSON in base64url. */
+/** Encodes the position at which a page ended as a token: JSON in base64url. */
 import { keyU48Max } from "../../base/key.ts";
 import { refuseToken } from "../common/page.ts";
 
@@ -6,7 +6,7 @@ export function tokenOf(place: unknown): string {
   return Buffer.from(JSON.stringify(place)).toString("base64url");
 }
 
-/** Throws INVALID_ARGUMENT unless the token holds what `isPlace` accepts. */
+/** Decodes a token. Throws INVALID_ARGUMENT if it is malformed or fails the given type guard. */
 export function placeIn<Place>(token: string, isPlace: (value: unknown) => value is Place): Place {
   let value: unknown;
   try {
@@ -17,7 +17,7 @@ export function placeIn<Place>(token: string, isPlace: (value: unknown) => value
   return isPlace(value) ? value : refuseToken(token);
 }
 
-/** Whether it is a list of integers from 0 to these. */
+/** Returns true if `value` is an array of integers, each between 0 and its entry in `maxima`. */
 export function areIntegers(value: unknown, maxima: readonly number[]): boolean {
   if (!Array.isArray(value) || value.length !== maxima.length) return false;
   return maxima.every((max, at) => {

@@ -1,14 +1,14 @@
 /**
- * The figures of topics and groups over time. They are points in the database `_server`, so that
- * whatever draws time series draws them, too:
+ * Records topic and group statistics over time. They are written as points to the database
+ * `_server`, so any time-series tool can chart them:
  *
  *   topics   tags namespace, topic          published, fired (in the interval); pending
  *   lag      tags namespace, topic, group   acknowledged, failed, died (in the interval);
  *                                           waiting, retrying, out, dead; age (seconds)
  *
- * A point has the time at which its interval began. One whose fields are all 0 is left out, so a
- * server without events writes nothing. Beyond POINTS_MAX, the rest of each namespace is summed up
- * in points without topic and group.
+ * A point's time is the start of its interval. Points whose fields are all 0 are skipped, so a
+ * server without events writes nothing. Beyond POINTS_MAX, the remaining topics of each namespace
+ * are summed into points without topic and group tags.
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Group } from "../../models/events/groups/group.ts";
@@ -24,15 +24,15 @@ import { groupStanding } from "./standings.ts";
 import { sharedGroups } from "./viewer.ts";
 
 const KEPT = "7d";
-/** Of one interval: the oldest topics, with their groups. */
+/** The maximum number of individual points per interval. The oldest topics get them first. */
 export const POINTS_MAX = 2000;
 
 export interface RateHistoryParts extends MonitorParts {
   readonly series: (database: string) => SeriesApi;
-  /** Undefined: it does not exist any more. */
+  /** Returns a namespace's name, or undefined if it has been removed. */
   readonly namespaceName: (id: number) => string | undefined;
   readonly warnings: RareWarnings;
-  /** Of the topics of other shards. */
+  /** Fetches the points for topics on other shards. */
   readonly awayPoints?: (time: number) => Promise<readonly Figures[]> | undefined;
 }
 
@@ -46,10 +46,10 @@ export interface Figures {
 }
 
 export class RateHistory {
-  /** 0: nothing is recorded. */
+  /** The recording interval, or 0 if recording is off. */
   intervalMs = 0;
   readonly #parts: RateHistoryParts;
-  /** As they were when the interval began. */
+  /** The cumulative totals at the start of the current interval. */
   readonly #totals = new WeakMap<Topic | Group, Totals>();
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
@@ -83,7 +83,7 @@ export class RateHistory {
       const time = (Math.round(clock.now() / intervalMs) - 1) * intervalMs;
       this.#writing = this.#write(time)
         .catch((thrown: unknown) => {
-          // That nothing can be written is in the log already.
+          // An unwritable database has already been logged elsewhere.
           if (this.#parts.shard.cause !== undefined || isCronosError(thrown, "CLOSED")) return;
           warnings.tell("rates", `Rates could not be recorded: ${toCronosError(thrown).message}`);
         })
@@ -94,7 +94,9 @@ export class RateHistory {
     });
   }
 
-  /** Of the topics of this shard, for the interval that began at this time and is over. */
+  /**
+   * Returns the local topics' points for the interval that started at `time` and has just ended.
+   */
   async pointsAt(time: number): Promise<Figures[]> {
     const budget = new Budget(this.#parts, Infinity);
     const points: Figures[] = [];
@@ -109,7 +111,7 @@ export class RateHistory {
   }
 
   async #write(time: number): Promise<void> {
-    // The timer may be a moment early: the next one would be for the same interval.
+    // A timer that fires slightly early would otherwise record the same interval twice.
     if (time === this.#lastTime) return;
     this.#lastTime = time;
     const own = await this.pointsAt(time);
@@ -130,7 +132,7 @@ export class RateHistory {
   #pointsOf(topic: Topic, time: number): Figures[] {
     const { model, clock, namespaceName } = this.#parts;
     const tags = { namespace: namespaceName(topic.namespaceId) ?? "", topic: tagText(topic.name) };
-    // What came before a move or a restart of another shard was counted then.
+    // Activity from before a topic move or a non-meta shard's restart has already been recorded.
     const isOld = topic.hasArrived || model.catalog.firstGroupId !== undefined;
     if (isOld && !this.#totals.has(topic)) this.#totals.set(topic, totalsOf(topic));
     const own = { ...this.#growth(topic, totalsOf(topic)), pending: topic.pending };
@@ -178,7 +180,7 @@ function totalsOf({ partitions }: Topic): Totals {
   };
 }
 
-/** A name as the value of a tag, which line protocol cannot give these characters. */
+/** Converts a name to a tag value, replacing the characters that line protocol cannot represent. */
 export function tagText(name: string): string {
   return name.replaceAll(/[\\\n\r]/g, "\ufffd");
 }

@@ -1,11 +1,16 @@
-/** Reads what rate-history.ts has recorded, summed over the topics that a viewer sees. */
+/**
+ * Reads the statistics recorded by rate-history.ts, summed over the topics that a viewer may see.
+ */
 import { isCronosError } from "../../base/errors.ts";
 import { serverDatabase } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import { tagText } from "./rate-history.ts";
 import type { Viewer } from "./viewer.ts";
 
-/** By measurement: what is counted in each interval, and what is looked at when it ends. */
+/**
+ * Each measurement's fields: `counts` accumulate over an interval, and `levels` are sampled at its
+ * end.
+ */
 const recorded = {
   topics: { counts: ["published", "fired"], levels: ["pending"] },
   lag: { counts: ["acknowledged", "failed", "died"], levels: ["waiting", "out", "dead", "age"] },
@@ -19,13 +24,13 @@ export interface RatesQuery {
   readonly group?: string | undefined;
   readonly from: number;
   readonly to: number;
-  /** At most so many. */
+  /** The maximum number of time bins to return. */
   readonly bins: number;
 }
 
-/** Counts are per second; levels are the highest of a bin. */
+/** One value per bin for each field. Counts are per second, and levels are the bin's maximum. */
 export type Rates = Readonly<Record<RateName, readonly number[]>> & {
-  /** Where the first bin begins. Each has whole intervals, the last of which has ended. */
+  /** The start of the first bin. Every bin consists of whole, completed recording intervals. */
   readonly from: number;
   readonly stepMs: number;
 };

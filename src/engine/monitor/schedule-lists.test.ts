@@ -9,7 +9,7 @@ async function pass(db: EngineFixture, seconds: number): Promise<void> {
   for (let left = seconds; left > 0; left -= 5) await db.advance(5000);
 }
 
-test("runs are told as ran, late, missed, skipped and planned, also after a kill", async (t) => {
+test("runs are reported as ran, late, missed, skipped or planned, also after a kill", async (t) => {
   const db = await EngineFixture.start(t);
   await db.events.schedule({ ...every, name: "a" });
   await db.events.schedule({ ...every, name: "b", missed: "skip" });
@@ -36,7 +36,7 @@ test("runs are told as ran, late, missed, skipped and planned, also after a kill
   assert.deepEqual(last, ["ran", "ran", "skipped"]);
 });
 
-test("of many runs, those nearest to now are told", async (t) => {
+test("of many runs, the ones nearest to now are returned", async (t) => {
   const db = await EngineFixture.start(t);
   await db.events.schedule({ ...every, name: "a" });
   await db.kill(100_000_000);

@@ -1,4 +1,4 @@
-/** Pages of schedules, in the order of topic and name, and the runs of each around now. */
+/** Lists schedules in pages, sorted by topic and name, with their recent and upcoming runs. */
 import type { Key } from "../../base/key.ts";
 import { nextInstant } from "../../models/events/schedules/cron.ts";
 import { pastRuns } from "../../models/events/schedules/past-runs.ts";
@@ -15,15 +15,15 @@ import type { MonitorParts } from "./budget.ts";
 import { placeIn, tokenOf } from "./page-token.ts";
 
 export const RUN_SCHEDULES_MAX = 50;
-/** Of a schedule: past ones, and as many planned ones. */
+/** The maximum number of past runs, and of planned runs, listed per schedule. */
 const RUNS_MAX = 100;
-/** Names that are looked at between two looks at the clock. */
+/** The number of names scanned between two checks of the time budget. */
 const SLICE_NAMES = 1024;
 
 export interface SchedulesQuery {
   readonly topic?: string | undefined;
   readonly name?: string | undefined;
-  /** In the name or the topic, in any letter case. */
+  /** Text to find in the schedule's name or topic, ignoring case. */
   readonly search?: string | undefined;
   readonly limit?: number | undefined;
   readonly after?: string | undefined;
@@ -32,7 +32,7 @@ export interface SchedulesQuery {
 export interface SchedulesPage<Item> {
   readonly schedules: readonly Item[];
   readonly next?: string | undefined;
-  /** Of all pages. */
+  /** The number of matching schedules across all pages. */
   readonly total: number;
 }
 
@@ -42,9 +42,9 @@ export type ListedSchedule = Schedule & { readonly lastRun?: LastRun };
 export interface ScheduleRuns {
   readonly topic: string;
   readonly name: string;
-  /** Oldest first. */
+  /** The runs, oldest first. */
   readonly runs: readonly Run[];
-  /** There were or will be more in the span. */
+  /** True if the time range contains more runs than are listed. */
   readonly isCut: boolean;
 }
 
@@ -87,7 +87,7 @@ export function withLastRun(view: ReadView, schedule: Schedule, key: Key): Liste
   return { ...schedule, lastRun: { at: last.at, outcome: last.outcome } };
 }
 
-/** One page of the pages of several shards. It ends where the first of them does. */
+/** Merges pages from several shards. The result ends where the earliest-ending page does. */
 export function mergeSchedulePages<Item extends Pick<Schedule, "topic" | "name">>(
   pages: readonly SchedulesPage<Item>[],
   limit: number,
@@ -133,7 +133,7 @@ interface Search {
   readonly query: SchedulesQuery;
 }
 
-/** `itemOf` returns undefined if the page is full. A page also ends when its time is over. */
+/** Builds a page. It ends at the limit, when `itemOf` returns undefined, or when time runs out. */
 async function pageOf<Item>(
   parts: MonitorParts,
   search: Search,
@@ -162,7 +162,10 @@ interface Named {
   readonly name: string;
 }
 
-/** From the names in memory, of which there are at most 100,000: rows have payloads. */
+/**
+ * Finds the first `count` matches. It scans the in-memory names (at most 100,000) rather than the
+ * rows, which contain payloads.
+ */
 async function firstNames(parts: MonitorParts, { topics, query }: Search, count: number) {
   const after = query.after === undefined ? undefined : placeIn(query.after, isPlace);
   const text = query.search?.toLowerCase() ?? "";
@@ -170,7 +173,7 @@ async function firstNames(parts: MonitorParts, { topics, query }: Search, count:
   const byId = new Map(topics.map((topic) => [topic.id, { topic, hasText: has(topic.name) }]));
   const budget = new Budget(parts, Infinity);
   let found: Named[] = [];
-  /** The last of the first ones so far. */
+  /** The largest of the current candidates. Names after it can be skipped. */
   let edge: Named | undefined;
   let total = 0;
   let looked = 0;

@@ -1,4 +1,6 @@
-/** Dead letters of any groups: a page of them by the time of their death, and their errors. */
+/**
+ * Searches dead letters across groups in order of their final failure, and summarizes their errors.
+ */
 import type { Group } from "../../models/events/groups/group.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { scanDeadSlice } from "../../models/events/monitor/dead-scan.ts";
@@ -18,7 +20,7 @@ export interface DeadQuery extends Omit<EventFilter, "states">, PageQuery {
   readonly order?: "oldest" | "newest" | undefined;
 }
 
-/** The dead letters of a group whose errors have one pattern. */
+/** A summary of a group's dead letters whose errors share a pattern. */
 export interface DeadError {
   readonly topic: string;
   readonly group: string;
@@ -30,7 +32,7 @@ export interface DeadError {
 }
 
 export interface DeadPage extends SearchPage<Listed<DeadLetter>> {
-  /** Of the items. */
+  /** The scan position of each item. */
   readonly places: readonly DeadCursor[];
 }
 
@@ -64,7 +66,7 @@ export async function searchDeadLetters(
   }
 }
 
-/** From the tallies of the groups, the most frequent first. */
+/** Returns the error summaries from the groups' tallies, most frequent first. */
 export function deadErrors(groups: readonly Group[]): DeadError[] {
   const errors = groups.flatMap(({ topic, name, deadTally }) => {
     return Array.from(deadTally?.sums.byPattern ?? [], ([pattern, counted]) => {

@@ -1,4 +1,6 @@
-/** A page of the events that match a filter: as many as are found in the time of one answer. */
+/**
+ * Searches for events that match a filter. A page has as many as are found within the time budget.
+ */
 import type { EventState } from "../../models/events/changes/event-state.ts";
 import { findById } from "../../models/events/dedup/find-event.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
@@ -23,7 +25,7 @@ import { areIntegers, placeIn, placeMaxima, tokenOf } from "./page-token.ts";
 export interface PageQuery {
   readonly limit?: number | undefined;
   readonly after?: string | undefined;
-  /** Payloads are cut to so many bytes. */
+  /** Payloads are truncated to this many bytes. */
   readonly payloadBytesMax?: number | undefined;
 }
 
@@ -32,13 +34,13 @@ export interface SearchQuery extends EventFilter, PageQuery {
 }
 
 export interface SearchPage<Item> extends Page<Item> {
-  /** Events that were looked at for this page. */
+  /** The number of events examined for this page. */
   readonly scanned: number;
-  /** False: the time was over before the page was full. `next` goes on. */
+  /** False if time ran out before the page was full. The search can be continued with `next`. */
   readonly complete: boolean;
 }
 
-/** `payloadBytes` is the length of the whole payload. */
+/** An event whose payload may be truncated. `payloadBytes` is its full length. */
 export type Listed<Event> = Event & { readonly payloadBytes: number };
 
 interface Stated extends StoredEvent {
@@ -48,7 +50,7 @@ interface Stated extends StoredEvent {
 
 export type FoundEvent = Listed<Stated>;
 
-/** The items of a page, as long as there is room. */
+/** Collects the items of a page up to its count and size limits. */
 export class PageItems<Event extends StoredEvent> {
   readonly items: Listed<Event>[] = [];
   isFull = false;
@@ -61,9 +63,9 @@ export class PageItems<Event extends StoredEvent> {
     this.#payloadBytesMax = payloadBytesMax;
   }
 
-  /** False: it belongs to the next page. */
+  /** Adds an event. Returns false if the page is full. */
   add(event: Event, moreBytes = 0): boolean {
-    // A copy: a view would keep its whole block.
+    // The payload is copied because a view would keep its whole block in memory.
     const payload = Buffer.from(event.payload.subarray(0, this.#payloadBytesMax));
     const item = { ...event, payload, payloadBytes: event.payload.length };
     const isTaken =
@@ -80,7 +82,7 @@ export class PageItems<Event extends StoredEvent> {
 
 type Place = readonly [topic: string, ...cursor: ScanCursor];
 
-/** `topics` are in the order of their names, and searched one after the other. */
+/** Searches `topics` one at a time. They must be sorted by name. */
 export async function searchEvents(
   parts: MonitorParts,
   topics: readonly Topic[],
@@ -119,17 +121,17 @@ export async function searchEvents(
   return { items: page.items, scanned, complete: true };
 }
 
-/** A place in the search of a divided topic. */
+/** A position in the search of a divided topic. `rank` orders positions across shards. */
 export interface RankedPlace {
   readonly rank: string;
   readonly token: string;
 }
 
-/** A page of the partitions that one shard has. */
+/** The search results from one shard's partitions of a divided topic. */
 export interface PartPage extends SearchPage<FoundEvent> {
-  /** Behind each item. Undefined: it was found by its id. */
+  /** The position after each item, or undefined if the item came from the id index. */
   readonly places: readonly RankedPlace[] | undefined;
-  /** Of `next`. */
+  /** The position that `next` refers to. */
   readonly end: RankedPlace | undefined;
 }
 
@@ -151,7 +153,9 @@ export async function searchPart(
   return { ...page, places, end: next.length === 0 ? undefined : ranked(next) };
 }
 
-/** An exact id needs no scan where the index of ids is sure of it. False: it is not. */
+/**
+ * Looks up an exact id in the index. Returns false if that is inconclusive and a scan is needed.
+ */
 function findByIndex(
   { shard: { tip, now }, model, clock }: MonitorParts,
   scan: EventScan,

@@ -1,4 +1,4 @@
-/** How topics and groups stand now. */
+/** Computes the current status of topics, groups and their members. */
 import type { Group, Member } from "../../models/events/groups/group.ts";
 import {
   backlogOf,
@@ -12,15 +12,15 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { MonitorParts } from "./budget.ts";
 import { sharedGroups } from "./viewer.ts";
 
-/** Of a group; `memberCount` has them all. */
+/** The maximum number of members listed per group. `memberCount` includes all members. */
 export const MEMBERS_MAX = 100;
 
 export interface MemberStanding {
   readonly id: string;
-  /** "library": in the process of the database. */
+  /** The member's protocol, or "library" if it runs in the database's process. */
   readonly protocol: string;
   readonly address: string | undefined;
-  /** Events that it may still be sent. */
+  /** The number of additional events that may be sent to the member. */
   readonly credits: number;
   readonly out: number;
   readonly lastAckAt: number | undefined;
@@ -29,28 +29,31 @@ export interface MemberStanding {
 export interface GroupStanding extends Backlog {
   readonly topic: string;
   readonly group: string;
-  /** By partition, of those that are behind. */
+  /** The oldest unfinished due time in each partition that has a backlog. */
   readonly oldestDueAts: Readonly<Record<number, number>>;
-  /** Since the database was opened. */
+  /** The cumulative counts since the database was opened. */
   readonly totals: Readonly<Group["totals"]>;
   readonly lastAckAt: number | undefined;
-  /** While its rate is used up: when the next event may start. */
+  /** The earliest start of the next event. It is set only while the rate limit is exhausted. */
   readonly nextStartAt: number | undefined;
   readonly memberCount: number;
   readonly members: readonly MemberStanding[];
 }
 
-/** Waiting, out and retrying are those of the group that has most; dead are those of all. */
+/**
+ * A topic's status. `waiting`, `out` and `retrying` are the maximum over its groups; `dead` is the
+ * sum.
+ */
 export interface TopicStanding extends Backlog {
   readonly topic: string;
   readonly nextDueAt: number | undefined;
-  /** Since the topic was created. */
+  /** The numbers of events published and fired since the topic was created. */
   readonly published: number;
   readonly fired: number;
   readonly groups: number;
-  /** With several shards: the one that has it, or its first partition. */
+  /** In a sharded database, the shard that has the topic or its first partition. */
   readonly shard?: number;
-  /** If it is divided: the shard of each partition. */
+  /** The shard of each partition, if the topic is divided. */
   readonly partitionShards?: readonly number[];
 }
 

@@ -1,4 +1,4 @@
-/** How many events are due when, for one topic or many. */
+/** Builds histograms of events by due time, for one or more topics. */
 import { FiredTimes } from "../../models/events/monitor/fired-times.ts";
 import { deadTally, dueTallies } from "../../models/events/monitor/tallies.ts";
 import { binEdges } from "../../models/events/monitor/time-bins.ts";
@@ -11,14 +11,14 @@ import { Budget } from "./budget.ts";
 import type { MonitorParts, TallyReader } from "./budget.ts";
 import { sharedGroups } from "./viewer.ts";
 
-/** Whatever is left of the topics after so long is on the next page. */
+/** The time budget per request. Topics not reached within it go on the next page. */
 const ANSWER_MS_MAX = 1000;
 
 export interface Timelines {
   readonly now: number;
   readonly edges: readonly number[];
   readonly topics: readonly (TopicTimeline & { readonly topic: string })[];
-  /** False: events are still being counted, for the first time since the start. */
+  /** False while the initial count after startup is still running. */
   readonly complete: boolean;
 }
 
@@ -32,12 +32,14 @@ export class TimelineReader {
     this.#tallies = tallies;
   }
 
-  /** The tip has rolled back. */
+  /** Drops the cached fire times after the shard has rolled back. */
   rebuild(): void {
     this.#firedTimes = new WeakMap();
   }
 
-  /** Of the first of the topics, as many as there is time for. `at`: what is now for the axis. */
+  /**
+   * Reads the timelines of as many topics as the budget allows. `at` overrides the axis's "now".
+   */
   async read(topics: readonly Topic[], axis: TimeAxis, at?: number): Promise<Timelines> {
     const { shard, clock, model } = this.#parts;
     const budget = new Budget(this.#parts, ANSWER_MS_MAX);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 
-test("what is read of a topic that is gone is nothing, and no error", async (t) => {
+test("reading a deleted topic returns nothing instead of an error", async (t) => {
   const world = await TopicShards.start(t, { count: 1 });
   await world.publish("t", 1);
   const { id } = world.model(0).catalog.get("t");

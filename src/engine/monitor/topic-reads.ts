@@ -1,6 +1,6 @@
 /**
- * What a monitor reads of topics, on the shard that has them. Arguments and results are plain data,
- * and the viewer's rights are checked before. A topic that is gone is left out.
+ * The monitor's reads that run on a topic's own shard. Arguments and results are plain data, so
+ * they can cross processes. The caller checks permissions. Deleted topics are skipped.
  */
 import { findById } from "../../models/events/dedup/find-event.ts";
 import type { Watcher } from "../../models/events/history/topic-watchers.ts";
@@ -51,9 +51,9 @@ export interface GroupPlace {
 export type ScheduleOf = readonly [topicId: number, schedule: Schedule];
 
 export interface EventLife {
-  /** Undefined: it was cancelled, or retention has removed it. */
+  /** The event's current state, or undefined if it was cancelled or removed by retention. */
   readonly whereabouts: EventWhereabouts | undefined;
-  /** Oldest first. */
+  /** The event's history entries, oldest first. */
   readonly history: readonly TimedNote[];
 }
 
@@ -62,7 +62,7 @@ export interface DeadErrors {
   readonly complete: boolean;
 }
 
-/** Where ids are a list, they are in the order of the topics' names. */
+/** The monitor's reads of topics. Lists of topic ids must be sorted by topic name. */
 export interface TopicReads {
   topics(ids: Ids): Promise<readonly (TopicStanding | undefined)[]>;
   groups(places: readonly GroupPlace[]): Promise<readonly (GroupStanding | undefined)[]>;
@@ -74,17 +74,20 @@ export interface TopicReads {
   schedules(ids: Ids, query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>>;
   runs(ids: Ids, query: RunsQuery): Promise<SchedulesPage<ScheduleRuns>>;
   withLastRuns(schedules: readonly ScheduleOf[]): Promise<readonly ListedSchedule[]>;
-  /** Throws NOT_FOUND if the filter names a topic and a group that it does not have. */
+  /** Throws NOT_FOUND if the filter names a topic and a group that the topic does not have. */
   checkGroup(ids: Ids, filter: GroupFilter): Promise<void>;
-  /** Tells what fires and settles from now on; the result ends that. */
+  /** Reports the topic's events as they fire and settle. Returns a function that stops watching. */
   watch(topicId: number, watcher: Watcher): () => void;
 }
 
-/** What is asked of other shards beside these. */
+/** The calls that the monitor's background work makes to other shards. */
 export interface AwayReads {
-  /** Undefined: the job's topic is on this shard. What the step changes is durable. */
+  /**
+   * Runs a job step on the topic's shard and resolves once it is durable. Returns undefined if the
+   * topic is local.
+   */
   step(job: JobRow): Promise<Omit<JobStep, "change">> | undefined;
-  /** See RateHistory. */
+  /** Fetches the other shards' statistics for an interval. See RateHistory. */
   points(time: number): Promise<readonly Figures[]>;
 }
 
@@ -126,7 +129,7 @@ export class OwnReads implements TopicReads {
     return searchEvents(this.#parts, this.#find(ids), query);
   }
 
-  /** Of a divided topic. */
+  /** Searches the local partitions of a divided topic. */
   async searchPart(topicId: number, query: SearchQuery): Promise<PartPage | undefined> {
     await this.checkGroup([topicId], query);
     const [topic] = this.#find([topicId]);
@@ -139,7 +142,7 @@ export class OwnReads implements TopicReads {
     if (topic === undefined) return undefined;
     const stored = await model.changes.find(topic.ref, id);
     const { tip } = shard;
-    // Retention may have left only its dead letter.
+    // Retention may have removed the event and left only its dead letter.
     const place =
       stored ?? findById({ tip, view: tip }, model.dedup.index, { topic, id }).places.at(-1);
     const groups = sharedGroups(model, topic);
@@ -187,7 +190,7 @@ export class OwnReads implements TopicReads {
     return topic === undefined ? () => {} : this.#parts.model.history.watchers.add(topic, watcher);
   }
 
-  /** For a job that another shard keeps. */
+  /** Runs one step of a job that is stored on another shard. */
   async step(job: JobRow): Promise<Omit<JobStep, "change">> {
     const { shard } = this.#parts;
     await shard.room();
@@ -210,7 +213,7 @@ export class OwnReads implements TopicReads {
   }
 }
 
-/** Others have their turns meanwhile. */
+/** Maps `read` over the items, yielding to the event loop between time slices. */
 export async function readEach<Item, Result>(
   parts: Pick<StepParts, "shard" | "clock" | "model">,
   items: readonly Item[],

@@ -1,6 +1,6 @@
 /**
- * Who looks at the events of a namespace. Looking and jobs have no rules of their own: each needs
- * what the operation of the events interface needs that shows or does the same.
+ * Checks a monitor user's permissions in a namespace. The monitor has no ACL rules of its own: each
+ * view or job requires the permissions of the equivalent EventsApi operation.
  */
 import type { Group } from "../../models/events/groups/group.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
@@ -19,13 +19,13 @@ import type { EventsApi } from "../events/events-api.ts";
 export interface ViewerParts {
   readonly model: EventsModel;
   readonly namespace: string;
-  /** Throws NOT_FOUND. */
+  /** Returns the namespace's id, or throws NOT_FOUND. */
   readonly namespaceId: () => number;
-  /** Undefined: may do everything. */
+  /** The user's account, or undefined for unrestricted access. */
   readonly account: Account | undefined;
 }
 
-/** Operations whose first argument is a topic; that of the others has one. */
+/** Operations that take a topic name as their first argument. The others take `{ topic }`. */
 const byName: ReadonlySet<string> = new Set([
   "get",
   "listGroups",
@@ -57,7 +57,7 @@ export class Viewer {
     return Buffer.from(this.#parts.account?.name ?? "", "latin1").toString("utf8");
   }
 
-  /** Undefined: may do everything. */
+  /** The user's permissions, or undefined for unrestricted access. */
   get access(): Access | undefined {
     return this.#parts.account?.access;
   }
@@ -66,7 +66,7 @@ export class Viewer {
     return this.access?.denial(request) === undefined;
   }
 
-  /** Throws PERMISSION_DENIED. */
+  /** Throws PERMISSION_DENIED unless the request is allowed. */
   requireAccess(request: AccessRequest): void {
     if (this.#parts.account !== undefined) requireAccess(this.#parts.account, request);
   }
@@ -85,7 +85,7 @@ export class Viewer {
     return firstDenial(account, needs) === undefined;
   }
 
-  /** Whether a list of the operation may have the topic. */
+  /** Returns true if the topic may appear in the results of this listing operation. */
   sees(name: keyof EventsApi, topic: string): boolean {
     const { account } = this.#parts;
     const { rule } = eventOperations[name];
@@ -101,12 +101,12 @@ export class Viewer {
     return this.#parts.model.catalog.find(topicRef(this.namespaceId, name));
   }
 
-  /** Throws NOT_FOUND. */
+  /** Returns the topic with this name, or throws NOT_FOUND. */
   topic(name: string): Topic {
     return this.#parts.model.catalog.get(topicRef(this.namespaceId, name));
   }
 
-  /** The one that is named, or all that the viewer sees, by name. */
+  /** Returns the named topic or, without a name, all visible topics sorted by name. */
   topics(operation: keyof EventsApi, name: string | undefined): Topic[] {
     if (name !== undefined) return [this.topic(name)];
     return Array.from(this.#parts.model.catalog.topicsIn(this.namespaceId))
@@ -115,7 +115,7 @@ export class Viewer {
   }
 }
 
-/** The groups of a topic that are not private, oldest first. */
+/** Returns a topic's non-private groups, oldest first. */
 export function sharedGroups({ groups }: EventsModel, topic: Topic): Group[] {
   const all = Array.from(groups.of(topic).values());
   return all.filter(({ ephemeral }) => !ephemeral).sort((a, b) => a.id - b.id);

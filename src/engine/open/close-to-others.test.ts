@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { closeToOthers } from "./close-to-others.ts";
 
-/** A disk with these names, all of which others may read. */
+/** A fake disk with these files, all of which are world-readable. */
 function diskOf(folders: Readonly<Record<string, readonly string[]>>, refusal?: Error) {
   const closed: string[] = [];
   return {
@@ -18,7 +18,7 @@ function diskOf(folders: Readonly<Record<string, readonly string[]>>, refusal?: 
 
 const ours = { "d/records": ["end", "1.segment"], "d/store": ["base.mdb", "runs"] };
 
-test("closeToOthers() closes what the database has made, and nothing else", async () => {
+test("closeToOthers() restricts only the database's own files", async () => {
   const disk = diskOf({ ...ours, d: ["LOCK", "records", "store"], "d/store/runs": ["1.run"] });
   await closeToOthers(disk, "d", assert.fail);
   assert.deepEqual(disk.closed.filter((path) => path !== "d/log").toSorted(), [
@@ -38,7 +38,7 @@ test("closeToOthers() closes what the database has made, and nothing else", asyn
   assert.ok(!home.closed.includes("d") && !home.closed.includes("d/letters"));
 });
 
-test("closeToOthers() warns once, and goes on, where it may not change anything", async () => {
+test("closeToOthers() warns once and continues if it cannot change permissions", async () => {
   const warnings: string[] = [];
   const disk = diskOf({ ...ours, d: ["records", "store"] }, new Error("EPERM: not permitted"));
   await closeToOthers(disk, "d", (text) => warnings.push(text));

@@ -1,19 +1,19 @@
 /**
- * Removes access to a data directory for other accounts of the machine. New files are created
- * without it; files of earlier versions were readable by all accounts. Rights of the group stay, as
- * they may be set on purpose.
+ * Removes world access (chmod o-rwx) from a data directory. New files are created without it, but
+ * earlier versions made files world-readable. Group permissions are kept, since they may be
+ * intentional.
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 
 const folders = ["records", "log", "store", "store/runs"];
 
-/** Whether a name in a data directory is one of the database's. */
+/** Returns true if this entry of a data directory belongs to the database. */
 function isOurs(name: string): boolean {
   return folders.includes(name) || name === "in-work" || name.startsWith("LOCK");
 }
 
-/** Removes the rights of other accounts to the data in `path`; warns, once, if that fails. */
+/** Removes world access from the database's files in `path`. Logs one warning if that fails. */
 export async function closeToOthers(
   disk: Pick<Disk, "list" | "takeFromOthers">,
   path: string,
@@ -21,12 +21,12 @@ export async function closeToOthers(
 ): Promise<void> {
   try {
     const names = await disk.list(path);
-    // A directory that holds other things too, such as a home, is not ours to close.
+    // A directory that also has other content, such as a home directory, is left unchanged.
     if (names.every(isOurs)) await disk.takeFromOthers(path);
     for (const name of names) {
       if (isOurs(name) && !folders.includes(name)) await disk.takeFromOthers(`${path}/${name}`);
     }
-    // Files in a folder that was closed before cannot be reached.
+    // A folder that is already restricted is skipped, because its files are unreachable anyway.
     for (const folder of folders) {
       const directory = `${path}/${folder}`;
       if (!(await disk.takeFromOthers(directory))) continue;

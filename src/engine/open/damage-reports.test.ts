@@ -9,7 +9,7 @@ import { openEnvironment } from "../../store/lmdb/lmdb-environment.ts";
 import { openLmdbTree } from "../../store/lmdb/lmdb-tree.ts";
 import { open } from "./open.ts";
 
-/** Puts what cannot be read into a row. */
+/** Writes unreadable data into a row. */
 async function damageRow(directory: string, row: Key): Promise<void> {
   const environment = openEnvironment(`${directory}/store`);
   await environment.rows.batch(() => {
@@ -18,7 +18,7 @@ async function damageRow(directory: string, row: Key): Promise<void> {
   await environment.root.close();
 }
 
-test("only a start that succeeds says that all else can be used", async (t) => {
+test("only a successful start reports that all other data is usable", async (t) => {
   const folder = await mkdtemp(join(tmpdir(), "cronosdb-damage-"));
   t.after(() => rm(folder, { recursive: true }));
   const original = join(folder, "original");

@@ -1,9 +1,9 @@
 /**
- * Reports damaged rows in the store to the operator: a metric counts every read of one, and the log
- * names one a minute. `cronosdb inspect` names them all.
+ * Reports damaged rows to the operator. A metric counts every failed read, and at most one row per
+ * minute is logged. `cronosdb inspect` lists all damaged rows.
  *
- * Damage found while the database starts is reported after the start: only then is it known whether
- * everything else can be used.
+ * Damage found during startup is reported afterwards, once it is known whether the rest of the
+ * database is usable.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -13,12 +13,12 @@ import { RareWarnings } from "../common/rare-warnings.ts";
 import { nameRow } from "./row-names.ts";
 
 export class DamageReports {
-  /** Where names are looked up, once there is a tree. */
+  /** The view used to look up names. It is set once the base tree is open. */
   view: ReadView | undefined;
   readonly #metrics: EngineMetrics;
   readonly #warnings: RareWarnings;
   readonly #warn: (message: string) => void;
-  /** Warnings of the start; undefined once it is over. */
+  /** The warnings buffered during startup, or undefined after startup. */
   #early: string[] | undefined = [];
 
   constructor(parts: {
@@ -35,14 +35,14 @@ export class DamageReports {
     this.#warnings = new RareWarnings({ clock: parts.clock, warn });
   }
 
-  /** To be called when the database can be used, or could not be opened. */
+  /** Logs the buffered warnings. Call this when startup has succeeded or failed. */
   startEnded({ isOpen }: { readonly isOpen: boolean }): void {
     const early = this.#early ?? [];
     this.#early = undefined;
     for (const message of early) this.#tell(message, isOpen);
   }
 
-  /** See NameDamage. */
+  /** Reports a damaged row and returns its description. This implements NameDamage. */
   readonly name = (damage: Damage): string | undefined => {
     const { view } = this;
     const { file, key, problem } = damage;

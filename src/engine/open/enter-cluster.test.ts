@@ -43,7 +43,7 @@ class Cluster {
     await untilSettled(clock, entered);
   }
 
-  /** What the node does while it runs: others write `keys` meanwhile. */
+  /** Simulates the node running while other nodes write `keys`. */
   async lead(node: SimulatedNode): Promise<void> {
     const { clock, random, disk } = node;
     const stream = this.connect(node);
@@ -72,7 +72,7 @@ async function countKeys(node: SimulatedNode, keys: readonly string[]): Promise<
   return values.filter((value) => value !== undefined).length;
 }
 
-test("enterCluster() loses nothing wherever the power goes, and goes on from there", async () => {
+test("enterCluster() loses nothing and resumes after a power failure at any point", async () => {
   let powerCuts = 0;
   for (let changes = 0, isWhole = false; !isWhole; changes++) {
     const cluster = new Cluster();
@@ -89,7 +89,7 @@ test("enterCluster() loses nothing wherever the power goes, and goes on from the
     if (!isWhole) {
       powerCuts++;
       const isAlone = (await findLogDirectory(node.disk, "data")) !== undefined;
-      // Whoever changes their mind opens it alone.
+      // An operator who changes their mind can still open the directory standalone.
       if (isAlone && changes % 2 === 0) {
         keys.push("alone");
         await write(node, ["alone"]);
@@ -102,14 +102,14 @@ test("enterCluster() loses nothing wherever the power goes, and goes on from the
     await cluster.lead(node);
     await leave(node);
     assert.equal(await countKeys(node, keys), keys.length, `power cut after ${changes} changes`);
-    // Nobody has written to the cluster meanwhile: it goes on with what was written here.
+    // The cluster has had no writes meanwhile, so the move continues with the local writes.
     node.die("kill");
     await cluster.enter(node);
   }
   assert.ok(powerCuts > 10, `${powerCuts} power cuts`);
 });
 
-/** With another power cut on the way. */
+/** This attempt is interrupted by another power failure. */
 async function leave(node: SimulatedNode): Promise<void> {
   for (const changes of [node.random.below(12), 1_000]) {
     node.die("power loss");
@@ -144,7 +144,7 @@ test("enterCluster() refuses rows of another log, unless there are none", async 
   assert.deepEqual(await nodeFile(other.disk, "data").read(), { log: "today" });
 });
 
-test("enterCluster() refuses a database whose log is missing, but no node of before", async () => {
+test("enterCluster() rejects a database whose log is missing, but not an older node", async () => {
   const node = new SimulatedNode(4);
   await write(node, ["k"]);
   node.die("kill");

@@ -1,13 +1,13 @@
 /**
- * Makes a data directory one of a cluster's node, whatever it was:
+ * Prepares a data directory for use by a cluster node, depending on what it contains:
  *
- *   empty                  stays empty: the node copies what the others have
- *   of this cluster        stays as it is
- *   of a database alone    its log moves to the cluster (cluster/move-log.ts)
- *   of another cluster     refused
+ *   nothing                   it stays empty, and the node copies the other nodes' data
+ *   a node of this cluster    it stays unchanged
+ *   a standalone database     its log moves to the cluster (cluster/move-log.ts)
+ *   another cluster's node    it is rejected
  *
- * Moving: log ──> rows on disk ──> log in the stream ──> file `node` ──> log removed. Until the
- * last step the directory can be opened alone, and every step can be done again.
+ * A move goes: log ──> rows on disk ──> log in the stream ──> file `node` ──> log removed. Until
+ * the last step the directory can still be opened standalone, and every step is safe to repeat.
  */
 import { historyFile } from "../../cluster/history.ts";
 import { LeaderLease } from "../../cluster/leader-lease.ts";
@@ -32,7 +32,7 @@ import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { databaseId } from "../common/database-id.ts";
 import { readIdentity } from "../layout/rows.ts";
 
-/** The servers may be electing a leader for the stream of the lease. */
+/** How long to retry reading the lease, since NATS may be electing a leader for its stream. */
 const LOOK_MS_MAX = 30_000;
 const LOOK_AGAIN_MS = 250;
 
@@ -41,13 +41,16 @@ export interface EnterOptions extends Omit<MoveLogOptions, "own" | "stream"> {
   readonly base: BaseTree;
   readonly memtableBytesMax: number;
   readonly log: ShardStream;
-  /** When the stream of the log was made. */
+  /** The creation time of the log's stream, which identifies the log. */
   readonly logMadeAt: string;
   readonly databaseId?: () => string | undefined;
   readonly info: (message: string) => void;
 }
 
-/** `path` is locked. Throws INVALID_ARGUMENT when it has another database than the cluster. */
+/**
+ * The caller must hold the lock on `path`. Throws INVALID_ARGUMENT if the directory contains a
+ * different database than the cluster.
+ */
 export async function enterCluster(path: string, options: EnterOptions): Promise<void> {
   const { disk, base, logMadeAt, info } = options;
   const file = nodeFile(disk, path);
@@ -64,25 +67,26 @@ export async function enterCluster(path: string, options: EnterOptions): Promise
   }
   const head = await moveOwnLog(path, options);
   await file.write({ log: logMadeAt });
-  // What is left by an earlier version first: it would be taken for the log without the other one.
+  // Remove an earlier version's log first. Without records/, it would be mistaken for the current
+  // log.
   await removeLog(disk, `${path}/log`);
   await removeLog(disk, `${path}/records`);
-  // Which handlers of the last process had events: nobody will ask.
+  // The record of in-process handlers is not used by a cluster node.
   if (await disk.exists(`${path}/in-work`)) await disk.remove(`${path}/in-work`);
   info(`The database in ${path} now belongs to the cluster, with all of its ${head} records`);
 }
 
-/** Undefined while the rows do not have it yet, or cannot be read. */
+/** Returns the database id stored in a shard, or undefined if it is missing or unreadable. */
 export function databaseIdOf(rows: ReadView, shard: number): string | undefined {
   try {
     return shard === META ? databaseId(rows) : readIdentity(rows)?.database;
   } catch {
-    // The lease must be renewed all the same. Whoever needs the row reports the error.
+    // A damaged row must not prevent lease renewal. Code that needs the row reports the error.
     return undefined;
   }
 }
 
-/** Streams that were made at the same time may still be those of another cluster. */
+/** Compares database ids, because two clusters' streams can have the same creation time. */
 async function isOtherDatabase(options: EnterOptions): Promise<boolean> {
   const own = options.databaseId?.();
   if (own === undefined) return false;
@@ -92,7 +96,9 @@ async function isOtherDatabase(options: EnterOptions): Promise<boolean> {
   return (lease.claim.database ?? own) !== own;
 }
 
-/** Earlier releases, and the alignment of shards, write rows without the file `history`. */
+/**
+ * Brings the file `history` up to date. Earlier releases and shard alignment write rows without it.
+ */
 async function completeHistory(
   path: string,
   stopped: StoppedAt | undefined,
@@ -105,8 +111,9 @@ async function completeHistory(
 }
 
 /**
- * Nodes of earlier versions have no file `node`, but never had a log either: what is left of one
- * belongs to a database that stood alone, whose newest records are missing.
+ * Throws if the directory has traces of a lost log. Nodes of earlier versions also lack the file
+ * `node`, but they never had a local log. Such traces therefore mean a standalone database whose
+ * newest records are missing.
  */
 async function refuseWithoutLog(disk: Disk, path: string): Promise<void> {
   for (const name of ["records", "log", "in-work"]) {
@@ -116,7 +123,7 @@ async function refuseWithoutLog(disk: Disk, path: string): Promise<void> {
   }
 }
 
-/** Resolves with the newest record: it is in the base tree and in the stream. */
+/** Flushes the local log to the base tree and copies it to the stream. Returns its last index. */
 async function moveOwnLog(path: string, options: EnterOptions): Promise<number> {
   const { disk, base, memtableBytesMax, log: stream, info } = options;
   const directory = await openLogDirectory(disk, path);

@@ -15,7 +15,7 @@ import { detachNode, settleRows } from "./leave-cluster.ts";
 import type { DetachOptions } from "./leave-cluster.ts";
 import { withRuns } from "./open-file-tree.ts";
 
-/** A node, the log of its cluster, and what detaching it says. */
+/** Sets up a node and its cluster's log, and captures the messages from detaching it. */
 class World {
   readonly node = new SimulatedNode(1);
   readonly stream = new SimulatedStream();
@@ -30,7 +30,7 @@ class World {
     };
   }
 
-  /** The log as a leader has it. */
+  /** The leader's handle to the log. */
   async lead(count: number): Promise<Log> {
     const { clock, random } = this.node;
     const { log: stream } = this.connection;
@@ -72,7 +72,7 @@ async function stoppedAt(world: World, index: number): Promise<void> {
   await untilSettled(node.clock, settleRows(place, replica, connection));
 }
 
-test("detachNode() goes on where the node stopped, and tells what is missing", async () => {
+test("detachNode() continues where the node stopped, and reports missing records", async () => {
   const world = new World();
   await world.lead(5);
   await stoppedAt(world, 3);
@@ -84,16 +84,16 @@ test("detachNode() goes on where the node stopped, and tells what is missing", a
   await engine.keys.set("k", "v");
   assert.equal((await engine.admin.logStatus()).lastIndex, 4);
   await engine.close();
-  // Once more, by a flag that was left in a script: nothing happens.
+  // Detaching again, as a flag left in a script would do, has no effect.
   await world.detach();
   assert.equal(world.said.length, 2);
 });
 
-test("detachNode() reads the rest of the log if it may", async () => {
+test("detachNode() reads the rest of the log if it can connect", async () => {
   const world = new World();
   await world.lead(5);
   await stoppedAt(world, 3);
-  // It was started again, and killed.
+  // The node was restarted and then killed.
   await nodeFile(world.node.disk, "data").write({ log: "today" });
   await assert.rejects(world.detach(), /not shut down cleanly.*Add --cluster/);
   const other = async () => ({ ...world.connection, logMadeAt: "tomorrow" });

@@ -1,13 +1,13 @@
 /**
- * The way from a node's directory to one that stands alone:
+ * Converts a cluster node's directory into a standalone database:
  *
- *   node stops in order ──> all rows on disk, the place in the log in the file `node`
- *   detachNode()        ──> records behind that, if the cluster can be asked
- *                       ──> a new log that begins there ──> no file `node`
+ *   clean shutdown ──> all rows on disk, the log position in the file `node`
+ *   detachNode()   ──> newer records applied, if the cluster is reachable
+ *                  ──> a new local log that starts there ──> file `node` removed
  *
- * The log in the stream stays as it is, and so do the other nodes.
+ * The cluster's stream and the other nodes are not changed.
  *
- * Not here: a node with several shards (offline/detach-shards.ts).
+ * Nodes with several shards are handled by offline/detach-shards.ts.
  */
 import type { NodeConnection } from "../../cluster/connect-node.ts";
 import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
@@ -32,7 +32,7 @@ import type { BaseTree } from "../../store/base-tree.ts";
 import { inDirectory } from "../common/data-directory.ts";
 import { storedShards } from "../layout/rows.ts";
 
-/** How long a node that stops asks where the log is. */
+/** How long a stopping node waits to learn its position in the log. */
 const ASK_MS = 3_000;
 
 type LogConnection = Pick<NodeConnection, "log" | "logMadeAt">;
@@ -44,7 +44,7 @@ export interface NodeDirectory {
   readonly path: string;
 }
 
-/** What a node that stops in order does last: all rows are on disk, and the directory says so. */
+/** Performs the last step of a clean shutdown: flushes all rows and records the log position. */
 export async function settleRows(
   { disk, clock, path }: NodeDirectory,
   replica: Replica,
@@ -63,7 +63,7 @@ async function flush(clock: Clock, replica: Replica): Promise<void> {
   } finally {
     await follower.close();
   }
-  // Records without rows count, too.
+  // The empty write advances the applied index past records that changed no rows.
   await replica.base.write([], replica.index);
 }
 
@@ -74,7 +74,7 @@ async function whereStopped(
 ): Promise<StoppedAt> {
   const asked = positionInStream(log, clock, logIndex(index));
   const found = await within(clock, ASK_MS, asked).catch(() => undefined);
-  // The time of the log must not go back; nobody can say more than that it is not over.
+  // Log time must never decrease, and the current time is the only known upper bound.
   const unknown = { index, chain: 0, time: clock.now(), epoch: epoch(0) };
   return { position: found?.position ?? unknown, newest: found?.newest };
 }
@@ -83,15 +83,15 @@ export interface DetachOptions extends Omit<NodeDirectory, "path"> {
   readonly random: Random;
   readonly memtableBytesMax: number;
   readonly openStore: (directory: string) => Promise<BaseTree>;
-  /** Connects to the rest of the log; absent: only what is in the directory counts. */
+  /** Connects to the cluster to read newer records. If omitted, only local data is used. */
   readonly connect?: (() => Promise<OwnConnection>) | undefined;
   readonly info: (message: string) => void;
   readonly warn: (message: string) => void;
 }
 
 /**
- * Makes the directory of a node one that stands alone; one that does already stays as it is.
- * Throws INVALID_ARGUMENT when acknowledged writes would be lost unseen.
+ * Makes a node's directory standalone, or does nothing if it already is. Throws INVALID_ARGUMENT if
+ * acknowledged writes could be lost silently.
  */
 export async function detachNode(path: string, options: DetachOptions): Promise<void> {
   const { disk, warn, openStore } = options;
@@ -117,7 +117,7 @@ export async function detachNode(path: string, options: DetachOptions): Promise<
   }
 }
 
-/** From then on the directory stands alone, with or without its file `node`. */
+/** Starts a local log. After this the directory is standalone, even if its file `node` remains. */
 export async function beginOwnLog(
   path: string,
   { position, newest }: StoppedAt,
@@ -154,7 +154,7 @@ async function lastPosition(path: string, found: Found): Promise<StoppedAt> {
   );
 }
 
-/** Applies what the log of the cluster has behind the rows. */
+/** Applies the cluster's records that are newer than the local rows. */
 async function catchUp(
   path: string,
   { base, state, disk, clock, memtableBytesMax }: Found,
@@ -168,11 +168,11 @@ async function catchUp(
 export interface ApplyParts extends Pick<DetachOptions, "disk" | "clock" | "memtableBytesMax"> {
   readonly base: BaseTree;
   readonly stream: LogConnection["log"];
-  /** Each wait for the servers passes through it, so that it can reject instead. */
+  /** Wraps every wait for the NATS servers, so that the caller can impose a timeout. */
   readonly inTime?: <T>(answer: Promise<T>) => Promise<T>;
 }
 
-/** Brings the rows on disk to the record `to`, and no further. */
+/** Applies and flushes the records up to exactly index `to`. */
 export async function applyLog(path: string, to: number, parts: ApplyParts): Promise<StoppedAt> {
   const { base, stream, clock, memtableBytesMax, inTime = (answer) => answer } = parts;
   const replica = openReplica(base, memtableBytesMax);

@@ -3,21 +3,21 @@ import type { Database } from "../library/database-api.ts";
 
 /** An address for each protocol that is served, as "host:port". */
 export interface ListenAddresses {
-  /** The console, the HTTP API and the InfluxDB API. */
+  /** The address for the console, the HTTP API and the InfluxDB API. */
   readonly http?: string | undefined;
-  /** For connect() and other gRPC clients. */
+  /** The address for connect() and other gRPC clients. */
   readonly grpc?: string | undefined;
-  /** For Redis clients. */
+  /** The address for Redis clients. */
   readonly resp?: string | undefined;
-  /** For MongoDB drivers. */
+  /** The address for MongoDB drivers. */
   readonly mongo?: string | undefined;
 }
 
-/** What an embedded database serves. ":port" means loopback, and port 0 picks a free port. */
+/** The listeners of an embedded database. ":port" means loopback, and port 0 picks a free port. */
 export interface ListenOptions extends ListenAddresses {
   /** The password of the user "default", for network clients. */
   readonly password?: string | undefined;
-  /** Without a password, allows addresses other than loopback, and a database that had one. */
+  /** Allows omitting the password on non-loopback addresses, or for a database that had one. */
   readonly insecure?: boolean | undefined;
 }
 

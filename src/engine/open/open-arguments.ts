@@ -1,4 +1,4 @@
-/** The arguments of open(). */
+/** Validates the arguments of open(). */
 import type { ListenOptions } from "./listen-options.ts";
 import type { OpenOptions } from "./open.ts";
 import { defaultEngineSettings, fsyncModes } from "../common/settings.ts";
@@ -22,7 +22,7 @@ const amount: Shape = {
 };
 const others = { nodeId: optional(text), fsyncMode: optional(oneOf(fsyncModes)) };
 const names = Object.keys(defaultEngineSettings);
-/** Numbers are all that is left. */
+/** All settings except those in `others` are non-negative integers. */
 const settingShapes = Object.fromEntries(names.map((name) => [name, optional(amount)]));
 const settings = fields<EngineSettings>({
   ...(settingShapes as FieldShapes<EngineSettings>),
@@ -35,7 +35,7 @@ const listen = fields<ListenOptions>({
   grpc: address,
   resp: address,
   mongo: address,
-  // Checked by listenConfig(), whose error does not contain the value.
+  // listenConfig() checks the password, because its error message does not include the value.
   password: anything,
   insecure: optional({ expected: "true or false", accepts: (value) => typeof value === "boolean" }),
 });

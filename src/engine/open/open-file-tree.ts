@@ -1,10 +1,10 @@
 /**
- * The base tree of a database in files: LMDB, and runs for the rows of time series, which are many,
- * written in bulk and dropped by the window.
+ * Opens the on-disk base tree. Most rows are in LMDB. Time-series rows are in run files, because
+ * they are numerous, written in bulk and dropped a whole window at a time.
  *
  *   <directory>/base.mdb   LMDB
- *   <directory>/runs/      runs; a partition for each window of blocks of a policy, for each kind
- *                          of row of the series index, and for the chunks of each head
+ *   <directory>/runs/      runs, with one partition per policy and window of blocks, per kind of
+ *                          series index row, and per head's chunks
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -14,7 +14,10 @@ import { RoutedTree } from "../../store/routed-tree.ts";
 import { refuseWithoutManifest } from "../../store/runs/missing-files.ts";
 import { openRunTree } from "../../store/runs/run-tree.ts";
 
-/** "Sb", policy u32, window start u32; "Si", kind u8; "Sw", head u32. */
+/**
+ * The key prefixes that select a partition: "Sb" + policy u32 + window start u32, "Si" + kind u8,
+ * and "Sw" + head u32.
+ */
 const rules = [
   { prefix: "Sb", bytes: 10 },
   { prefix: "Si", bytes: 3 },
@@ -33,7 +36,7 @@ export async function openFileTree(
   directory: string,
   { warn, nameDamage }: TreeReports,
 ): Promise<BaseTree> {
-  // Loaded when it is needed: simulations do without the native library.
+  // The module is loaded lazily, so that simulations do not need the native library.
   const { openLmdbTree } = await import("../../store/lmdb/lmdb-tree.ts");
   await disk.makeDirectory(directory);
   const main = openLmdbTree(directory, { nameDamage });
@@ -47,11 +50,11 @@ export async function openFileTree(
 
 export interface RunsPlace extends TreeReports {
   readonly disk: Disk;
-  /** The runs are in runs/ of it. */
+  /** The store's directory. The run files are in its runs/ subdirectory. */
   readonly directory: string;
 }
 
-/** The tree of `main` and of runs for the rows of time series. */
+/** Returns a tree that routes time-series rows to run files and all other rows to `main`. */
 export async function withRuns(
   main: BaseTree,
   { disk, directory, warn, nameDamage }: RunsPlace,

@@ -24,7 +24,7 @@ const options: OpenNodeOptions = {
   onStream: () => false,
 };
 
-test("openNode() says that it does not reach the log, and leaves the database alone", async (t) => {
+test("openNode() reports an unreachable log and leaves the database unchanged", async (t) => {
   const path = await mkdtemp(join(tmpdir(), "cronosdb-node-"));
   t.after(() => rm(path, { recursive: true, force: true }));
   const before = await open(path);

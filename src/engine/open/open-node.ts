@@ -1,12 +1,12 @@
 /**
- * Opens a directory as a node of a cluster: its rows are here, its log is a stream that all nodes
- * share. A database is open only while the node leads.
+ * Opens a directory as a cluster node. The rows are local, and the log is a stream that all nodes
+ * share. The database is writable only while the node is the leader.
  *
- *   <path>/LOCK      as of a database that stands alone
+ *   <path>/LOCK      the same as for a standalone database
  *   <path>/store/    the base tree
- *   <path>/copying   there while the rows are copied from another node
- *   <path>/history   the newest record that the rows may have (cluster/history.ts)
- *   <path>/node      which log the rows are of (cluster/node-file.ts)
+ *   <path>/copying   exists while rows are being copied from another node
+ *   <path>/history   the newest record that the rows may reflect (cluster/history.ts)
+ *   <path>/node      identifies the log that the rows belong to (cluster/node-file.ts)
  */
 import { must } from "../../base/assert.ts";
 import { ClusterNode } from "../../cluster/cluster-node.ts";
@@ -51,7 +51,7 @@ import type { EngineSettings } from "../common/settings.ts";
 import { storeBlocks } from "../backup/store-blocks.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 
-/** What the owner of the database says of it. */
+/** The callbacks that the server supplies when it opens a node's engine. */
 export type LeadingReports = Pick<EngineParts, "metrics" | "warn" | "sendPoints">;
 
 export interface OpenNodeOptions extends Pick<
@@ -62,52 +62,59 @@ export interface OpenNodeOptions extends Pick<
   readonly settings: EngineSettings;
   readonly place: NodePlace;
   readonly warn: (message: string) => void;
-  /** How long the NATS servers may take to answer at first; see connect-patiently.ts. */
+  /** The timeout for the initial connection to NATS; see connect-patiently.ts. */
   readonly patienceMs?: number | undefined;
   readonly info?: (message: string) => void;
-  /** Serves the database that `open` gives, until it is told to close. */
+  /** Called when the node becomes the leader. It opens the database and serves it until closed. */
   readonly lead: (open: (reports: LeadingReports) => Promise<Engine>) => Promise<Leader>;
-  /** The same with what the node has while it follows: it can be read, and may be old. */
+  /** Called when the node becomes a follower. The database is read-only and may be stale. */
   readonly follow?: (
     open: (reports: LeadingReports) => Engine,
     rows: Pick<FollowedRows, "isEmpty">,
   ) => Promise<Leader>;
-  /** Whether it is one of the processes that a node has for its shards. */
+  /** True if this process runs one of a node's several shards. */
   readonly isShard?: boolean;
-  /** See ReplicaParts. */
+  /** Called when this replica is no longer needed. See ReplicaParts. */
   readonly onSurplus?: () => void;
-  /** Takes a client's connection that another node passes on; false: nobody takes it. */
+  /**
+   * Accepts a client connection forwarded by another node. Returns false if no listener takes it.
+   */
   readonly onStream: (port: string, stream: NodeStream) => boolean;
 }
 
-/** A node that runs. */
+/** A running cluster node. */
 export interface OpenNode {
-  /** The node that leads, as far as is known. */
+  /** The name of the current leader, if it is known. */
   readonly leader: string | undefined;
   /** The cluster as this node sees it. */
   readonly view: ClusterView;
-  /** Its role changes in order, if it does now, and all nodes can resume connections. */
+  /**
+   * True if a role change now would be graceful and all nodes support resuming client connections.
+   */
   readonly mayResumeClients: boolean;
-  /** See ClusterNode.transfer(). */
+  /** Hands leadership to another node. See ClusterNode.transfer(). */
   transfer(to?: string, isAwaited?: boolean): Promise<string>;
-  /** See verifyReplicas(). */
+  /** Compares the data of all replicas. See verifyReplicas(). */
   verify(after?: string): Promise<Verification>;
-  /** See catchUp(). */
+  /** Waits for this node to catch up with the leader. See catchUp(). */
   catchUp(): Promise<boolean>;
-  /** See ClusterNode.holdLog(). */
+  /** Prevents trimming of the log. See ClusterNode.holdLog(). */
   holdLog(after?: number): HeldLog;
-  /** What the NATS servers are like now. Rejects without an answer. */
+  /** Returns the current status of the NATS servers. Rejects if they do not respond. */
   report(): Promise<BrokerReport>;
-  /** With `isShard`. */
+  /** The shard's replica process. It is set only with the option `isShard`. */
   readonly process: ReplicaProcess | undefined;
-  /** The same as holdLog() for another shard on one node that has it. Throws UNAVAILABLE. */
+  /**
+   * Returns a holdLog() for another shard, bound to one node that has it. Throws UNAVAILABLE if
+   * there is no such node.
+   */
   holdLogOf(shard: number): (after?: number) => Promise<HeldLog>;
   readonly streamAdmin: StreamAdmin;
   /** Connections to other nodes. */
   readonly streams: NodeStreams;
-  /** See ClusterNode.retire(). */
+  /** Begins a graceful shutdown. See ClusterNode.retire(). */
   retire(): Promise<boolean>;
-  /** Ends in order; another node can lead at once. */
+  /** Shuts down cleanly, so that another node can become the leader immediately. */
   close(): Promise<void>;
 }
 
@@ -116,7 +123,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
   const disk = new RealDisk();
   await inDirectory(path, disk.makeDirectory(path));
   const unlock = await inDirectory(path, disk.lockDirectory(path, warn));
-  // Given back in this order, whether the node ran or not.
+  // These run in reverse order, both on shutdown and if opening fails.
   const closers: (() => Promise<void>)[] = [unlock];
   const close = async (): Promise<void> => {
     for (const closer of closers.toReversed()) await closer();
@@ -132,7 +139,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     closers.push(() => connection.close());
     await refuseDouble(connection.peers, place.node);
     connection.watch(warn);
-    // The other shards are on the same servers.
+    // Only the meta shard reports on the NATS servers, since all shards use the same ones.
     if (place.shard === String(META)) {
       const findings = new FindingsReporter({ clock, warn, report: () => connection.report() });
       closers.push(async () => findings.close());
@@ -178,7 +185,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
   }
 }
 
-/** What the node keeps in its directory beside the rows. */
+/** Returns access to the state files that the node keeps next to its rows. */
 function filesOf(
   path: string,
   { connection, ...parts }: AsideParts & { readonly connection: NodeConnection },
@@ -249,7 +256,7 @@ function opened(
   };
 }
 
-/** The steps with which a node stops, the last one first. */
+/** Returns the node's shutdown steps, in reverse order of execution. */
 function stopOf(
   node: ClusterNode,
   { connection, streams, process }: Pick<OpenedParts, "connection" | "streams" | "process">,
@@ -288,13 +295,13 @@ function processOf(
   return new ReplicaProcess({ ...own, mongo, onSurplus, node, peers, clock, random });
 }
 
-/** What is opened while the node leads, and while it follows. */
+/** Returns the callbacks that open the engine as a leader and as a follower. */
 function databases(
   { clock, settings, lead, follow }: OpenNodeOptions,
   parts: Pick<EngineParts, "base" | "random" | "spillFiles"> & { readonly disk: DiskSpace },
 ): Pick<ClusterNodeOptions, "lead" | "follow"> {
-  // Rows are flushed every few seconds. Without this the log would be trimmed as often, and a node
-  // or a client that was away for a moment would not find its records.
+  // Rows are flushed every few seconds. Without a minimum, the log would be trimmed just as often,
+  // and a briefly disconnected node or client would miss records.
   const logKeptBytes = Math.max(settings.logKeptBytes, settings.memtableBytes);
   const leadingSettings = { ...settings, logKeptBytes };
   const release = async (): Promise<void> => {};
@@ -314,7 +321,7 @@ function databases(
   };
 }
 
-/** What serves, with the database on which it does. */
+/** Starts serving as the leader, and exposes the opened engine through the Leader interface. */
 async function leadOn(
   lead: OpenNodeOptions["lead"],
   start: (reports: LeadingReports) => Promise<Engine>,

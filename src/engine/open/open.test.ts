@@ -11,11 +11,11 @@ import { open, openDirectory } from "./open.ts";
 
 const event = { topic: "t", id: "a", at: 1, payload: "p" };
 
-test("open() refuses a path that is none", async () => {
+test("open() rejects an invalid path", async () => {
   await assert.rejects(open(""), hasCode("INVALID_ARGUMENT"));
 });
 
-test("each database in memory is one of its own, with a clock that stands still", async () => {
+test("each in-memory database is independent and has a simulated clock", async () => {
   const one = await open(":memory:");
   const two = await open(":memory:");
   await one.events.publish(event);
@@ -41,7 +41,7 @@ test("a database in a directory keeps what it holds when it is closed", async (t
   await again.close();
 });
 
-test("what keeps marks of events in work from being written is told, and no more", async (t) => {
+test("a failure to open the in-work file causes only a warning", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-open-"));
   t.after(() => rm(directory, { recursive: true }));
   await mkdir(join(directory, "in-work"));

@@ -1,12 +1,12 @@
 /**
- * Opening a database: chooses the parts and puts them together.
+ * Opens a database: chooses its log, store, clock and disk, and assembles the engine.
  *
- *   <path>/LOCK      the process that has it open (ports/lock-holder.ts); LOCK.* show that it runs
- *   <path>/records/  the log: segment files (log/segments)
- *   <path>/in-work   which events handlers of that process have (events/deliveries/in-work.ts)
+ *   <path>/LOCK      the owning process (ports/lock-holder.ts); LOCK.* show that it is alive
+ *   <path>/records/  the log's segment files (log/segments)
+ *   <path>/in-work   the events that in-process handlers hold (events/deliveries/in-work.ts)
  *   <path>/spill-*   temporary files of queries (common/spill-files.ts)
- *   <path>/shards/N/ the same for each further shard, if there are several
- *   <path>/store/    the base tree (store/lmdb), in runs/ the rows of time series (store/runs)
+ *   <path>/shards/N/ the same layout for each additional shard
+ *   <path>/store/    the base tree (store/lmdb); runs/ has the time-series rows (store/runs)
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { incompleteError } from "../../base/incomplete.ts";
@@ -64,15 +64,15 @@ export interface OpenOptions {
   readonly sendPoints?: SendPoints;
 }
 
-/** For the server and its commands. */
+/** Additional options for the server and the command-line tools. */
 export interface ShardOpenOptions extends OpenOptions {
-  /** It may be one of several shards of a database: the caller knows what it does not see. */
+  /** Allows opening a single shard of a sharded database, which holds only part of the data. */
   readonly isShard?: boolean;
-  /** Quotas are not enforced, as in the embedded library. */
+  /** If true, quotas are not enforced, as in the embedded library. */
   readonly ignoresQuotas?: boolean | undefined;
 }
 
-/** The parts that a simulation passes in instead of the machine's. */
+/** The system dependencies, which a simulation replaces with its own. */
 export interface OpenComponents {
   readonly clock: Clock;
   readonly disk: Disk;
@@ -111,7 +111,7 @@ export async function open(path: string, options: OpenOptions = {}): Promise<Eng
   return Object.assign(engine, { clock });
 }
 
-/** The same with any clock. */
+/** Like open(), but with a clock supplied by the caller. */
 export async function openWith(clock: Clock, path: string, options: OpenOptions): Promise<Engine> {
   if (path === ":memory:") return openMemory(clock, options);
   const { metrics, warn } = reporting(options);
@@ -148,7 +148,7 @@ export async function openDirectory(
     const log = await openSegmentLog(logDirectory, { disk, clock, random }, settings);
     const { head } = log;
     if (clock instanceof SimulatedClock && options.clock === "simulated") {
-      // Where it was when the directory was closed, if it had been moved.
+      // Resume at the time of the last record, in case the simulated clock had been advanced.
       clock.step(Math.max(log.headTime - clock.now(), 0));
     }
     const base = await components.openBaseTree(`${path}/store`).catch(async (error: unknown) => {
@@ -218,7 +218,9 @@ function nodeError(path: string): CronosError {
   );
 }
 
-/** Nothing that is wrong with this file keeps a database from opening. */
+/**
+ * Opens the in-work file. A failure only causes a warning and never prevents opening the database.
+ */
 function openMarks(
   disk: Disk,
   path: string,

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { removeReplicas } from "./own-directories.ts";
 
-test("removeReplicas() keeps rows that were set aside, and ends an earlier removal", async (t) => {
+test("removeReplicas() keeps diverged rows and completes an interrupted removal", async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), "cronosdb-replicas-"));
   t.after(() => rmSync(dataDir, { recursive: true }));
   for (const path of ["1/store", "1/diverged-7-ab", "2/store", "3.drained/store"]) {

@@ -1,4 +1,4 @@
-/** What is checked and removed by whoever runs the shards of a data directory. */
+/** Checks and removes shard directories, for the process that manages a data directory's shards. */
 import { CronosError } from "../../base/errors.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -10,7 +10,9 @@ import { shardDirectory } from "../layout/directories.ts";
 
 const drainedName = /^\d+\.drained$/;
 
-/** For a directory with further shards: without its log, shard 0 would begin a new database. */
+/**
+ * Throws if a sharded directory lacks shard 0's log. Opening it would create a new, empty database.
+ */
 export async function checkMetaThere(disk: Disk, dataDir: string): Promise<void> {
   if ((await findLogDirectory(disk, dataDir)) !== undefined) return;
   if (await disk.exists(`${dataDir}/node`)) {
@@ -39,13 +41,13 @@ export async function checkShardsThere(disk: Disk, dataDir: string, count: numbe
   }
 }
 
-/** Whether a removal was interrupted. */
+/** Returns true if an interrupted removal has left a drained shard's directory behind. */
 export async function hasDrained(disk: Disk, dataDir: string): Promise<boolean> {
   const names = await disk.list(`${dataDir}/shards`).catch(() => []);
   return names.some((name) => drainedName.test(name));
 }
 
-/** Removes shards that are drained and closed, given in order. */
+/** Removes shards that are drained and closed. `shards` must be in ascending order. */
 export async function removeDrained(
   disk: Disk,
   dataDir: string,
@@ -57,8 +59,8 @@ export async function removeDrained(
 }
 
 /**
- * Removes closed replicas of a node, and the rest of an interrupted removal. `shards/` exists
- * afterwards: see isShardedNode().
+ * Removes a node's closed replicas and the remains of any interrupted removal. `shards/` always
+ * exists afterwards, because isShardedNode() depends on it.
  */
 export async function removeReplicas(
   disk: Disk,
@@ -68,21 +70,24 @@ export async function removeReplicas(
   await disk.makeDirectory(`${dataDir}/shards`);
   for (const shard of shards) {
     const path = shardDirectory(dataDir, shard);
-    // Rows that were set aside may be the only copy of acknowledged writes.
+    // Diverged rows are kept, because they may be the only copy of acknowledged writes.
     const saved = (await disk.list(path)).filter((name) => name.startsWith("diverged-"));
     for (const name of saved) await disk.rename(`${path}/${name}`, `${path}-${name}`);
   }
   await removeShards(disk, dataDir, shards);
 }
 
-/** Each loses its name first: half of a directory would be taken for a damaged shard. */
+/**
+ * Renames each directory before deleting it, so that a partial one is not mistaken for a damaged
+ * shard.
+ */
 async function removeShards(disk: Disk, dataDir: string, shards: readonly number[]): Promise<void> {
   const parent = `${dataDir}/shards`;
   const left = (await disk.list(parent)).filter((name) => drainedName.test(name));
   for (const name of left) removeDirectory(`${parent}/${name}`);
   for (const shard of shards.toReversed()) {
     const path = shardDirectory(dataDir, shard);
-    // One on which a disk is mounted keeps its name, and can only be emptied.
+    // A mount point cannot be renamed, so it is only emptied.
     await disk.rename(path, `${path}.drained`).catch(() => removeDirectory(path));
     await disk.syncDirectory(parent);
     removeDirectory(`${path}.drained`);

@@ -2,12 +2,12 @@
 import type { TornTail } from "../../log/segments/open-segments.ts";
 
 export interface Recovery {
-  /** The newest record. */
+  /** The index of the log's newest record. */
   readonly head: number;
-  /** The newest one that the store had. */
+  /** The index of the newest record that was already in the store. */
   readonly applied: number;
   readonly durationMs: number;
-  /** What was cut after the newest record. */
+  /** The incomplete write that was truncated from the end of the log, if any. */
   readonly tornTail: TornTail | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Names rows from other rows, those of namespaces and topics. It is for damage, which is rare and
- * may be found before anything else is open. Rows that cannot be read have no name.
+ * Describes a damaged row by looking up its namespace and topic directly in the store. No caches
+ * are used, because damage is rare and may be found before the services are open. Names whose rows
+ * are unreadable are omitted.
  */
 import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -28,10 +29,10 @@ import {
 import type { ReadView } from "../../store/base-tree.ts";
 import { rowName } from "../common/row-name.ts";
 
-/** Namespaces, topics and keys that are looked at for a name: it must not take long. */
+/** The maximum number of namespaces, topics or keys scanned to find one name. */
 const ROWS_MAX = 10_000;
 
-/** The name of `row` for users, found in the rows of `view`. */
+/** Returns a user-facing description of `row`, looking up names in `view`. */
 export function nameRow(view: ReadView, row: Key): string {
   const isElement = row.startsWith(elementKind);
   const header = isElement ? orUndefined(() => findOwner(view, row)) : undefined;
@@ -43,7 +44,7 @@ export function nameRow(view: ReadView, row: Key): string {
   );
 }
 
-/** The header row of the collection that has this row. */
+/** Returns the header row of the collection that this element row belongs to. */
 function findOwner(view: ReadView, row: Key): Key | undefined {
   const { headers, headersEnd, elements } = new Keyspace(readKeyU32(row, elementKind.length));
   for (const [key, header] of view.range(headers, headersEnd, { limit: ROWS_MAX })) {

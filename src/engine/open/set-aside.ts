@@ -1,6 +1,6 @@
 /**
- * Keeps the rows of a node that has diverged from its cluster, in `<path>/diverged-<record>`. That
- * is the directory of a node again, which `cronosdb repair --yes` turns into a single server's.
+ * Saves the rows of a node that has diverged from its cluster, in `<path>/diverged-<record>`. The
+ * copy is itself a node directory, which `cronosdb repair --yes` can make standalone.
  */
 import { copyRows } from "../../cluster/copy-rows.ts";
 import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
@@ -16,7 +16,7 @@ export interface AsideParts {
   readonly openStore: (directory: string) => Promise<BaseTree>;
 }
 
-/** Resolves with the directory. After a crash it goes on with the same one. */
+/** Copies the rows and resolves to the new directory. After a crash, the same copy is resumed. */
 export async function setAside(path: string, parts: AsideParts): Promise<string> {
   const { disk, base, openStore } = parts;
   // The checksum keeps two histories with the same length apart.

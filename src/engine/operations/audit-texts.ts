@@ -1,15 +1,18 @@
-/** Parts of the entries in the list of changes. */
+/** Helpers that format audit log entries. */
 import type { Actor, AuditEntry } from "../auth/change-log.ts";
 import type { EventSelector } from "../events/events-api.ts";
 
 export interface ChangeOfEvents {
   readonly selector: EventSelector;
   readonly count: number;
-  /** Their new time; absent: they were cancelled. */
+  /** The events' new due time, or undefined if they were cancelled. */
   readonly at?: number | undefined;
 }
 
-/** Programs cancel and move single events all the time. */
+/**
+ * Builds the entry for cancelled or rescheduled events. Returns false if a program changed only one
+ * event, which is routine.
+ */
 export function eventsEntry(change: ChangeOfEvents, actor: Actor): AuditEntry | false {
   const { selector, count, at } = change;
   if (count < (actor.isAtConsole === true ? 1 : 2)) return false;
@@ -21,7 +24,7 @@ export function eventsEntry(change: ChangeOfEvents, actor: Actor): AuditEntry | 
   return { operation, topic, ids, detail };
 }
 
-/** "maxAttempts 3, rate {"events":5}"; undefined if there are none. */
+/** Formats fields as in `maxAttempts 3, rate {"events":5}`. Returns undefined if there are none. */
 export function fieldsText(fields: object): string | undefined {
   const texts = Object.entries(fields).flatMap(([name, value]: [string, unknown]) => {
     if (value === undefined) return [];

@@ -1,6 +1,6 @@
 /**
- * Bindings of topics to buckets run in the name of the user who made them, for as long as that user
- * may do the same: subscribe to the topic, and write to the bucket.
+ * A binding from a topic to a bucket runs as the user who created it, and only while that user may
+ * subscribe to the topic and write to the bucket.
  */
 import { deniedKind } from "../auth/access-request.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
@@ -19,7 +19,10 @@ export function bindingRequests({
   return [...consumerRequests(topic.name, topic.namespace), ...write.needs([], target)];
 }
 
-/** Why work with these needs may not run as a user, whose name is binary; undefined: it may. */
+/**
+ * Returns the reason background work may not run as `user` (a binary string), or undefined if it
+ * may.
+ */
 export function workRefusal(
   users: Users,
   user: string | undefined,
@@ -40,8 +43,8 @@ export function workRefusal(
 }
 
 /**
- * In whose name a binding runs that this account makes. Undefined: that of the server, as long as
- * everybody may do everything.
+ * Returns the user that this account's bindings run as. For an administrator without a password it
+ * returns undefined, which means the server itself.
  */
 export function bindingUser(account: Account | undefined): string | undefined {
   if (account === undefined) return undefined;

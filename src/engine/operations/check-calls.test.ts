@@ -30,13 +30,13 @@ const checked = checkedBy<Outer>("outer", {
   part: inner,
 });
 
-test("what checkedBy() makes takes right arguments, without its object, too", async () => {
+test("a checkedBy() function accepts valid arguments, even when detached from its object", async () => {
   const { join, size } = checked;
   assert.deepEqual([checked.name, await join("a", "b", "c"), size("abc")], ["n", "a-b-c", 3]);
   assert.deepEqual([await checked.inner().double(2), await checked.part.double(3)], [4, 6]);
 });
 
-test("what checkedBy() makes rejects, or throws, and names the argument", async () => {
+test("a checkedBy() function rejects or throws, naming the invalid argument", async () => {
   const call = (method: unknown, ...args: unknown[]): unknown => {
     assert.ok(typeof method === "function");
     return Reflect.apply(method, undefined, args);

@@ -1,13 +1,13 @@
 /**
- * Wraps an interface so that its functions check their arguments first. A table has a row for each
- * function; the compiler reports a missing one:
+ * Wraps an interface so that its functions validate their arguments first. A table gives each
+ * function's signature, and the compiler reports a missing entry:
  *
  *   const checkedKeys = checkedBy<KeysApi>("keys", {
  *     get: takes({ key: bytes }),
  *     set: takes({ key: bytes, value, options: optional(setOptions) }),
  *     …
  *
- * A function that returns a promise rejects it; the others throw.
+ * On invalid arguments, an async function rejects and a synchronous function throws.
  */
 import { assert } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
@@ -15,21 +15,25 @@ import { refusalOf } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 import { tooManyItems } from "./item-limit.ts";
 
-/** The arguments of one function, in their order. */
+/** The names and shapes of a function's arguments, in order. */
 export interface Row {
   readonly names: readonly string[];
   readonly shapes: readonly Shape[];
-  /** Of all further arguments. */
+  /** The shape of each rest argument. */
   readonly rest?: Shape;
-  /** Counts the items in an argument, for the limit of item-limit.ts. Default: those of `rest`. */
+  /** Counts a call's items for item-limit.ts. By default, the rest arguments are counted. */
   readonly countItems?: (args: readonly unknown[]) => number;
-  /** Its answer is no promise, whatever the others have. */
+  /**
+   * True if the function returns synchronously, even if the rest of its interface returns promises.
+   */
   readonly isAtOnce: boolean;
-  /** Creates a checked one of what it returns. */
+  /** Wraps the returned object so that its functions validate their arguments too. */
   readonly checkResult?: (result: unknown, itemsMax?: number) => unknown;
 }
 
-/** A row for each function, a table for each object with functions, "data" for what has none. */
+/**
+ * Has a signature for each function, a nested table for each object, and "data" for plain values.
+ */
 export type Rows<Api> = {
   readonly [Name in keyof Api]-?: Api[Name] extends (...args: never) => unknown
     ? Row
@@ -38,17 +42,17 @@ export type Rows<Api> = {
       : "data";
 };
 
-/** Arguments by name. */
+/** Builds a signature from argument names and shapes. */
 export function takes(args: Readonly<Record<string, Shape>> = {}): Row {
   return { names: Object.keys(args), shapes: Object.values(args), isAtOnce: false };
 }
 
-/** The same, and then any number of others. */
+/** Adds a rest parameter to a signature. */
 export function takesMany(row: Row, name: string, rest: Shape): Row {
   return { ...row, names: [...row.names, name], rest };
 }
 
-/** An argument, by default the last, is an object or a list whose entries count as items. */
+/** Counts the entries of one argument (by default the last) towards the item limit. */
 export function withItems(row: Row, at = row.shapes.length - 1): Row {
   return { ...row, countItems: (args) => sizeOf(args[at]) };
 }
@@ -58,20 +62,20 @@ function sizeOf(value: unknown): number {
   return typeof value === "object" && value !== null ? Object.keys(value).length : 0;
 }
 
-/** A function whose answer is no promise. */
+/** Marks a function as returning synchronously rather than a promise. */
 export function atOnce<Kind extends Row>(row: Kind): Kind {
   return { ...row, isAtOnce: true };
 }
 
-/** One that gives an object, whose functions check their arguments, too. */
+/** Marks a function as returning an object that is to be wrapped with `checked`. */
 export function gives<Api>(row: Row, checked: (api: Api, itemsMax?: number) => Api): Row {
-  // It returns what its interface says; the tables of both are made for that.
+  // The cast is safe because both tables are written against the same interfaces.
   return { ...row, isAtOnce: true, checkResult: (result, max) => checked(result as Api, max) };
 }
 
 /**
- * Creates checked versions of objects with the interface. `name` is what errors call them;
- * `answers` says what their functions give.
+ * Returns a function that wraps implementations of `Api` with argument checks. `name` appears in
+ * errors, and the last parameter says whether the functions return promises or values.
  */
 export function checkedBy<Api extends object>(
   name: string,
@@ -79,7 +83,7 @@ export function checkedBy<Api extends object>(
   answers: "promises" | "values" = "promises",
 ): (api: Api, itemsMax?: number) => Api {
   const check = checkedMembers(name, rows, answers);
-  // It has the members of the rows, which are those of the interface.
+  // The cast is safe because the table has exactly the members of `Api`.
   return (api, itemsMax) => check(api, api, itemsMax) as Api;
 }
 
@@ -87,12 +91,12 @@ interface Table {
   readonly [member: string]: Row | Table | "data";
 }
 
-/** Creates a checked member of an object out of its own one. */
+/** Wraps one member of an object with its checks. */
 type Wrap = (member: unknown, api: object, itemsMax: number | undefined) => unknown;
 
 /**
- * Each function is created on demand: an object that lives for one call, or for one
- * transaction, has many and needs two or three. It may be used without its object.
+ * Builds wrappers lazily, because a short-lived object such as a `tx` has many functions and uses
+ * only two or three. A wrapper also works when detached from its object.
  */
 function checkedMembers(name: string, rows: Table, answers: "promises" | "values"): Wrap {
   class Checked {
@@ -143,7 +147,7 @@ function callOf(name: string, row: Row, rejects: boolean): Wrap {
   };
 }
 
-/** The error for too many items, or for the first argument that is wrong. */
+/** Returns the error for too many items or for the first invalid argument, if any. */
 export function refusalIn(
   { names, shapes, rest, countItems }: Row,
   args: readonly unknown[],

@@ -35,7 +35,7 @@ import { requestIn, ruleOf } from "./operation.ts";
 import type { Arguments, Operation, Place } from "./operation.ts";
 import { bucketsInPipeline, changesFollowed, readsClients } from "./pipeline-needs.ts";
 
-/** An object or a Map. */
+/** Accepts an object or a Map. */
 const document: Shape = {
   expected: "an object",
   accepts: (given) => {
@@ -44,12 +44,12 @@ const document: Shape = {
   },
 };
 const documents: Shape = { ...listOf(document), expected: "a list of objects" };
-/** Operators, or the stages of a pipeline. */
+/** Accepts an object of update operators or an array of pipeline stages. */
 const update: Shape = {
   expected: "an object with operators, or a list of them",
   accepts: (given) => document.accepts(given) || documents.accepts(given),
 };
-/** An index by its name or its key. */
+/** Accepts an index name or an index key specification. */
 const index: Shape = {
   expected: "the name of an index, or its key",
   accepts: (given) => typeof given === "string" || document.accepts(given),
@@ -80,10 +80,13 @@ const one = { ...projected, ...skipping };
 
 type Doc = AnyDocument;
 
-/** Rules for keys must allow this use of the bucket. Changing by a filter also reads. */
+/** The access to the bucket that key rules must allow. A write with a filter also reads. */
 type Use = "read" | "write" | "read and write";
 
-/** Makes rows of a command, which is given without "bucket." and followed by more categories. */
+/**
+ * Returns a builder for a command's operations. `command` is its name without "bucket.", followed
+ * by additional ACL categories.
+ */
 function onBucket(command: string, use: Use): (row?: Row) => Operation {
   const writes = use !== "read";
   const rule = ruleOf(`bucket.${command.replace(" ", ` ${writes ? "write" : "read"} document `)}`);
@@ -94,7 +97,7 @@ function onBucket(command: string, use: Use): (row?: Row) => Operation {
   return (row = takes()) => ({ ...row, rule, writes: () => writes, needs });
 }
 
-/** An operation that needs `more` than its command does. */
+/** Extends an operation's access requests with the fields that `more` returns. */
 function needing(
   operation: Operation,
   more: (args: Arguments, place: Place) => Partial<AccessRequest>,
@@ -116,7 +119,7 @@ const remove = onBucket("remove fast", "write")();
 const purge = onBucket("purge slow", "write")();
 const create = onBucket("create slow", "write")();
 
-/** The changes of a whole namespace are those of all its keys. */
+/** Watching a whole namespace requires read access to all its keys. */
 const watch = needing(
   onBucket(
     "watch blocking slow",
@@ -130,7 +133,9 @@ function pipelineIn([pipeline]: Arguments): BsonValue {
   return (pipeline ?? null) as BsonValue;
 }
 
-/** An operation whose first argument is a pipeline, decoded from BSON. */
+/**
+ * Adds permission checks for the buckets used by a pipeline, which is the decoded first argument.
+ */
 function withPipeline(operation: Operation): Operation {
   const needs: Operation["needs"] = (args, place) => {
     const pipeline = pipelineIn(args);
@@ -193,7 +198,7 @@ const vectorOptions = fields<VectorSearchOptions<Doc>>({
   maxTimeMs: optional(number),
 });
 
-/** The functions of a bucket in a transaction. */
+/** The bucket operations that are available inside a transaction. */
 const inTransactions = {
   insert: inserting(takes({ document })),
   insertOne: inserting(takes({ document })),
@@ -268,7 +273,7 @@ const overNetwork = {
   aggregate: atOnce(aggregate),
 };
 
-/** Operations that only protocols have follow those of the library. */
+/** All document operations: the library's, followed by those that only protocols use. */
 export const documentOperations = {
   ...inTransactions,
   watch,
@@ -281,11 +286,14 @@ export const documentOperations = {
   explain: withPipeline(onBucket("explain slow", "read")()),
   /** Replaces a document by its id, and reveals nothing of the old one. */
   put: onBucket("update slow", "write")(),
-  /** Like FLUSHDB, it is dangerous because it affects a whole namespace. */
+  /** Drops all buckets. Like FLUSHDB, it is @dangerous because it affects a whole namespace. */
   dropAll: needing(inTransactions.drop, () => {
     return { categories: [...purge.rule.categories, "dangerous"] };
   }),
-  /** Readers of a view see its source. Arguments: the pipeline, and the source's name. */
+  /**
+   * A view exposes its source, so creating one requires reading it. The arguments are the pipeline
+   * and the source's name.
+   */
   createView: {
     ...create,
     needs: ([pipeline, source], place) => [
@@ -293,7 +301,10 @@ export const documentOperations = {
       ...aggregate.needs([pipeline], { ...place, bucket: String(source) }),
     ],
   },
-  /** It makes the documents readable under another name. Argument: the new place. */
+  /**
+   * Renaming exposes the documents under a new name, so it requires read access. The argument is
+   * the destination.
+   */
   rename: {
     ...remove,
     needs: ([to], from) => {
@@ -308,12 +319,12 @@ export const checkedBucket = checkedBy<BucketApi>("bucket()", { ...overNetwork, 
 export const checkedBucketScope = checkedBy<BucketScope>("tx.bucket()", inTransactions, "values");
 export const checkedRemoteBucket = checkedBy<Omit<BucketApi, "watch">>("tx.bucket()", overNetwork);
 
-/** "" stands for no bucket where aggregations are concerned. */
+/** A bucket name must not be empty, because aggregations use "" to mean no bucket. */
 export const bucketName = someText;
 
 type EncodedCall = Omit<BucketCall<CallName | ReadingCall["operation"]>, "bucket">;
 
-/** The arguments of a call in BSON, as far as its row looks at them. */
+/** Decodes those BSON arguments of a call that its permission check needs. */
 export function argumentsOfCall({ operation, args }: EncodedCall): Arguments {
   return operation === "aggregate" ? [readField(args, "pipeline")] : [];
 }

@@ -20,7 +20,7 @@ const cases: readonly (readonly [row: Row, args: readonly unknown[], isRight: bo
   [eventScopeRows.ack, [{ id: "a" }], false],
 ];
 
-test("rows of events take what their functions do, and nothing else", () => {
+test("event operations accept their functions' arguments and nothing else", () => {
   for (const [at, [{ shapes }, args, isRight]] of cases.entries()) {
     assert.equal(
       shapes.every((shape, of) => shape.accepts(args[of])),
@@ -30,7 +30,7 @@ test("rows of events take what their functions do, and nothing else", () => {
   }
 });
 
-test("nackOutcome() names an option that is none", () => {
+test("nackOutcome() names an unknown option", () => {
   nackOutcome("", { delayMs: 5 });
   assert.throws(() => nackOutcome("", { delay: 5 } as never), { message: /delay 5: expected/ });
 });

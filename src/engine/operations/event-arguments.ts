@@ -54,7 +54,7 @@ export const delivery: Shape = {
     return "deliveryId" in given && typeof given.deliveryId === "string";
   },
 };
-/** Each is answered for. */
+/** Accepts any array. Its events are validated and reported individually later. */
 export const eventList: Shape = { expected: "a list of events", accepts: Array.isArray };
 
 const eventCount: Shape = {
@@ -126,7 +126,7 @@ export const deadLetterSelector = fields<DeadLetterSelector>({
 });
 const page = { topic: text, limit: optional(positive), after: optional(text) };
 
-/** Programs that change a schedule pass back the fields that they read from it. */
+/** These read-only fields are ignored, so that a program can modify a Schedule and pass it back. */
 const ofSchedules: readonly (keyof Schedule)[] = ["paused", "nextAt", "runs"];
 const ruleFields = {
   cron: text,
@@ -160,7 +160,9 @@ const otherFields: readonly (keyof ScheduleInput)[] = [
   "priority",
 ];
 
-/** Likewise. */
+/**
+ * These read-only fields are ignored, so that a program can modify a TopicInfo and pass it back.
+ */
 const ofTopics: readonly (keyof TopicInfo)[] = ["topic", "createdAt", "paused", "pending"];
 export const topicSettings = fields<TopicSettings>(
   {

@@ -25,7 +25,7 @@ const ordinary =
 const dangerous = "purgeDeadLetters configureTopic pauseTopic deleteTopic runRetention";
 const looking = "listSchedules listTopics getGroup listGroups listPartitions schedulerStatus";
 
-test("eventOperations: schedules and groups are ordinary work, ending topics is not", () => {
+test("eventOperations: schedules and groups need no @admin, but deleting topics does", () => {
   const all = `${ordinary} ${dangerous} ${looking}`;
   const rows: readonly (readonly [rules: string, expected: string])[] = [
     ["+@all", all],
@@ -34,7 +34,7 @@ test("eventOperations: schedules and groups are ordinary work, ending topics is 
     ["+@all -@write", looking],
     ["+@read", looking],
     ["+@write", `${ordinary} ${dangerous}`],
-    // As it was when all of them were @admin.
+    // This is compatible with the versions in which all these operations were @admin.
     ["+@admin", `${ordinary} ${dangerous}`],
     ["+@dangerous -@admin", ordinary],
     ["+@write -@admin +deletetopic", `${ordinary} deleteTopic`],
@@ -50,7 +50,7 @@ test("eventOperations: schedules and groups are ordinary work, ending topics is 
   }
 });
 
-test("eventOperations: every name that a refusal prints can be given", () => {
+test("eventOperations: every command named in a denial can be granted", () => {
   for (const name of `${ordinary} ${dangerous} ${looking} previewSchedule`.split(" ")) {
     const { command } = eventOperation(name).rule;
     assert.ok(namedOperations.has(command), command);
@@ -59,7 +59,7 @@ test("eventOperations: every name that a refusal prints can be given", () => {
   assert.equal(eventOperation("toString").rule.categories.includes("admin"), true);
 });
 
-test("eventOperations: +event.ack allows the other answers, unless one is denied", () => {
+test("eventOperations: +event.ack also allows nack, postpone and extend, unless denied", () => {
   const rows: readonly (readonly [rules: string, answers: string])[] = [
     ["+event.ack", "ack nack postpone extend"],
     ["+event.nack", "nack"],

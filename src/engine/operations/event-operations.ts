@@ -1,4 +1,4 @@
-/** The operations on events, topics, groups and schedules. */
+/** The operation table for events, topics, groups and schedules. */
 import type { RequestedCommand } from "../auth/access-request.ts";
 import { anything, func, int32, integer, number, onOff, optional, text } from "../common/shape.ts";
 import type { EncodedEventsApi, GuardedEventsApi } from "../events/encoded-events.ts";
@@ -29,9 +29,11 @@ import type { Arguments } from "./operation.ts";
 const look = (command: string) => ruleOf(`${command} read event slow observe`);
 const change = (command: string) => ruleOf(`${command} write event slow`);
 const manage = (command: string) => ruleOf(`${command} write event admin dangerous slow`);
-/** Routine work on schedules, groups and dead letters. Users of @admin may do it, too. */
+/**
+ * The rule for routine maintenance of schedules, groups and dead letters. +@admin also allows it.
+ */
 const tend = (command: string) => ({ ...change(command), rules: ["+@admin", "+@dangerous"] });
-/** A user who may acknowledge may give all other answers, unless one is denied by its name. */
+/** A user who may acknowledge may also nack, postpone and extend, unless denied by name. */
 const answer = (command: string) => ({ ...change(command), rules: ["+event.ack"] });
 
 /** Users who may read and change events may consume them, too. */
@@ -63,7 +65,7 @@ const ofReplay = atOnce(takes({ options: shapes.replayOptions }));
 const custom = { at: "custom" } as const;
 const meta = { at: "meta" } as const;
 const atTopic = { at: "topic", merge: "custom" } as const;
-/** A divided topic has no schedules, so all its shards give the same answer. */
+/** A divided topic has no schedules, so all its shards return the same response. */
 const ofSchedules = { at: "topic", merge: "first" } as const;
 
 const publishing: EventFacts = {
@@ -134,7 +136,7 @@ const results = {
     ...takes({ deliveryId: text, progress: text }),
     isUnlimited: false,
   },
-  // It has no audit entry, because each worker declares the policy when it starts.
+  // This operation is not audited, because every worker sets the policy when it starts.
   setFailurePolicy: row(tend("setfailurepolicy"), policyTopics, {
     ...custom,
     merge: "first",
@@ -297,7 +299,7 @@ const groups = {
   }),
 };
 
-/** The functions of the library. */
+/** The operations of the library's EventsApi. */
 export const libraryEventOperations = {
   ...events,
   ...results,
@@ -307,18 +309,20 @@ export const libraryEventOperations = {
   ...groups,
 } satisfies Record<keyof EventsApi, EventOperation>;
 
-/** Those whose arguments and result are plain data: one request and one answer. */
+/**
+ * The operations with plain-data arguments and results, which need just one request and response.
+ */
 export const plainEventOperations: Readonly<Record<string, EventOperation>> = Object.fromEntries(
   Object.entries(libraryEventOperations).filter(([, { isAtOnce, rule }]) => {
     return !isAtOnce && rule !== publish;
   }),
 );
 
-/** Protocols check these arguments while they decode them. */
+/** The defaults for encoded operations, whose arguments the protocols validate while decoding. */
 const raw: EventFacts = { ...custom, takes: takes() };
 const take = { ...ruleOf("event.take event blocking slow"), ...consumption };
 
-/** The answers to a delivery. */
+/** The operations that settle or extend a delivery. */
 export const answers = {
   ack: answering(change("event.ack")),
   nack: answering(answer("event.nack")),
@@ -331,7 +335,7 @@ function answerOf(outcome: unknown): EventOperation {
   return fieldOf(outcome, "isPostponed") === true ? answers.postpone : answers.nack;
 }
 
-/** With those that protocols call with encoded events. */
+/** All event operations, including those that protocols call with encoded events. */
 export const eventOperations = {
   ...libraryEventOperations,
   publishEncoded: row(publish, encoded(false), publishing),
@@ -351,13 +355,13 @@ export type EventOperationName = Exclude<
   keyof GuardedEventsApi
 >;
 
-/** Only administrators may call a member that has no row. */
+/** Returns the operation with this name. A name missing from the table requires @admin. */
 export function eventOperation(name: string): EventOperation {
   if (Object.hasOwn(eventOperations, name)) return eventOperations[name as EventOperationName];
   return row(manage(name), none, raw);
 }
 
-/** The operations that are not commands of RESP, by their names in permission rules. */
+/** The operations that are not RESP commands, keyed by their names in ACL rules. */
 export const namedOperations: ReadonlyMap<string, EventOperation> = new Map(
   Object.values(eventOperations)
     .filter(({ rule }) => !rule.command.includes("."))
@@ -366,7 +370,10 @@ export const namedOperations: ReadonlyMap<string, EventOperation> = new Map(
 
 export const checkedEvents = checkedBy<EventsApi>("events", libraryEventOperations);
 
-/** Over the network, the counts of a change are not known before the transaction has ended. */
+/**
+ * The event signatures in an async transaction. Methods that return counts are omitted, because the
+ * counts are unknown until commit.
+ */
 export const remoteEventScopeRows: Rows<Omit<EventsScope, "cancelEvents" | "rescheduleEvents">> = {
   publish: published,
   startBatch: takes({ batch: shapes.batch }),
