@@ -1,6 +1,6 @@
 /**
- * What rows of operations on events are made of. Permission rules treat a topic as a key, and name
- * an operation by its RESP command. Operations without such a command have a name of their own,
+ * Builders for the entries of the event operation table. ACL rules treat a topic as a key, and
+ * refer to an operation by its RESP command. An operation without a RESP command has its own name,
  * which rules use in the same way ("+schedule").
  */
 import { isBytes } from "../../base/any-realm.ts";
@@ -22,18 +22,21 @@ import type { Arguments, Operation } from "./operation.ts";
  */
 export type Placement = "topic" | "meta" | "custom";
 
-/** How the results from the shards of a divided topic combine (divided-topic.ts). */
+/** How the results from the shards of a divided topic are combined (divided-topic.ts). */
 export type Merge = "first" | "sum" | "topic" | "group" | "custom";
 
 export interface EventFacts {
   readonly takes: Row;
   readonly at: Placement;
-  /** Required for operations that run at their topic. */
+  /** How to combine per-shard results. It is required if `at` is "topic". */
   readonly merge?: Merge;
   readonly audit?: Operation["audit"];
-  /** Operations whose work it does: a user who is denied one by name is denied this one. */
+  /**
+   * Returns the commands whose work this operation includes. Denying one by name denies this
+   * operation too.
+   */
   readonly includes?: (args: Arguments) => readonly RequestedCommand[];
-  /** Without a topic it changes all of them. */
+  /** True if the operation changes all topics when no topic is given. */
   readonly isForAll?: boolean;
 }
 
@@ -57,8 +60,8 @@ export function row(rule: RequestedCommand, topics: TopicsOf, facts: EventFacts)
 }
 
 /**
- * An answer to the delivery whose id is the first argument. Read permission for its topic is
- * enough, since consumers need that, and so is write permission, which allows cancelling the event.
+ * Defines an operation on the delivery whose id is the first argument. Either permission on its
+ * topic is enough: read, which consumers have, or write, which allows cancelling the event anyway.
  */
 export function answering(rule: RequestedCommand): EventOperation {
   const needs: Operation["needs"] = (args, { namespace, topicOfDelivery }) => {
@@ -72,7 +75,7 @@ export function answering(rule: RequestedCommand): EventOperation {
   return { ...row(rule, none, { takes, at: "custom" }), needs, isUnlimited: true };
 }
 
-/** Types the arguments and the result for the text of an audit entry. */
+/** Gives an audit callback the argument and result types of the named operation. */
 export function audited<Name extends keyof EventsApi>(
   entryOf: (
     args: Parameters<EventsApi[Name]>,
@@ -80,18 +83,21 @@ export function audited<Name extends keyof EventsApi>(
     actor: Actor,
   ) => AuditEntry | false,
 ): Operation["audit"] {
-  // It is called only after the operation has succeeded with these arguments.
+  // The cast is safe because the callback runs only after the operation has accepted these
+  // arguments.
   return entryOf as unknown as Operation["audit"];
 }
 
 export const none: TopicsOf = () => [];
 
-/** The argument is a topic; without one the operation covers the whole namespace. */
+/**
+ * Takes the topic from argument `at`. If it is absent, the operation covers the whole namespace.
+ */
 export const named = (at: number): TopicsOf => {
   return (args) => (typeof args[at] === "string" ? [args[at]] : []);
 };
 
-/** The first argument has a topic. */
+/** Takes the topic from the `topic` field of the first argument. */
 export const selected: TopicsOf = ([request]) => {
   const topic = fieldOf(request, "topic");
   return typeof topic === "string" ? [topic] : [];
@@ -101,7 +107,7 @@ export const listed: TopicsOf = ([events]) => {
   return Array.isArray(events) ? events.flatMap((each: unknown) => selected([each])) : [];
 };
 
-/** The events that encoded() has looked at last. */
+/** The events that encoded() scanned most recently. */
 export const scanned = new EventList();
 export const encoded = (isBatch: boolean): TopicsOf => {
   return ([bytes]) => {
@@ -110,7 +116,7 @@ export const encoded = (isBatch: boolean): TopicsOf => {
     else scanned.scanOne(bytes);
     const topics = new Set<string>();
     for (let i = 0; i < scanned.count; i++) {
-      // An invalid event is reported when it is published, which then fails.
+      // Invalid events can be skipped here, because publishing them fails anyway.
       if (scanned.error[i] !== 0) continue;
       topics.add(scanned.bytes.toString("utf8", scanned.topicStart[i], scanned.topicEnd[i]));
     }

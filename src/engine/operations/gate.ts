@@ -4,9 +4,9 @@ import { requireAccess } from "../auth/request-auth.ts";
 import type { Account } from "../auth/users.ts";
 import type { Arguments, Operation, Place } from "./operation.ts";
 
-/** Who calls an operation, and where. */
+/** The user who calls an operation, and the scope in which it runs. */
 export interface Caller extends Place {
-  /** Undefined: the server has no users. */
+  /** The user's account, or undefined if the server has no users. */
   readonly account: Account | undefined;
 }
 
@@ -17,7 +17,10 @@ export function gate(caller: Caller, operation: Operation, args: Arguments = [])
   for (const request of operation.needs(args, caller)) requireAccess(account, request);
 }
 
-/** For protocols with error messages of their own. Undefined: all requests are allowed. */
+/**
+ * Returns the first denial, if any, without throwing. It serves protocols with their own error
+ * format.
+ */
 export function firstDenial(
   { access }: Account,
   requests: readonly AccessRequest[],

@@ -15,7 +15,7 @@ function basic(name: string, password: string): string {
   return `Basic ${Buffer.from(`${name}:${password}`).toString("base64")}`;
 }
 
-test("authenticateHeader: nobody is the default user, who needs no password at first", async () => {
+test("authenticateHeader: no header means the default user, initially without a password", async () => {
   const db = await open(":memory:");
   const { users } = db;
   assert.equal(authenticateHeader(users, undefined), users.default);
@@ -63,7 +63,7 @@ test("guardedEvents: topics are keys, operations are commands, at each call", as
   await db.close();
 });
 
-/** Events of topics "mail" and "secret" in "global", as ann with these rules may use them. */
+/** Returns the events of "mail" and "secret" in "global", guarded for user ann with these rules. */
 async function eventsOfAnn(t: TestContext, rules: string) {
   const { engine } = await memoryEngine();
   t.after(() => engine.close());
@@ -79,7 +79,7 @@ async function eventsOfAnn(t: TestContext, rules: string) {
   return { engine, events: guardedEvents(engine.events, { account, namespace: "global" }) };
 }
 
-test("guardedEvents: lists and figures are about the topics that may be read", async (t) => {
+test("guardedEvents: listings and statistics cover only readable topics", async (t) => {
   const { engine, events } = await eventsOfAnn(t, "~mail* %W~secret +@all");
   const topicsOf = (items: readonly { readonly topic: string }[]): readonly string[] => {
     return [...new Set(items.map(({ topic }) => topic))];
@@ -107,7 +107,7 @@ test("guardedEvents: lists and figures are about the topics that may be read", a
   assert.equal((await events.subscribeEncoded({ topic: "secre" }, silent)).warning, undefined);
 });
 
-test("guardedEvents: what would change all topics needs all of them, or one by name", async (t) => {
+test("guardedEvents: changing all topics requires access to all, unless one is named", async (t) => {
   const { engine, events } = await eventsOfAnn(t, "~mail* %R~* +@all");
   await assert.rejects(events.runRetention({ maxAgeMs: 0 }), {
     code: "PERMISSION_DENIED",
@@ -140,7 +140,7 @@ test("guardedEvents: no operation does what was denied by name", async (t) => {
   }
 });
 
-test("guardedEvents: who only writes is not told the payload of a schedule", async (t) => {
+test("guardedEvents: a write-only user does not see a schedule's payload", async (t) => {
   const { engine, events } = await eventsOfAnn(t, "%W~mail +@all");
   assert.equal((await events.pauseSchedule("mail", "s", true)).payload.length, 0);
   await engine.users.change("ann", ["~mail"], names);
@@ -148,7 +148,7 @@ test("guardedEvents: who only writes is not told the payload of a schedule", asy
   assert.equal(Buffer.from(payload).toString(), "hidden");
 });
 
-test("guardedEvents: a delivery is answered by who may use its topic", async (t) => {
+test("guardedEvents: settling a delivery requires access to its topic", async (t) => {
   const { engine, events } = await eventsOfAnn(t, "~mail +@all");
   await engine.namespaces.create("shop.eu");
   const shop = engine.eventsOf("shop.eu");

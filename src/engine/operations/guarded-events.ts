@@ -1,7 +1,7 @@
 /**
- * Events as an account may use them: every operation is checked before it runs, by the rules of
- * event-operations.ts. Lists and figures that go over all topics are about those that the account
- * may read; what would change all topics needs all of them.
+ * Wraps the events interface with an account's permission checks, as defined in
+ * event-operations.ts. Listings and statistics cover only the topics that the account may read. An
+ * operation that changes all topics requires access to all of them.
  */
 import { getOrCreate } from "../../base/maps.ts";
 import type { EncodedEventsApi } from "../events/encoded-events.ts";
@@ -16,20 +16,20 @@ import type { Arguments, Operation } from "./operation.ts";
 import { shownAnswer, showsPayloads } from "./payload-rights.ts";
 import type { Account } from "../auth/users.ts";
 
-/** What the figures of a namespace are to rules. */
+/** The ACL command that governs access to a namespace's statistics. */
 const statsCommand: RequestedCommand = { command: "info", categories: ["read", "slow", "observe"] };
 
 export interface EventsUser extends Caller {
   readonly account: Account;
 }
 
-/** The events of a namespace for an account, whose rules count as they are at each call. */
+/** Wraps a namespace's events for an account. Every call is checked against the current rules. */
 export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsApi>>(
   events: Events,
   user: EventsUser,
 ): Events {
   const views = new Map<string, Partial<EventsApi & EncodedEventsApi>>();
-  // With selectors, the topics that are shown differ between operations.
+  // Each operation has its own view, because ACL selectors can make different topics visible to it.
   const viewFor = (name: string): Partial<EventsApi & EncodedEventsApi> => {
     return getOrCreate(views, name, () => {
       const command = name === "countsOfTopics" ? statsCommand : eventOperation(name).rule;
@@ -43,7 +43,7 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
       const shown = viewFor(String(name));
       const value: unknown = Reflect.get(shown, name, shown);
       if (typeof value !== "function") return value;
-      // Made of what the account may see.
+      // No check is needed, because the counts cover only visible topics.
       if (name === "countsOfTopics") return value.bind(shown);
       return (...args: readonly unknown[]): unknown => {
         try {
@@ -64,14 +64,14 @@ export function requireEvents(user: EventsUser, name: string, args: Arguments): 
   const { account } = user;
   const operation = eventOperation(name);
   gate(user, operation, args);
-  // Its events are passed on as they are stored, so payloads cannot be hidden.
+  // replayEncoded() returns the stored bytes, so it cannot hide payloads.
   const [topic] = name === "replayEncoded" ? operation.topics(args) : [];
   if (topic === undefined || showsPayloads(account.access, name, topic)) return;
   const hint = "it needs +@payloads";
   refuseAccess(account, { reason: "command", object: operation.rule.command, hint }, "command");
 }
 
-/** What an operation needs on these topics (binary), whichever of its arguments names them. */
+/** Returns an operation's access requests for the given topics, which are binary strings. */
 export function topicRequests(
   operation: Operation,
   namespace: string,
@@ -83,7 +83,7 @@ export function topicRequests(
   });
 }
 
-/** What a consumer must be allowed for as long as it is subscribed. */
+/** Returns the permissions that a consumer must keep for as long as it is subscribed. */
 export function consumerRequests(topic: string, namespace: string): readonly AccessRequest[] {
   const place = { namespace, topicOfDelivery: () => ({ topic, namespace }) };
   const { subscribeEncoded, settleEncoded } = eventOperations;

@@ -1,4 +1,7 @@
-/** API keys for requests that carry their credentials. Only administrators may manage them. */
+/**
+ * Restricts the management of API keys to administrators, for requests that carry their
+ * credentials.
+ */
 import { CronosError } from "../../base/errors.ts";
 import type { SeriesAccess } from "./series-access.ts";
 import { seriesCredentials } from "../series/access/series-credentials.ts";
@@ -6,7 +9,10 @@ import type { SeriesKeys } from "../series/access/series-keys.ts";
 
 export type KeyOperations = Pick<SeriesKeys, "create" | "list" | "drop">;
 
-/** Throws UNAUTHENTICATED and PERMISSION_DENIED at each operation. */
+/**
+ * Wraps `keys` so that each call throws UNAUTHENTICATED or PERMISSION_DENIED for a
+ * non-administrator.
+ */
 export function guardedSeriesKeys(
   keys: KeyOperations,
   access: Pick<SeriesAccess, "authenticate">,

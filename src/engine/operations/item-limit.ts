@@ -5,11 +5,11 @@
 import { CronosError } from "../../base/errors.ts";
 
 export interface ItemLimit {
-  /** The current value of the setting. Absent or 0: no limit. */
+  /** The current value of the setting. There is no limit if it is 0 or absent. */
   readonly commandItemsMax?: number | undefined;
 }
 
-/** Undefined: the count is within the limit. */
+/** Returns a TOO_LARGE error if `count` exceeds `max`, otherwise undefined. */
 export function tooManyItems(name: string, count: number, max = 0): CronosError | undefined {
   if (max === 0 || count <= max) return undefined;
   const found = `${name} has ${count} keys, fields or other items: expected at most ${max}`;

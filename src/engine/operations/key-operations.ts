@@ -1,4 +1,7 @@
-/** The operations on keys, ordered maps and namespaces, each named like its RESP command. */
+/**
+ * The operation table for keys, ordered maps and namespaces. ACL rules use their RESP command
+ * names.
+ */
 import { isBytes } from "../../base/any-realm.ts";
 import { keyTypeNames } from "../../models/keys/key-types.ts";
 import { keySelectors } from "../../models/zmap/scan.ts";
@@ -44,13 +47,13 @@ import { fieldOf, requestIn, ruleOf } from "./operation.ts";
 import type { Arguments, Operation } from "./operation.ts";
 
 /**
- * Which keys an operation uses. That decides its permissions, its shard and its locks.
+ * The keys that an operation uses, which determine its permissions, its shard and its locks.
  *
- *   key     its first argument
- *   keys    all of its arguments
- *   near    those around its first argument
- *   range   those between the bounds in its first argument
- *   any     whichever it finds
+ *   key     the first argument
+ *   keys    all arguments
+ *   near    the neighbours of the first argument
+ *   range   the keys between the bounds in the first argument
+ *   any     keys that are not known in advance
  */
 export type Reach = "key" | "keys" | "near" | "range" | "any";
 
@@ -151,7 +154,7 @@ const someScore = optional(score);
 const scores = { gt: someScore, gte: someScore, lt: someScore, lte: someScore };
 const scoreBounds = fields<ScoreBounds>(scores);
 const ofScores = takes({ key: bytes, bounds: scoreBounds });
-/** A bound that is undefined by mistake must not delete more members. */
+/** Requires explicit bounds, so that an accidentally undefined bound cannot widen a deletion. */
 const definedBounds: Shape = {
   expected: "an object with gt, gte, lt or lte",
   accepts: (given) => {
@@ -233,7 +236,7 @@ export const mapScopeOperations = {
   ),
   range: on("zgetrange read zmap slow", takes({ range }), "range"),
   key: on("zgetkey read zmap fast", takes({ key: bytes, selector: oneOf(keySelectors) }), "near"),
-  // The parameter is compared or added bit by bit, so a number's text would be a wrong one.
+  // `param` must be bytes: it is used bit by bit, so a number's decimal text would be wrong.
   mutate: on(
     "zmutate write zmap fast",
     takes({ key: bytes, kind: oneOf(mutationKinds), param: bytes }),

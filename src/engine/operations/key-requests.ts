@@ -1,4 +1,6 @@
-/** The rights to list keys and to delete those with a prefix: those of SCAN and of DEL. */
+/**
+ * The permissions for listing keys and deleting keys by prefix, which are those of SCAN and DEL.
+ */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import { binary } from "../auth/binary.ts";
@@ -9,7 +11,7 @@ export function listKeysRequest(namespace: string): AccessRequest {
   return requestIn(namespace, { command: "scan", categories });
 }
 
-/** It reads, too: a job tells how many keys there are, and names some. */
+/** Deleting by prefix also needs read access, because the job reports a count and sample keys. */
 export function deleteKeysRequest(prefix: string, namespace: string): AccessRequest {
   const begin = binary(prefix);
   return {

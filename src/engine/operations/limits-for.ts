@@ -1,4 +1,7 @@
-/** Which limits a sender may see: administrators all, others those that their requests can meet. */
+/**
+ * Lists the limits that a sender may see. Administrators see all; others see those that apply to
+ * them.
+ */
 import { globPrefix } from "../../base/glob.ts";
 import { adminRequest } from "../auth/admin-request.ts";
 import { binary } from "../auth/binary.ts";
@@ -24,7 +27,7 @@ export function limitsFor(
   });
 }
 
-/** In the namespace, or in one below it. */
+/** Returns true if the account may use the namespace or one of its descendants. */
 function worksIn({ access }: Account, namespace: string): boolean {
   const isBelow = (rule: string): boolean => globPrefix(rule).startsWith(`${namespace}.`);
   return access.mayEnter(namespace) || access.state.namespaces.some(isBelow);

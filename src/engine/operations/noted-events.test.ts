@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
 import { notedEvents } from "./noted-events.ts";
 
-test("changes are noted; not what fails, changes nothing, or programs do all day", async (t) => {
+test("changes are audited, except failed, empty and routine ones", async (t) => {
   const db = await EngineFixture.start(t);
   const { changes } = db.engine.users;
   const as = (isAtConsole: boolean) => {

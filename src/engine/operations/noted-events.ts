@@ -1,4 +1,7 @@
-/** Events whose changes are added to the list of changes, as the rows of their operations say. */
+/**
+ * Wraps the events interface so that operations with an `audit` callback are written to the audit
+ * log.
+ */
 import type { Actor, ChangeLog } from "../auth/change-log.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import { eventOperation } from "./event-operations.ts";
@@ -9,7 +12,7 @@ export interface Noting {
   readonly namespace: string;
 }
 
-/** An operation resolves when its entry is durable, too. */
+/** Returns the wrapper. An audited operation resolves only once its entry is durable. */
 export function notedEvents<Events extends EventsApi>(events: Events, noting: Noting): Events {
   const { changes, actor, namespace } = noting;
   return new Proxy(events, {

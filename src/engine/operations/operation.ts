@@ -1,6 +1,7 @@
 /**
- * A row of the table of operations. Each fact about an operation is written here once, and the
- * library, all protocols, the remote client and sharding read it: docs/design/operations.md.
+ * Defines an entry (row) of the operation table. Each fact about an operation is stated once in its
+ * entry, and is read by the library, all protocols, the remote client and sharding. See
+ * docs/design/operations.md.
  */
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
 import { binary } from "../auth/binary.ts";
@@ -10,34 +11,39 @@ import type { DeliveryTopic } from "../events/encoded-events.ts";
 import type { Row } from "./check-calls.ts";
 import { categoriesByName } from "./redis-categories.ts";
 
-/** As the library's function takes them. They may not have been checked yet. */
+/** An operation's arguments in the library's form. They may not have been validated yet. */
 export type Arguments = readonly unknown[];
 
-/** Where an operation runs. */
+/** The scope in which an operation runs, with the lookups that its permission check may need. */
 export interface Place {
   readonly namespace: string;
-  /** Of operations on documents. Undefined: all buckets of the namespace. */
+  /** The bucket of a document operation. Undefined means all buckets of the namespace. */
   readonly bucket?: string | undefined;
-  /** Of operations on namespaces. */
+  /** Lists a namespace's descendants, for operations on namespaces. */
   readonly namesBelow?: NamesBelow | undefined;
-  /** Of operations on deliveries. */
+  /** Looks up a delivery's topic, for operations on deliveries. */
   readonly topicOfDelivery?: ((id: string) => DeliveryTopic | undefined) | undefined;
 }
 
 export interface Operation extends Row {
-  /** The command and the categories by which permission rules name it. */
+  /** The command name and categories that ACL rules match for this operation. */
   readonly rule: RequestedCommand;
-  /** Decides read-only mode, CLIENT PAUSE, stale reads, and whether a client may retry. */
+  /**
+   * Returns true if the call writes. This governs read-only mode, CLIENT PAUSE, stale reads and
+   * retries.
+   */
   readonly writes: (args: Arguments) => boolean;
-  /** All permissions that it needs, including those for what it reaches indirectly. */
+  /**
+   * Returns all permissions that the call needs, including those for data it accesses indirectly.
+   */
   readonly needs: (args: Arguments, place: Place) => readonly AccessRequest[];
-  /** Limits never reject it, because it ends the use of something. */
+  /** True if limits never reject the operation, because it releases a resource. */
   readonly isUnlimited?: boolean;
-  /** Its entry in the list of changes. False: nothing changed, or programs do it all the time. */
+  /** Returns the call's audit log entry, or false if nothing changed or the call is routine. */
   readonly audit?: (args: Arguments, result: unknown, actor: Actor) => AuditEntry | false;
 }
 
-/** Rows, nested like the functions of an interface. */
+/** A table of operations, nested in the same way as the interface that it describes. */
 export interface Table<Kind extends Operation = Operation> {
   readonly [name: string]: Kind | Table<Kind>;
 }
@@ -46,7 +52,7 @@ export function isOperation<Kind extends Operation>(entry: Kind | Table<Kind>): 
   return typeof entry.needs === "function";
 }
 
-/** The rows by their dotted names, such as "hash.get". */
+/** Lists a table's operations under their dotted names, such as "hash.get". */
 export function flatten<Kind extends Operation>(table: Table<Kind>, prefix = ""): [string, Kind][] {
   return Object.entries(table).flatMap(([name, entry]): [string, Kind][] => {
     return isOperation(entry) ? [[prefix + name, entry]] : flatten(entry, `${prefix}${name}.`);
@@ -57,8 +63,8 @@ export function flatten<Kind extends Operation>(table: Table<Kind>, prefix = "")
 export type Run<Target> = (target: Target, args: Arguments) => unknown;
 
 /**
- * Implements the interface of a table with what `runOf` returns for each row. Its functions are
- * created on demand, because most objects live for one call or one transaction.
+ * Implements a table's interface, using `runOf` to supply each operation. The functions are created
+ * lazily, because most of these objects live for only one call or transaction.
  */
 export function implement<Api, Target, Kind extends Operation = Operation>(
   table: Table<Kind>,
@@ -84,7 +90,7 @@ export function implement<Api, Target, Kind extends Operation = Operation>(
       }
     }
   }
-  // The compiler checks that a table has a row for each function of its interface.
+  // The cast is safe because the compiler checks that the table covers the whole interface.
   return (target) => new Implemented(target) as Api;
 }
 
@@ -94,7 +100,7 @@ function functionOf<Target>(run: Run<Target>): (target: Target) => unknown {
       run(target, args);
 }
 
-/** Calls the function that has this dotted name. */
+/** Returns a function that calls the method with this dotted name on a given object. */
 export function invoker(name: string): Run<object> {
   const [first = "", ...rest] = name.split(".");
   if (rest.length === 0) {
@@ -104,20 +110,23 @@ export function invoker(name: string): Run<object> {
   return (api, args) => inner(Reflect.get(api, first) as object, args);
 }
 
-/** From a command and its categories, such as "zget read zmap fast"; Redis' own are known. */
+/**
+ * Parses a command and its categories, such as "zget read zmap fast". Redis commands need only the
+ * name.
+ */
 export function ruleOf(text: string): RequestedCommand {
   const [command = "", ...categories] = text.split(" ");
   return { command, categories: categoriesByName.get(command) ?? categories };
 }
 
-/** The request to run a command in a namespace. It names no key. */
+/** Builds the access request for running a command in a namespace, without any keys. */
 export function requestIn(namespace: string, rule: RequestedCommand): AccessRequest {
   const writes = rule.categories.includes("write");
   const nothing = { keys: [], channels: [], arePatterns: false };
   return { ...rule, ...nothing, reads: !writes, writes, namespaces: [binary(namespace)] };
 }
 
-/** A field of an argument that has not been checked yet. */
+/** Safely reads a field of an argument that has not been validated yet. */
 export function fieldOf(argument: unknown, name: string): unknown {
   const isObject = typeof argument === "object" && argument !== null;
   return isObject ? Reflect.get(argument, name) : undefined;

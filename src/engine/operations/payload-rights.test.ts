@@ -6,7 +6,7 @@ import { guardedEvents } from "./guarded-events.ts";
 const names = { isCommand: () => true, isCategory: () => true };
 const topic = "t";
 
-test("payloads are shown, and found by text, only to those who may see them", async (t) => {
+test("payloads are shown and searchable only with the payload permission", async (t) => {
   const db = await EngineFixture.start(t, { topic: { maxAttempts: 1 } });
   const { users, monitors } = db.engine;
   await db.publish("dead", T0, { payload: "secret" });
@@ -59,7 +59,7 @@ test("payloads are shown, and found by text, only to those who may see them", as
   assert.equal((await monitors.of("global", users.find("ann")).startJob(job)).matched, 0);
 });
 
-test("the text that a job looks for in payloads is shown only with them", async (t) => {
+test("a job's payload search text is shown only with the payload permission", async (t) => {
   const db = await EngineFixture.start(t);
   const { users, monitors } = db.engine;
   await db.publish("later", T0 + 60_000, { payload: "secret" });

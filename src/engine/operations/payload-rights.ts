@@ -1,6 +1,7 @@
 /**
- * Who sees payloads. @observe allows to look at events and schedules without them. They are shown
- * if the operation is allowed without @observe, too, or by +@payloads; -@payloads hides them.
+ * Decides who may see payloads. @observe allows reading events and schedules without their
+ * payloads. Payloads are shown if the operation is also allowed without @observe, or by +@payloads.
+ * -@payloads hides them.
  */
 import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import type { EventResult } from "../../models/events/results/event-results.ts";
@@ -12,15 +13,15 @@ import type { Arguments } from "./operation.ts";
 
 export const lookingCategories = ["observe", "payloads"] as const;
 
-/** In the place of a payload that is not shown. Encoders know it by its identity. */
+/** The placeholder for a hidden payload. Encoders recognize it by object identity. */
 export const hiddenPayload = new Uint8Array(0);
 
-/** In the place of a text that somebody has looked for in payloads. */
+/** The placeholder for hidden text, such as a result or the text of a payload search. */
 export const hiddenText = "(hidden)";
 
 const commands = new Map<string, RequestedCommand>();
 
-/** Whether the answers of an operation of EventsApi have the payloads of a topic. */
+/** Returns true if the results of this EventsApi operation may include the topic's payloads. */
 export function showsPayloads(access: Access, operation: string, topic: string): boolean {
   if (access.isUnrestricted) return true;
   let asked = commands.get(operation);
@@ -38,7 +39,7 @@ export interface WithPayload {
   readonly payload: Uint8Array;
 }
 
-/** The event or schedule as the answer of the operation may have it. */
+/** Returns the event or schedule, with its payload hidden if the user may not see it. */
 export function asShown<Item extends WithPayload>(
   access: Access | undefined,
   operation: string,
@@ -48,14 +49,14 @@ export function asShown<Item extends WithPayload>(
   return { ...item, payload: hiddenPayload };
 }
 
-/** Results and progress reports count as payloads. */
+/** Hides an item's result and progress report, which count as payloads. */
 export function withoutResult<Item extends { result?: string; progress?: string }>(item: Item) {
   const result = item.result === undefined ? {} : { result: hiddenText };
   const progress = item.progress === undefined ? {} : { progress: hiddenText };
   return { ...item, ...result, ...progress };
 }
 
-/** As asShown(), for all that an operation of EventsApi returns. */
+/** Applies asShown() to every item in the result of an EventsApi operation. */
 export function shownAnswer(
   access: Access,
   { operation, args }: { readonly operation: string; readonly args: Arguments },
@@ -92,7 +93,7 @@ export function shownAnswer(
   }
 }
 
-/** No generator: one that waits for its next item cannot be ended. */
+/** This is not a generator, because a generator cannot be ended while it awaits its next item. */
 function mapped<T>(items: AsyncIterable<T>, map: (item: T) => T): AsyncIterable<T> {
   return {
     [Symbol.asyncIterator]() {

@@ -1,15 +1,15 @@
-/** What an aggregation pipeline reaches beside its own bucket. */
+/** Finds the resources that an aggregation pipeline accesses besides its own bucket. */
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 
 export interface NamedBucket {
-  /** Undefined: the namespace of the request. */
+  /** The bucket's namespace, or undefined for the request's namespace. */
   readonly namespace: string | undefined;
   readonly bucket: string;
   readonly isWritten: boolean;
 }
 
-/** Stages that name a bucket, with the field of their argument that has the name. */
+/** Maps each stage that refers to a bucket to the field that holds the bucket's name. */
 const namingFields: ReadonlyMap<string, string> = new Map([
   ["$lookup", "from"],
   ["$graphLookup", "from"],
@@ -26,7 +26,7 @@ const serverStages: ReadonlySet<string> = new Set([
 
 type Stage = readonly [name: string, argument: BsonValue];
 
-/** All fields at any depth, since stages contain pipelines. */
+/** Returns all fields at any depth as potential stages, because stages can contain pipelines. */
 function stagesIn(value: BsonValue): readonly Stage[] {
   if (isArray(value)) return value.flatMap(stagesIn);
   if (!isDocument(value)) return [];
@@ -37,7 +37,7 @@ export function bucketsInPipeline(pipeline: BsonValue): readonly NamedBucket[] {
   return stagesIn(pipeline).flatMap(([stage, argument]) => {
     const field = namingFields.get(stage);
     if (field === undefined) return [];
-    // The name, or a document that has it: {coll, db}, {into: name}, {into: {coll, db}}.
+    // The argument is a name, or one of {coll, db}, {into: name} and {into: {coll, db}}.
     const named = isDocument(argument) ? argument.get(field) : argument;
     const place = isDocument(named) ? named : argument;
     const bucket = isDocument(named) ? named.get("coll") : named;
@@ -48,12 +48,14 @@ export function bucketsInPipeline(pipeline: BsonValue): readonly NamedBucket[] {
   });
 }
 
-/** Whether it lists the clients or sessions of the server. */
+/** Returns true if the pipeline lists the server's clients or sessions. */
 export function readsClients(pipeline: BsonValue): boolean {
   return stagesIn(pipeline).some(([name]) => serverStages.has(name));
 }
 
-/** What it follows, if it begins with $changeStream: the request's place, or all namespaces. */
+/**
+ * Returns the scope of a leading $changeStream stage: the request's own scope, or all namespaces.
+ */
 export function changesFollowed(pipeline: BsonValue): "here" | "everywhere" | undefined {
   const [first] = isArray(pipeline) ? pipeline : [];
   const options = first !== undefined && isDocument(first) ? first.get("$changeStream") : undefined;

@@ -1,15 +1,15 @@
 /**
- * The access categories of Redis' commands and their second words, as in redis-server 7. A test
- * compares them with a real server (test/conformance).
+ * The ACL categories of Redis commands and subcommands, as in redis-server 7. A test in
+ * test/conformance compares them with a real server.
  */
 
-/** Every category there is in Redis, also those of commands that are not here. */
+/** All Redis ACL categories, including those whose commands are not implemented. */
 export const redisCategories: readonly string[] = (
   "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin " +
   "fast slow blocking dangerous connection transaction scripting"
 ).split(" ");
 
-/** Names by what they are in. */
+/** Maps each set of categories to the commands that have exactly that set. */
 const names: Readonly<Record<string, string>> = {
   "admin connection dangerous slow": `
     client|list client|kill client|no-evict client|pause client|unpause client|unblock`,
@@ -97,7 +97,7 @@ const names: Readonly<Record<string, string>> = {
   "slow transaction": "exec",
 };
 
-/** By the command's name in small letters, or `command|word`; without the @. */
+/** Maps a lower-case `command` or `command|subcommand` to its categories, without the "@". */
 export const categoriesByName: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries(names).flatMap(([categories, text]) => {
     const list = categories.split(" ");

@@ -1,4 +1,4 @@
-/** Who may do what with time series. */
+/** Tests authentication and permissions for time series. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../test/support/query-fixture.ts";
@@ -26,7 +26,7 @@ async function setUp() {
   return { ...fixture, caller, refusal };
 }
 
-test("SeriesAccess.authenticate knows nobody by name until credentials are asked for", async () => {
+test("SeriesAccess.authenticate ignores user names until credentials are required", async () => {
   const { access, users, caller } = await setUp();
   assert.ok(caller("rd:y") !== "nobody");
   const names = { isCommand: () => true, isCategory: () => true };
@@ -55,7 +55,7 @@ test("SeriesAccess.authorizeQuery asks for the privilege a statement needs", asy
   assert.equal(refusal(ad, "SHOW USERS; SELECT v FROM missing..m"), "");
 });
 
-test("SeriesAccess: what is granted, revoked or dropped counts at once", async () => {
+test("SeriesAccess: grants, revocations and drops take effect immediately", async () => {
   const { access, ask, caller, refusal } = await setUp();
   access.requireCredentials();
   const rd = caller("rd:x");
@@ -76,7 +76,7 @@ test("SeriesAccess: what is granted, revoked or dropped counts at once", async (
   assert.equal(access.authenticate({ kind: "none" }, ""), "nobody");
 });
 
-test("an API key reads or writes points: no statement changes anything for it", async () => {
+test("an API key can read or write points, but cannot run modifying statements", async () => {
   const { access, ask, caller, refusal } = await setUp();
   access.requireCredentials();
   const keyFor = async (privilege: string): Promise<SeriesCaller> => {
@@ -108,7 +108,7 @@ test("an API key reads or writes points: no statement changes anything for it", 
   assert.throws(() => access.authorizeWrite(reads, target), /not authorized to write/);
 });
 
-test("a user that was dropped may do nothing, not even with what was open", async () => {
+test("a dropped user loses all access, including through open handles", async () => {
   const { access, ask, caller } = await setUp();
   access.requireCredentials();
   const rd = caller("rd:x");
@@ -116,7 +116,7 @@ test("a user that was dropped may do nothing, not even with what was open", asyn
   assert.equal(access.sees(rd, "db"), false);
 });
 
-test("CREATE BINDING needs the right to subscribe to its topic, too", async () => {
+test("CREATE BINDING also needs permission to subscribe to its topic", async () => {
   const { access, users, caller, refusal } = await setUp();
   access.requireCredentials();
   const names = { isCommand: () => true, isCategory: () => true };

@@ -1,15 +1,14 @@
 /**
- * Authenticates requests on time series and decides what they may do. Errors have the words of
- * InfluxDB 1.x.
+ * Authenticates and authorizes time-series requests. Error messages match InfluxDB 1.x.
  *
- *   no authentication         the default user needs no password and may do everything, and
- *                             `requireCredentials` was not called: all requests are the default
- *                             user's, whatever credentials they bring, as with 1.x without auth
- *   no user yet               credentials are required, but none exist yet: all that may be
- *                             done is to create the first administrator
- *   otherwise                 a user's password or an API key decides
+ *   no authentication   the default user is a passwordless administrator and `requireCredentials`
+ *                       was not called: every request runs as that user, whatever its
+ *                       credentials, as in InfluxDB 1.x without auth
+ *   no user yet         credentials are required but no user exists: the only allowed request
+ *                       creates the first administrator
+ *   otherwise           a user's password or an API key is required
  *
- * Denied requests are added to the log of denials (Users.denials).
+ * Denied requests are recorded in Users.denials.
  */
 import { CronosError } from "../../base/errors.ts";
 import { changesSomething } from "../../influxql/changes-something.ts";
@@ -27,7 +26,7 @@ import { measurementsRead, requirementsOf } from "../series/access/series-privil
 import { mayConsume } from "./work-rights.ts";
 import type { Account, Users } from "../auth/users.ts";
 
-/** "nobody": there is no user yet. */
+/** An authenticated caller, or "nobody" if no user has been created yet. */
 export type SeriesCaller = SeriesPrincipal | "nobody";
 
 export interface SeriesAccessOptions {
@@ -50,14 +49,17 @@ export class SeriesAccess {
     this.#isRequired = true;
   }
 
-  /** Finds out whether a password is right, as Users.verify(): to be awaited first. */
+  /** Verifies a password as Users.verify() does. Await this before calling authenticate(). */
   verify(credentials: SeriesCredentials, client: string): Promise<void> | undefined {
     const { users } = this.#options;
     if (credentials.kind !== "password" || this.#isOpenToAll) return undefined;
     return users.verify(credentials.name, credentials.password, client);
   }
 
-  /** The sender of a request. Throws UNAUTHENTICATED. `client` describes the client for the log. */
+  /**
+   * Returns a request's caller, or throws UNAUTHENTICATED. `client` identifies the client in the
+   * log.
+   */
   authenticate(credentials: SeriesCredentials, client: string): SeriesCaller {
     const { users, keys } = this.#options;
     const { state } = users.default.access;
@@ -94,7 +96,7 @@ export class SeriesAccess {
     }
   }
 
-  /** Whether requests without credentials can do nothing. */
+  /** True if every request without credentials is rejected. */
   get isProtected(): boolean {
     const { users } = this.#options;
     const { isOn, noPassword } = users.default.access.state;
@@ -102,13 +104,19 @@ export class SeriesAccess {
     return users.some((account) => this.#isUser(account));
   }
 
-  /** Who a user that has logged in is to time series; undefined: it needs a password for them. */
+  /**
+   * Returns a logged-in user's time-series principal, or undefined if the user lacks a required
+   * password.
+   */
   principalOf(account: Account): SeriesPrincipal | undefined {
     if (this.#isOpenToAll) return userPrincipal(this.#options.users.default);
     return this.#isRequired && account.access.state.noPassword ? undefined : userPrincipal(account);
   }
 
-  /** The sender of requests on a connection of this account. Throws UNAUTHENTICATED. */
+  /**
+   * Returns the principal for a connection that is logged in as `account`, or throws
+   * UNAUTHENTICATED.
+   */
   callerOver(account: Account, client: string): SeriesPrincipal {
     if (!this.#isRequired || !account.access.state.noPassword) return userPrincipal(account);
     this.#log({ reason: "auth", object: "series", user: account.name, client });
@@ -117,27 +125,33 @@ export class SeriesAccess {
   }
 
   /**
-   * The default user exists from the start, and counts once it has a password. As long as there is
-   * a user, strangers may not create an administrator, even if there is none left.
+   * The default user counts only once it has a password. While any user exists, anonymous clients
+   * may not create an administrator, even if no administrator is left.
    */
   #isUser(account: Account): boolean {
     return account !== this.#options.users.default || !account.access.state.noPassword;
   }
 
-  /** Whether all requests are the default user's, whatever they bring. */
+  /** True if all requests run as the default user, regardless of their credentials. */
   get #isOpenToAll(): boolean {
     const { isAdministrator, state } = this.#options.users.default.access;
     return !this.#isRequired && state.isOn && state.noPassword && isAdministrator;
   }
 
-  /** Reports everything that may take rights away; the function returned ends it. */
+  /**
+   * Calls `listener` on any change that may revoke permissions. Returns a function that
+   * unsubscribes.
+   */
   onChange(listener: () => void): () => void {
     const { users, keys } = this.#options;
     const ends = [users.onChange(listener), keys.onDropped(listener)];
     return () => ends.forEach((end) => end());
   }
 
-  /** Throws PERMISSION_DENIED unless all statements may run. `database`: of the request. */
+  /**
+   * Throws PERMISSION_DENIED unless all statements may run. `database` is the request's default
+   * database.
+   */
   authorizeQuery(
     caller: SeriesCaller,
     statements: readonly Statement[],
@@ -162,7 +176,10 @@ export class SeriesAccess {
     }
   }
 
-  /** Throws PERMISSION_DENIED. A database that there is not is the writer's to refuse. */
+  /**
+   * Throws PERMISSION_DENIED unless the write is allowed. A missing database is left to the write
+   * service.
+   */
   authorizeWrite(
     caller: SeriesCaller,
     {
@@ -172,9 +189,11 @@ export class SeriesAccess {
       measurements,
     }: {
       readonly database: string;
-      /** Line protocol; read for callers that may not write to all measurements. */
+      /**
+       * The line protocol input. It is parsed only if the caller is limited to some measurements.
+       */
       readonly lines: Uint8Array;
-      /** Those of the lines, if they have been read already. */
+      /** The measurements in `lines`, if they have already been parsed. */
       readonly measurements?: Iterable<string> | undefined;
       readonly client: string;
     },
@@ -200,7 +219,7 @@ export class SeriesAccess {
     }
   }
 
-  /** Whether the caller may know of a database: may read it or write to it. */
+  /** Returns true if the database is visible to the caller, which requires read or write access. */
   sees(caller: SeriesCaller, name: string): boolean {
     const database = this.#options.catalog.database(name);
     if (caller === "nobody" || database === undefined) return false;
@@ -213,7 +232,7 @@ export class SeriesAccess {
     return caller !== "nobody" && database !== undefined && caller.may("READ", database);
   }
 
-  /** What answers to the caller depend on. */
+  /** Returns the caller's identity and permissions in the form that the query service needs. */
   askerOf(caller: SeriesCaller, client?: string): QueryAsker {
     const account = caller === "nobody" ? undefined : caller.account;
     return {
@@ -229,12 +248,12 @@ export class SeriesAccess {
     };
   }
 
-  /** Whether all requests run as this account, with all rights. */
+  /** Returns true if authentication is off and every request runs as this account. */
   #isAnybody(account: Account): boolean {
     return account === this.#options.users.default && this.#isOpenToAll;
   }
 
-  /** What the caller would need and does not have. */
+  /** Describes the privilege that the caller lacks for the statement, if any. */
   #missing(caller: SeriesPrincipal, statement: Statement, given: string): string | undefined {
     if (caller.isAdmin) return this.#missingTopic(caller, statement);
     for (const requirement of requirementsOf(statement)) {
@@ -242,7 +261,7 @@ export class SeriesAccess {
       const name = requirement.database === "" ? given : requirement.database;
       const database = this.#options.catalog.database(name);
       const needed = `${requirement.privilege} on ${name}`;
-      // What a key writes are new points: no statement does that.
+      // An API key may only write new points, which no statement does.
       if (caller.account === undefined && changesSomething(statement)) {
         return `a user with ${needed}: API keys read and write points, and change nothing`;
       }
@@ -256,7 +275,10 @@ export class SeriesAccess {
     return isWithin === true ? undefined : `measurements by name that match /${pattern.source}/`;
   }
 
-  /** A binding shows events of a topic to all who may read the database, maybe its creator. */
+  /**
+   * Creating a binding requires access to its topic, because it exposes the events to the
+   * database's readers.
+   */
   #missingTopic({ account }: SeriesPrincipal, statement: Statement): string | undefined {
     if (statement.kind !== "create binding" || account === undefined) return undefined;
     const { topic } = statement;

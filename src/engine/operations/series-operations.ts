@@ -1,6 +1,6 @@
 /**
- * The operations on time series. Points are checked where they become lines. Permissions come from
- * grants instead of rules, and are in series-access.ts.
+ * The argument checks of time-series operations. Point values are validated when they are converted
+ * to line protocol. Permissions come from grants rather than ACL rules; see series-access.ts.
  */
 import { orUndefined } from "../../base/or-undefined.ts";
 import type { Statement } from "../../influxql/ast.ts";
@@ -29,7 +29,7 @@ import {
 } from "../common/shape.ts";
 import type { FieldShapes, Shape } from "../common/shape.ts";
 
-/** What is in them is checked where they become lines. */
+/** The contents of `tags` and `fields` are validated when the point is converted to a line. */
 const pointFields: FieldShapes<Point> = {
   measurement: text,
   tags: optional(object),
@@ -39,7 +39,9 @@ const pointFields: FieldShapes<Point> = {
 const point = fields<Point>(pointFields);
 const pointNames = new Set(Object.keys(pointFields));
 
-/** There may be a million: what has fields and no other names needs no closer look. */
+/**
+ * A fast check, since a write may have a million points. The full check runs only on unknown keys.
+ */
 function isPoint(given: unknown): boolean {
   if (typeof given !== "object" || given === null) return false;
   for (const name in given) if (!pointNames.has(name)) return point.accepts(given);
@@ -47,7 +49,7 @@ function isPoint(given: unknown): boolean {
   return object.accepts(values) && tags !== null;
 }
 
-/** Points, or lines. */
+/** Accepts an array of points, or line protocol. */
 const input: Shape = {
   expected: "a list of points, or text or bytes of the line protocol",
   accepts: (given) => {
@@ -96,12 +98,18 @@ export const checkedSeries = checkedBy<SeriesApi>("series()", {
 export const checkedSeriesWrites = checkedBy<Pick<SeriesApi, "write">>("tx.series()", { write });
 export const checkedSeriesScope = checkedBy<SeriesScope>("tx.series()", { write }, "values");
 
-/** Whether a query writes. KILL QUERY does not: operators need it during a pause. */
+/**
+ * Returns true if any statement writes. KILL QUERY does not count, as operators need it during a
+ * pause.
+ */
 export function statementsWrite(statements: readonly Statement[]): boolean {
   return statements.some((each) => each.kind !== "kill query" && changesSomething(each));
 }
 
-/** The same for its text. One that cannot be parsed fails before it writes anything. */
+/**
+ * Like statementsWrite(), for query text. An unparsable query fails before it writes, so it counts
+ * as a read.
+ */
 export function queryWrites(source: string, params?: Parameters<typeof parseQuery>[1]): boolean {
   return orUndefined(() => statementsWrite(parseQuery(source, params))) ?? false;
 }

@@ -1,4 +1,4 @@
-/** All rows together. */
+/** Combines the operation tables of all data models. */
 import type { RequestedCommand } from "../auth/access-request.ts";
 import { documentOperations } from "./document-operations.ts";
 import { eventOperations } from "./event-operations.ts";
@@ -6,7 +6,7 @@ import { keyOperations, mapOperations, namespaceOperations } from "./key-operati
 import { flatten } from "./operation.ts";
 import type { Operation } from "./operation.ts";
 
-/** By names such as "keys.hash.get" and "events.pauseGroup". */
+/** All operations, keyed by names such as "keys.hash.get" and "events.pauseGroup". */
 export const operations: ReadonlyMap<string, Operation> = new Map(
   flatten<Operation>({
     keys: keyOperations,
@@ -17,7 +17,7 @@ export const operations: ReadonlyMap<string, Operation> = new Map(
   }),
 );
 
-/** By the name of a command in lower case. */
+/** The ACL description of each operation, keyed by its lower-case command name. */
 export const rulesByCommand: ReadonlyMap<string, RequestedCommand> = new Map(
   Array.from(operations.values(), ({ rule }) => [rule.command, rule]),
 );

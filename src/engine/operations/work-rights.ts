@@ -1,6 +1,6 @@
 /**
- * Background work of time series (continuous queries, subscriptions, bindings) runs in the name of
- * the user who made it, for as long as that user has the rights to do the same.
+ * Background work on time series (continuous queries, subscriptions, bindings) runs as the user who
+ * created it, and only while that user has the necessary permissions.
  */
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
@@ -28,7 +28,7 @@ export class WorkRights implements WorkPermissions {
     for (const needed of privileges) {
       if (needed === "admin" && !principal.isAdmin) return `${shown} is no administrator`;
       if (needed === "admin") continue;
-      // That a database is gone is no matter of rights.
+      // A dropped database is not a permission error.
       const database = this.#catalog.database(needed.database);
       if (database === undefined || principal.may(needed.privilege, database)) continue;
       return `${shown} has no ${needed.privilege} on ${needed.database}`;
@@ -43,8 +43,8 @@ export class WorkRights implements WorkPermissions {
 }
 
 /**
- * Whether a user may consume a topic's events. What clients without a password may do, every user
- * may.
+ * Returns true if the user may consume the topic. Every user also has the permissions of anonymous
+ * clients.
  */
 export function mayConsume(
   users: Pick<Users, "default">,

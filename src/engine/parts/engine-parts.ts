@@ -1,4 +1,4 @@
-/** What an open database is made of. */
+/** The dependencies from which an Engine is built. */
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { FileWriter } from "../../ports/disk.ts";
@@ -12,7 +12,9 @@ import type { SpillFiles } from "../common/spill-files.ts";
 import type { SendPoints } from "../series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../common/settings.ts";
 
-/** The parts an engine is made of; close() closes the log and the tree and calls `release`. */
+/**
+ * An engine's dependencies. Engine.close() closes the log and the tree and then calls `release`.
+ */
 export interface EngineParts {
   readonly log: Log;
   readonly base: BaseTree;
@@ -23,27 +25,32 @@ export interface EngineParts {
   /** Receives warnings for the operator: a full disk, a flush that failed. */
   readonly warn: (message: string) => void;
   readonly release: () => Promise<void>;
-  /** Free bytes where the database is; 0 if it is nowhere. */
+  /** Returns the free space on the database's file system, or 0 for an in-memory database. */
   readonly freeBytes: () => Promise<number>;
-  /** The disk that log and base tree fill; absent: they are not on one. */
+  /** The disk that holds the log and the base tree. It is absent for an in-memory database. */
   readonly disk?: DiskSpace | undefined;
-  /** For sorts and groups that do not fit into memory; absent: they fail. */
+  /** Temporary files for sorts and groups that exceed memory. Without them, such queries fail. */
   readonly spillFiles?: SpillFiles | undefined;
-  /** Sends points of subscriptions; without it they wait. */
+  /** Sends the points of time-series subscriptions. Without it, subscriptions stay on hold. */
   readonly sendPoints?: SendPoints | undefined;
-  /** On a node of a cluster: what it has while it leads. The base tree stays open behind it. */
+  /**
+   * The leadership state of a cluster node. If it is set, closing the engine leaves the base tree
+   * open.
+   */
   readonly leading?: LeadingParts | undefined;
-  /** Where marks of events in work are kept; absent: the database ends with the process. */
+  /** The file that records events in progress for crash recovery, if there is one. */
   readonly marks?: FileWriter | undefined;
-  /** The base tree belongs to somebody else, who closes it. */
+  /** True if the caller owns the base tree, so that the engine must not close it. */
   readonly isBaseLent?: boolean;
-  /** Quotas are not enforced, as in the embedded library. */
+  /** If true, quotas are not enforced, as in the embedded library. */
   readonly ignoresQuotas?: boolean | undefined;
-  /** Limits the time of queries, where `clock` wakes nobody. Default: `clock`. */
+  /**
+   * The clock for query timeouts on a follower, whose `clock` fires no timers. Defaults to `clock`.
+   */
   readonly queryClock?: Clock | undefined;
 }
 
-/** What the database of a node that follows is made of. It neither writes nor wakes anything. */
+/** The dependencies of a follower's engine, which neither writes nor runs timers. */
 export interface FollowingParts extends Pick<
   EngineParts,
   "base" | "clock" | "random" | "settings" | "metrics" | "warn"

@@ -1,4 +1,4 @@
-/** From the parts of a database to its shard and its events, and the end of these parts. */
+/** Builds the shard options and the events model from EngineParts, and closes those parts. */
 import { epoch } from "../../base/ids.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { EventsModel } from "../../models/events/events-model.ts";
@@ -12,7 +12,9 @@ import { modelListener } from "../events/model-listener.ts";
 import { RareWarnings } from "../common/rare-warnings.ts";
 import { topicDefaults } from "../common/settings.ts";
 
-/** On a node of a cluster a start is a pause for all clients. */
+/**
+ * Limits the data that a new cluster leader must rescan at startup, during which all clients wait.
+ */
 const UNREACHED_BYTES_MAX = 8 * 1024 * 1024;
 
 export async function closeParts(parts: EngineParts): Promise<void> {
@@ -42,7 +44,7 @@ export function shardOptions(parts: EngineParts): ShardOptions {
       flushError = undefined;
     },
     onFlushError: ({ message }) => {
-      // It is tried again every second: said once is enough.
+      // The flush is retried every second, so each distinct error is logged only once.
       if (message !== flushError) warn(`Memtable could not be written to disk: ${message}`);
       flushError = message;
     },

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
-test("queries write, show figures and define work through the other services", async (t) => {
+test("queries write, show statistics and define work through the other services", async (t) => {
   const all = await SimulatedShards.start(t, { count: 1 });
   const series = all.engine(0).series("shop");
   const ask = async (text: string) => JSON.stringify(await all.until(series.query(text)));

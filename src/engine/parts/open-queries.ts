@@ -1,4 +1,4 @@
-/** Joins the service of InfluxQL queries to the other services of an open database. */
+/** Connects the InfluxQL query service to the other services of an open database. */
 import { executeSelect } from "../../influxql/execute-select.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SeriesKeys } from "../series/access/series-keys.ts";
@@ -15,14 +15,14 @@ import type { DefiningKind } from "../series/statements/define.ts";
 import { QueryService } from "../series/statements/query-service.ts";
 import { queryLimits } from "../common/settings.ts";
 
-/** Kinds of statements after which points may be older than they are kept. */
+/** The statements that can change retention, so that existing points may have expired. */
 const changesPolicies: ReadonlySet<string> = new Set<DefiningKind>([
   "create database",
   "create retention policy",
   "alter retention policy",
 ]);
 
-/** Some are made later, and read only when a query runs. */
+/** Some of these are created after the query service, so they are read only when a query runs. */
 interface Services {
   readonly users: Users;
   readonly limits: Limits;
@@ -36,7 +36,7 @@ interface Services {
 interface QueryParts extends EngineParts {
   readonly shard: Shard;
   readonly memory: QueryMemory;
-  /** Retention policies may have changed. */
+  /** Called when retention policies may have changed. */
   readonly onPolicies: () => void;
 }
 

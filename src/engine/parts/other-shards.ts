@@ -1,4 +1,4 @@
-/** What the engine uses of the other shards of its database. sharding/ implements it. */
+/** The engine's interface to the other shards of its database, which sharding/ implements. */
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventCounts } from "../events/event-counts.ts";
 import type { ScopedEvents } from "../events/events-service.ts";
@@ -11,19 +11,21 @@ import type { ShardLocator } from "./shard-locations.ts";
 
 export interface OtherShards {
   readonly allKeys: AllKeysApi;
-  /** Absent on a follower. */
+  /**
+   * Finds the shards that own data, for clients that route directly. It is absent on a follower.
+   */
   readonly locator?: ShardLocator;
   readonly topics: TopicsOnShards;
-  /** The library's keys; each call runs on the shards that own its keys. */
+  /** Returns a namespace's keys API, which routes each call to the shards that own its keys. */
   keysOf(namespace: string): KeysApi;
   zmapOf(namespace: string): ZMapApi;
-  /** For the library's transactions in a session of the meta shard. */
+  /** Extends a meta shard session so that its library transactions can span shards. */
   spread(session: Session): SpreadSession;
   close(): void;
 }
 
 export interface TopicsOnShards {
-  /** Each call runs on the shards that own its topic. */
+  /** The events API that routes each call to the shards that own its topic. */
   readonly events: ScopedEvents;
   counts(): Promise<EventCounts>;
   isAway(topic: TopicRef): boolean;

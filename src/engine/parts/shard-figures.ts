@@ -1,4 +1,4 @@
-/** The figures of a shard's log, store and transactions. */
+/** Collects the statistics of a shard's log, store and transactions. */
 import type { Shard } from "../../shard/shard.ts";
 import type { EngineParts } from "./engine-parts.ts";
 

@@ -1,13 +1,15 @@
-/** What a client needs to send its calls straight to the shards that own their data. */
+/**
+ * The routing information that lets a client send calls directly to the shards that own the data.
+ */
 import type { SlotRange } from "../../cluster/slot-map.ts";
 
 export const locatedKinds = ["topic", "bucket", "map"] as const;
-/** Of one request. */
+/** The maximum number of items in one locate request. */
 export const LOCATED_MAX = 1_000;
-/** For data that does not exist, or is on several shards. */
+/** The owner reported for data that does not exist or spans several shards. */
 export const NO_OWNER = -1;
 
-/** An ordered map has no name. */
+/** Identifies a topic, bucket or ordered map to locate. The name is unused for an ordered map. */
 export type Located = readonly [
   kind: (typeof locatedKinds)[number],
   namespace: string,
@@ -15,13 +17,13 @@ export type Located = readonly [
 ];
 
 export interface ShardProcess {
-  /** Random, so that no other process or database is mistaken for it. */
+  /** A random id, so that a client cannot mistake another process or database for this one. */
   readonly token: string;
-  /** In a cluster: the gRPC address of its node. */
+  /** The gRPC address of the process's node. It is set only in a cluster. */
   readonly address?: string | undefined;
 }
 
-/** See models/documents/placement.ts. */
+/** The distribution of a divided bucket over shards. See models/documents/placement.ts. */
 export interface BucketLayout {
   readonly shards: readonly number[];
   /** The fields of the shard key. */
@@ -29,20 +31,20 @@ export interface BucketLayout {
 }
 
 export interface ShardLocations {
-  /** By shard. */
+  /** The process of each shard, indexed by shard number. */
   readonly processes: readonly (ShardProcess | undefined)[];
   readonly slots: readonly SlotRange[];
-  /** In the order of the request. */
+  /** The owning shard of each requested item, in request order. */
   readonly owners: readonly number[];
-  /** In the same order, for divided buckets. */
+  /** The layout of each requested item that is a divided bucket, in request order. */
   readonly layouts?: readonly (BucketLayout | undefined)[];
 }
 
 export interface ShardLocator {
-  /** Of this process. */
+  /** This process's random id; see ShardProcess.token. */
   readonly token: string;
-  /** Throws if this process may not know the newest users. */
+  /** Throws if this process's copy of the users may be stale. */
   checkCurrent(): void;
-  /** On the meta shard. */
+  /** Returns the locations of the items. Only the meta shard supports this. */
   locate(wanted: readonly (Located | undefined)[]): ShardLocations;
 }

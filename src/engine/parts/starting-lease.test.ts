@@ -10,7 +10,7 @@ import { Engine } from "../engine.ts";
 import { noMetrics } from "../common/metrics.ts";
 import { engineSettings } from "../common/settings.ts";
 
-test("Engine.start() succeeds with a late lease, and answers only when it is renewed", async () => {
+test("Engine.start() succeeds with an overdue lease, but replies only after its renewal", async () => {
   const base = openMemoryTree(new MemoryTreeStorage());
   const leadership = { isHeld: false };
   const replica = openReplica(base, 64_000);

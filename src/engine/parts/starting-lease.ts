@@ -1,6 +1,6 @@
 /**
- * The lease of a cluster's leader, as its shard sees it. Loading the models blocks the process, so
- * no renewal is sent, and then the models write. These writes need no lease: the fence protects
+ * Makes a leader's lease count as held during startup. Loading the models blocks the process, so
+ * the lease cannot be renewed before the models write. These writes need no lease: fencing protects
  * the log, and no client is served yet.
  */
 import type { Leadership } from "../../shard/shard-options.ts";
@@ -17,7 +17,9 @@ export class StartingLease implements Leadership {
     return this.#isStarting || this.#lease.isHeld;
   }
 
-  /** `start` must be synchronous: whatever runs after it needs the lease again. */
+  /**
+   * Runs `start` without lease checks. It must be synchronous, since the checks resume on return.
+   */
   during<T>(start: () => T): T {
     this.#isStarting = true;
     try {

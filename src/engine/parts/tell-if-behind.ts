@@ -1,4 +1,4 @@
-/** Warns when a database is opened whose newest record is of a time that has not come. */
+/** Warns at startup if the database's newest record has a timestamp in the future. */
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
 

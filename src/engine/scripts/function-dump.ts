@@ -19,7 +19,7 @@ export function dumpLibraries(sources: readonly string[]): Buffer {
 }
 
 export function sourcesInDump(payload: Buffer): string[] {
-  // A reader does not see where its bytes end, so they get the last opcode of an RDB file.
+  // The reader cannot detect the end of its input, so RDB's end-of-file opcode is appended.
   const bytes = Buffer.concat([withoutFooter(payload), Buffer.of(END)]);
   return Array.from(partsIn(bytes, readSources()), (source) => keyFromBytes(source));
 }

@@ -1,9 +1,9 @@
 /**
- * A library of functions: Lua code that registers callbacks.
+ * Compiles and calls function libraries: Lua code that registers callbacks.
  *
- * No Lua value outlives a call, because it could carry data to another user, and would survive a
- * rollback. So each call runs the library's top level again. That always registers the same
- * functions: loading has shown that it runs without commands, randomness and pcall().
+ * No Lua value outlives a call, because it could leak data to another user and would survive a
+ * rollback. So each call reruns the library's top-level code. That code always registers the same
+ * functions, because loading proved that it uses no commands, randomness or pcall().
  */
 import { must } from "../../base/assert.ts";
 import { compile } from "../../lua/compiler/compile.ts";
@@ -18,13 +18,13 @@ import type { Closure, Native, Results, Value } from "../../lua/runtime/values.t
 import { fail, loadingFields, redisFields, redisState } from "./redis-library.ts";
 import { errorTextOf, invalid, knownFlags } from "./script.ts";
 
-/** Names are parts of row keys. */
+/** Names are limited in length because they are part of row keys. */
 export const NAME_BYTES_MAX = 256;
 const REGISTRATION_BYTES = 500;
 const registerName = "redis.register_function";
 const namedArguments: readonly Value[] = ["function_name", "callback", "description", "flags"];
 
-/** All texts are binary strings. */
+/** A function's metadata. All strings are binary. */
 export interface FunctionInfo {
   readonly name: string;
   readonly description?: string | undefined;
@@ -42,7 +42,10 @@ interface Registration {
   readonly callback: Value;
 }
 
-/** By name in lower case. Defined while a top level runs. */
+/**
+ * The functions registered so far, by lower-case name. `open` is set only while top-level code
+ * runs.
+ */
 const registry = perRun<{ open?: Map<string, Registration> | undefined }>(() => ({}));
 
 const loadingGlobals = strictTable({
@@ -52,7 +55,9 @@ const callingGlobals = createGlobals({
   redis: readOnlyTable({ ...redisFields, register_function: register }),
 });
 
-/** Inside runLua(). Checks a source and finds its functions. Throws INVALID_ARGUMENT. */
+/**
+ * Validates a library and finds its functions, or throws INVALID_ARGUMENT. Call it inside runLua().
+ */
 export function parseLibrary(source: string): FunctionLibrary {
   const name = libraryName(source);
   const topLevel = compileLibrary(source, loadingGlobals);
@@ -64,7 +69,7 @@ export function parseLibrary(source: string): FunctionLibrary {
   return { name, source, functions: Array.from(found.values(), ({ info }) => info) };
 }
 
-/** Inside runLua(). Returns the top level. */
+/** Compiles a library and returns its top-level chunk. Call it inside runLua(). */
 export function compileLibrary(source: string, globals = callingGlobals): Closure {
   const code = source.slice(source.indexOf("\n"));
   const topLevel = protect(() => compile(code, "user_function", globals));
@@ -72,12 +77,12 @@ export function compileLibrary(source: string, globals = callingGlobals): Closur
   throw invalid(`Error compiling function: ${toText(topLevel.value)}`);
 }
 
-/** Calls a function in a new instance of its library. */
+/** Returns a native function that instantiates the library afresh and calls the named function. */
 export function entryPoint(topLevel: Closure, name: string): Native {
   return (args) => {
     const redis = redisState();
     const { warn } = redis;
-    // The top level logs only when it is loaded.
+    // Top-level code may log during FUNCTION LOAD, but not on every call.
     redis.warn = undefined;
     const { callback } = must(registeredBy(topLevel).get(name.toLowerCase()));
     redis.warn = warn;
@@ -105,7 +110,7 @@ function libraryName(source: string): string {
   return name;
 }
 
-/** Redis speaks of library names for functions too. */
+/** Returns the error text for an invalid name. As in Redis, it says "Library" for functions too. */
 function faultOfName(name: string): string | undefined {
   if (name.length > NAME_BYTES_MAX) {
     return `Name has ${name.length} bytes: expected at most ${NAME_BYTES_MAX}`;

@@ -19,7 +19,7 @@ import { sha1Hex } from "./redis-library.ts";
 import { loadedScriptsPrefix } from "./script-rows.ts";
 import { invalid } from "./script.ts";
 
-/** Of all libraries together. */
+/** The limits for all libraries combined. */
 export const libraryLimits = { libraries: 1_000, functions: 10_000, bytes: SOURCE_BYTES_MAX };
 
 const prefix: Key = `${loadedScriptsPrefix}f`;
@@ -29,18 +29,21 @@ const sourcePrefix = `${prefix}s`;
 
 export interface LibraryRow {
   readonly name: string;
-  /** Of the source and the descriptions. */
+  /** The combined size of the source and the function descriptions. */
   readonly bytes: number;
   readonly functions: readonly FunctionInfo[];
 }
 
 export interface FunctionRow extends Pick<FunctionInfo, "name" | "flags"> {
   readonly library: string;
-  /** Of the library's source. */
+  /** The SHA-1 of the library's source. */
   readonly sha: string;
 }
 
-/** What happens to stored libraries: none is replaced, those of the same name are, or all. */
+/**
+ * APPEND keeps all stored libraries, REPLACE overwrites those of the same name, and FLUSH deletes
+ * all.
+ */
 export type LoadPolicy = "APPEND" | "REPLACE" | "FLUSH";
 
 export function findFunction(view: ReadView, name: string): FunctionRow | undefined {
@@ -56,7 +59,10 @@ export function librarySource(view: ReadView, name: string): string {
   return keyFromBytes(must(view.get(sourcePrefix + name)));
 }
 
-/** Throws INVALID_ARGUMENT if a name is taken, and TOO_LARGE. */
+/**
+ * Stores libraries. Throws INVALID_ARGUMENT if a name is taken, and TOO_LARGE if a limit is
+ * exceeded.
+ */
 export function storeLibraries(
   tx: Transaction,
   libraries: readonly FunctionLibrary[],
@@ -77,7 +83,7 @@ export function storeLibraries(
   for (const library of libraries) addLibrary(tx, library);
 }
 
-/** Returns whether it existed. */
+/** Deletes a library and its functions. Returns whether the library existed. */
 export function deleteLibrary(tx: Transaction, name: string): boolean {
   const row = rowNamed(tx, libraryPrefix, name) as LibraryRow | undefined;
   if (row === undefined) return false;

@@ -1,4 +1,6 @@
-/** The functions of a shard: loads libraries, and finds a function as a script that can be run. */
+/**
+ * Manages a shard's Lua functions: loads libraries, and looks up a function as a runnable script.
+ */
 import type { Closure } from "../../lua/runtime/values.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
@@ -15,7 +17,7 @@ import type { FunctionRow, LibraryRow, LoadPolicy } from "./function-rows.ts";
 import type { Script } from "./script.ts";
 
 export interface FunctionsParts {
-  /** The newest rows. */
+  /** Returns the newest state, including the session's running operation. */
   rows(session: Session): ReadView;
   /** Runs Lua within the limits of scripts. */
   limited<T>(work: () => T): T;
@@ -28,7 +30,9 @@ interface Compiled {
 
 export class Functions {
   readonly #parts: FunctionsParts;
-  /** By SHA-1, so an entry is never stale, whoever changes the rows or rolls them back. */
+  /**
+   * Compiled libraries are keyed by SHA-1, so an entry never goes stale on a change or rollback.
+   */
   readonly #cache = new Map<string, Compiled>();
   #cachedBytes = 0;
 
@@ -36,7 +40,7 @@ export class Functions {
     this.#parts = parts;
   }
 
-  /** Stores all libraries or none, and returns their names. With shards: on the meta shard. */
+  /** Stores the libraries atomically and returns their names. It must run on the meta shard. */
   load(session: Session, sources: readonly string[], policy: LoadPolicy): string[] {
     checkTotal(
       "bytes",
@@ -51,7 +55,7 @@ export class Functions {
     return listLibraries(this.#parts.rows(session));
   }
 
-  /** Of a library that list() has returned. */
+  /** Returns the source of a library, which must exist. */
   source(session: Session, library: string): string {
     return librarySource(this.#parts.rows(session), library);
   }
@@ -69,7 +73,7 @@ export class Functions {
     const source = librarySource(rows, library);
     const compiled = { source, topLevel: this.#parts.limited(() => compileLibrary(source)) };
     this.#cachedBytes += source.length;
-    // All stored libraries fit, so a full cache contains removed ones.
+    // All stored libraries fit in the cache, so an overflow means that it holds deleted ones.
     if (this.#cachedBytes > libraryLimits.bytes || this.#cache.size >= libraryLimits.libraries) {
       this.#cache.clear();
       this.#cachedBytes = source.length;

@@ -1,4 +1,4 @@
-/** The Lua table `redis`. Commands go to the host of the running script. */
+/** Implements the Lua table `redis`, which sends commands to the running script's ScriptHost. */
 import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
 import type { Arguments } from "../../lua/library/arguments.ts";
@@ -16,9 +16,9 @@ const LOGGED_BYTES_MAX = 1_000;
 /** Marks the error reply of a command, so that it counts once even if the script returns it. */
 export const countedField = "ignore_error_stats_update";
 
-/** Runs the commands of a script. Words are binary strings. What it throws undoes the script. */
+/** Runs a script's commands, whose words are binary strings. Throwing rolls back the script. */
 export interface ScriptHost {
-  /** The reply in the forms of a RESP version; an error reply is the table {err = text}. */
+  /** Runs a command and converts its reply for the RESP version. An error becomes {err = text}. */
   call(words: readonly string[], version: 2 | 3): Value;
   /** Whether the user may run the command; undefined if there is no such command. */
   mayCall(words: readonly string[]): boolean | undefined;
@@ -34,7 +34,7 @@ export const redisState = perRun<RedisState>(() => {
   return { host: undefined, warn: undefined, version: 2 };
 });
 
-/** What a library of functions can use while it is loaded. */
+/** The members of `redis` that are available while a function library is being loaded. */
 export const loadingFields = {
   log,
   LOG_DEBUG: 0,
@@ -75,7 +75,7 @@ export const redisFields: Readonly<Record<string, Value>> = {
     redisState().version = version;
     return noValues;
   },
-  // Every write is replicated, and there is no debugger.
+  // The following are no-ops, because every write is replicated and there is no debugger.
   set_repl: (args) => {
     if (args.length !== 1) fail("redis.set_repl() requires two arguments.");
     if (((toNumber(args[0]) ?? 0) & ~3) === 0) return noValues;
@@ -112,7 +112,10 @@ function callCommand(args: Value[]): Value {
   return reply;
 }
 
-/** Converts the arguments in place and pays for the command, or returns an error reply. */
+/**
+ * Converts the arguments to strings in place and charges the script's budget, or returns an error
+ * reply.
+ */
 function wordsOf(args: Value[]): readonly string[] | Table {
   if (args.length === 0) {
     return errorTable("Please specify at least one argument for this redis lib call");
@@ -139,7 +142,7 @@ function withText(args: Arguments, reply: (text: string) => Table): Table {
   return errorTable("wrong number or type of arguments");
 }
 
-/** The first of several words is the error's code. */
+/** Builds an error reply. If the text has several words, the first is the error code. */
 function errorReply(given: string): Table {
   allocate(given.length);
   const text = beforeZero(given.startsWith("-") ? given.slice(1) : given);

@@ -21,7 +21,7 @@ const MiB = 1024 * 1024;
 
 interface QueueHead {
   readonly generation: number;
-  /** Number of the oldest script. */
+  /** The sequence number of the oldest script. */
   first: number;
   count: number;
   bytes: number;

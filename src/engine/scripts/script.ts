@@ -1,4 +1,6 @@
-/** A script in Redis' environment: its shebang line, KEYS and ARGV, and the texts of its errors. */
+/**
+ * Compiles and calls a script as Redis does, with its shebang line, KEYS, ARGV and error messages.
+ */
 import { CronosError } from "../../base/errors.ts";
 import { compile } from "../../lua/compiler/compile.ts";
 import { tostring } from "../../lua/library/base.ts";
@@ -23,16 +25,19 @@ const globals = createGlobals({ redis, KEYS: noArguments, ARGV: noArguments });
 
 export interface Script {
   readonly sha: string;
-  /** A binary string. */
+  /** The Lua source as a binary string. */
   readonly source: string;
-  /** Undefined: it has no shebang line. */
+  /** The flags from the shebang line, or undefined if there is no such line. */
   readonly flags: readonly string[] | undefined;
   readonly main: Closure | Native;
-  /** Of a function, which gets keys and arguments as parameters. The source is its library. */
+  /**
+   * Set for a library function, which gets keys and arguments as parameters. `source` is then its
+   * library.
+   */
   readonly functionName?: string;
 }
 
-/** Inside runLua(). Throws INVALID_ARGUMENT. */
+/** Compiles a script, or throws INVALID_ARGUMENT. Call it inside runLua(). */
 export function compileScript(source: string, sha: string): Script {
   const start = source.startsWith("#!") ? source.indexOf("\n") : 0;
   if (start < 0) throw invalid("Invalid script shebang");
@@ -63,7 +68,7 @@ export function errorTextOf({ value }: LuaError): string {
   return toText(text) ?? "ERR unknown error";
 }
 
-/** Inside runLua(). An uncaught Lua error is returned as the table {err = text}. */
+/** Runs a script. An uncaught Lua error is returned as {err = text}. Call it inside runLua(). */
 export function callScript(
   { main, sha, functionName }: Script,
   keys: readonly string[],

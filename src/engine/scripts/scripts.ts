@@ -1,6 +1,6 @@
 /**
- * The scripts of a shard: compiles, caches, stores and runs them. It knows no protocol: the caller
- * provides the commands. docs/design/scripts.md has the reasons.
+ * Compiles, caches, stores and runs a shard's Lua scripts. It is independent of any protocol: the
+ * caller provides the commands. See docs/design/scripts.md for the design.
  */
 import { getHeapStatistics } from "node:v8";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -40,9 +40,9 @@ export interface ScriptsParts {
   readonly warn: (message: string) => void;
 }
 
-/** Keys and arguments are binary strings. */
+/** A request to run a script. Keys and arguments are binary strings. */
 export interface ScriptCall {
-  /** Of the command that calls it. */
+  /** The name of the calling command, such as EVAL. */
   readonly name: string;
   readonly script: Script;
   readonly keys: readonly string[];
@@ -52,26 +52,28 @@ export interface ScriptCall {
 
 export interface ScriptRun<T> extends Pick<ScriptCall, "script" | "keys" | "args"> {
   readonly host: ScriptHost;
-  /** Runs with the same seed and the same replies do the same. Default: a random one. */
+  /** The random seed, itself random by default. The same seed and replies reproduce a run. */
   readonly seed?: number;
   /** Time that earlier runs of the same call have taken. */
   readonly spentMs?: number;
-  /** Converts the result within the limits, because tables can share or contain each other. */
+  /**
+   * Converts the result. It runs under the script's limits, because tables can be shared or cyclic.
+   */
   readonly convert: (result: Value, version: 2 | 3) => T;
 }
 
 interface Cached {
   readonly script: Script;
-  /** The value of `#added` when it last moved to the end of the cache. */
+  /** The value of `#added` when this entry last moved to the end of the LRU order. */
   usedAt: number;
   isShared: boolean;
   isStored: boolean;
 }
 
 export class Scripts {
-  /** With several shards: sends a source to remember() of the others. */
+  /** Sends a source to remember() on the other shards. It is set only with several shards. */
   share: ((source: string) => void) | undefined;
-  /** A run that takes longer is logged. 0: none is. */
+  /** Runs that take longer than this are logged. 0 disables the log. */
   slowMs = 5_000;
   readonly functions = new Functions({
     rows: (session) => this.#rows(session),
@@ -87,13 +89,13 @@ export class Scripts {
   readonly #gauges: Gauges;
   readonly #warnings: RareWarnings;
   readonly #warn: (message: string) => void;
-  /** The least recently used script is first. */
+  /** The compiled scripts by SHA-1, least recently used first. */
   readonly #cache = new Map<string, Cached>();
   #limits: Limits;
   #cachedBytes = 0;
   #added = 0;
   #generation = 0;
-  /** Saves hashing a source twice for one EVAL. */
+  /** The most recently compiled script, kept to avoid hashing its source twice for one EVAL. */
   #last: Script | undefined;
 
   constructor(shard: Shard, parts: ScriptsParts) {
@@ -116,13 +118,13 @@ export class Scripts {
     return { count: this.#cache.size, bytes: this.#cachedBytes };
   }
 
-  /** Throws INVALID_ARGUMENT and TOO_LARGE. */
+  /** Returns the cached or newly compiled script. Throws INVALID_ARGUMENT or TOO_LARGE. */
   compile(session: Session, source: string): Script {
     this.#rows(session);
     return this.#compiled(source).script;
   }
 
-  /** `sha` is in lower case. */
+  /** Looks up a script by its lower-case SHA-1, first in the cache and then in storage. */
   find(session: Session, sha: string): Script | undefined {
     const rows = this.#rows(session);
     const cached = this.#use(sha);
@@ -138,8 +140,8 @@ export class Scripts {
   }
 
   /**
-   * Makes a valid source known to all shards, and stores it if that is possible now. To be called
-   * outside of operations: a script stays known even if its transaction is rolled back.
+   * Shares a valid source with all shards, and stores it if the shard can write now. Call it
+   * outside any operation, so that the script stays known even if its transaction is rolled back.
    */
   remember(source: string, { isShared = false } = {}): void {
     try {
@@ -155,13 +157,13 @@ export class Scripts {
     }
   }
 
-  /** Stores a script durably; with several shards, on the meta shard. Throws as compile(). */
+  /** Compiles a script and stores it durably. It must run on the meta shard. */
   load(session: Session, source: string): Script {
     const script = this.compile(session, source);
     try {
       session.writeApart((tx) => loadedScripts.add(tx, script.sha, source));
     } catch (error) {
-      // It is in the cache, and may be the script that frees space.
+      // These errors are ignored: the script is cached, and it may be the one that frees space.
       if (!isCronosError(error, "DISK_FULL") && !isCronosError(error, "READ_ONLY")) throw error;
     }
     return script;
@@ -171,12 +173,15 @@ export class Scripts {
     session.writeApart(flushScripts);
   }
 
-  /** Runs it as one operation. A Lua error is a result; whatever is thrown has undone it. */
+  /**
+   * Runs a script atomically. A Lua error is returned as a result; an exception rolls the script
+   * back.
+   */
   run<T>(session: Session, run: ScriptRun<T>): T {
     return session.asScript(() => this.call(run));
   }
 
-  /** The same for a host that makes the commands atomic itself. */
+  /** Like run(), for a host that makes the commands atomic itself. */
   call<T>(run: ScriptRun<T>): T {
     const { script, keys, args, host, convert, seed = this.#random.below(2 ** 31) } = run;
     const work = (): T => {
@@ -211,7 +216,10 @@ export class Scripts {
     }
   }
 
-  /** The newest rows. Empties the cache if they show a flush, which may come from elsewhere. */
+  /**
+   * Returns the newest state. Clears the cache if it shows a SCRIPT FLUSH, possibly from another
+   * shard.
+   */
   #rows(session?: Session): ReadView {
     const isInOperation = session?.isAtomic === true && session.transaction === undefined;
     const rows = isInOperation ? session.view() : this.#shard.tip;

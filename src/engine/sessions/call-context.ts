@@ -43,7 +43,7 @@ export interface Binding {
 }
 
 export class CallContext {
-  /** If this is undefined, each write is committed by itself. The transaction may have ended. */
+  /** The call's transaction, which may have ended. If undefined, each write commits by itself. */
   readonly transaction: InteractiveTransaction | undefined;
   readonly #state: SessionState;
   readonly #binding: Binding;
@@ -95,7 +95,7 @@ export class CallContext {
     return (this.#binding.snapshot?.index ?? index) < index;
   }
 
-  /** Changes of the namespace tree are made in writeApart(). */
+  /** The namespace service. Changes to the namespace tree must be made inside writeApart(). */
   get namespaces(): NamespacesService {
     return this.#state.namespaces;
   }
@@ -179,22 +179,22 @@ export class CallContext {
     }
   }
 
-  /** Backpressure: the promise to await before the next write(), if the shard cannot keep up. */
+  /** Returns a promise to await before the next write() if the shard is applying backpressure. */
   room(): Promise<void> | undefined {
     return this.transaction === undefined ? this.#state.shard.room() : undefined;
   }
 
-  /** See Visibility.pending. */
+  /** True if the reply must wait for settled(). See Visibility.pending. */
   get pending(): boolean {
     return this.#state.visibility.pending;
   }
 
-  /** See Visibility.seeNewest(). */
+  /** Makes all writes so far visible to the session. See Visibility.seeNewest(). */
   seeNewest(): void {
     this.#state.visibility.seeNewest();
   }
 
-  /** See Visibility.settled(). */
+  /** Waits until the session's reads and writes are durable. See Visibility.settled(). */
   settled(): Promise<void> | undefined {
     return this.#state.visibility.settled();
   }

@@ -1,7 +1,10 @@
-/** The long operations of a session, which killOp can end without closing the connection. */
+/**
+ * Tracks a session's long-running operations, so that killOp can end them without closing the
+ * connection.
+ */
 import { mqlError } from "../../mql/mql-error.ts";
 
-/** Set during claiming(). */
+/** The instance that owns newly started operations while claiming() runs. */
 const claim: { by: Interruptions | undefined } = { by: undefined };
 
 export class Interruptions {
@@ -11,7 +14,7 @@ export class Interruptions {
     return this.#running.size > 0;
   }
 
-  /** Each operation ends with Interrupted at its next check. */
+  /** Makes every running operation fail with Interrupted at its next check. */
   interrupt(): void {
     for (const operation of this.#running) {
       operation.isInterrupted = true;
@@ -19,7 +22,7 @@ export class Interruptions {
     }
   }
 
-  /** For an operation that runs in another process: `pass` interrupts it there. */
+  /** Tracks an operation that runs in another process. `pass` forwards an interrupt to it. */
   elsewhere<T>(result: Promise<T>, pass: () => void): Promise<T> {
     const operation = { isInterrupted: false, pass };
     const running = (claim.by ?? this).#running;
@@ -29,7 +32,9 @@ export class Interruptions {
     return result;
   }
 
-  /** Operations that `run` begins belong here: a cursor may be read by another session. */
+  /**
+   * Takes ownership of the operations that `run` starts, since a session may read another's cursor.
+   */
   claiming<T>(run: () => T): T {
     const outer = claim.by;
     claim.by = this;
@@ -40,7 +45,7 @@ export class Interruptions {
     }
   }
 
-  /** Runs an operation, which calls `check` after each pause. */
+  /** Runs an interruptible operation, which must call `check` after each pause. */
   async during<T>(run: (check: () => void) => Promise<T>): Promise<T> {
     const operation = { isInterrupted: false };
     const running = (claim.by ?? this).#running;

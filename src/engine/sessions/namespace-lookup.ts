@@ -23,7 +23,7 @@ export class NamespaceLookup {
     this.#namespace = name === globalNamespace.name ? globalNamespace : { id: UNKNOWN_ID, name };
   }
 
-  /** Resolves the name at once. Throws NOT_FOUND and INVALID_ARGUMENT. */
+  /** Resolves the name immediately. Throws NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
   static existing(state: SessionState, name: string): NamespaceLookup {
     const lookup = new NamespaceLookup(state, name);
     lookup.#refresh();

@@ -43,7 +43,7 @@ test("SessionWatches notices every write to its keys and none to others", async 
   assert.equal(a.changed(), false);
 });
 
-test("SessionWatches: a key that expires has changed, and then not by its removal", async () => {
+test("SessionWatches: expiry counts as a change, but the later removal does not", async () => {
   const { clock, set, expire, watch, pass } = await opened();
   set("a");
   expire("a");
@@ -58,7 +58,7 @@ test("SessionWatches: a key that expires has changed, and then not by its remova
   assert.equal(after.changed(), true);
 });
 
-test("SessionWatches.isInFlight() tells what reads do not show yet", async () => {
+test("SessionWatches.isInFlight() detects writes that reads do not show yet", async () => {
   const { context, log, pass, run, set, shard } = await opened();
   const watches = new SessionWatches(shard);
   const inFlight = (key: string) => watches.isInFlight(context(), [key]);

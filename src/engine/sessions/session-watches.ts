@@ -1,6 +1,6 @@
 /**
- * The keys that a session watches between WATCH and EXEC, and a flag of the shard for the rows of
- * each. Watching keeps no old state alive, so it costs little when a client forgets it.
+ * Implements WATCH for a session. The shard sets a flag when a watched key's rows are written. A
+ * watch pins no snapshot, so it costs little if a client forgets about it.
  *
  * A key that expires counts as changed; the later removal of the expired key does not.
  */
@@ -15,7 +15,7 @@ import { Area } from "../../shard/turns.ts";
 import type { Footprint } from "../../shard/turns.ts";
 import type { RowsWatch, WatchedRange } from "../../shard/watched-rows.ts";
 
-/** Keys that a session watches at a time. */
+/** The maximum number of keys that a session can watch at a time. */
 const KEYS_MAX = 100_000;
 
 interface WatchedKey {
@@ -38,7 +38,7 @@ export class SessionWatches {
     return this.#keys.length;
   }
 
-  /** Watches keys from their newest state on. */
+  /** Starts watching keys for changes after their newest state. */
   add(keys: KeyContext, names: readonly Key[]): void {
     if (this.#keys.length + names.length > KEYS_MAX) {
       throw new CronosError("TOO_LARGE", `WATCH must be given at most ${KEYS_MAX} keys`);
@@ -57,7 +57,7 @@ export class SessionWatches {
     this.#rows.push(this.#shard.watched.watch(ranges));
   }
 
-  /** What a transaction that watches the keys reads and writes. */
+  /** Returns the rows that a transaction watching these keys is assumed to read and write. */
   footprint(keys: KeyContext, names: readonly Key[]): Footprint {
     const area = new Area();
     for (const key of names) {
@@ -66,7 +66,7 @@ export class SessionWatches {
     return { reads: area, writes: area };
   }
 
-  /** Whether something written to the keys is not durable yet, so that reads may not show it. */
+  /** Returns true if the keys have writes that are not durable yet, which reads may not show. */
   isInFlight(keys: KeyContext, names: readonly Key[]): boolean {
     const { pending, tip, durable } = this.#shard;
     if (pending === undefined) return false;
@@ -75,13 +75,13 @@ export class SessionWatches {
       const newest = tip.get(row);
       const shown = durable.get(row);
       if (newest === undefined || shown === undefined) return newest !== shown;
-      // Elements may change while the header keeps its bytes.
+      // A collection's elements can change without changing its header.
       if (typeRowOf(newest).rowsBy !== undefined) return true;
       return newest !== shown && Buffer.compare(newest, shown) !== 0;
     });
   }
 
-  /** Something watched is not what it was. */
+  /** Returns true if any watched key has been written or has expired. */
   haveChanged({ now, watcher }: Omit<KeyContext, "space">): boolean {
     if (this.#rows.some(({ isTouched }) => isTouched)) return true;
     return this.#keys.some(({ space, key, wasThere }) => {

@@ -14,7 +14,7 @@ const text = (bytes: Uint8Array | undefined): string | undefined => {
   return bytes === undefined ? undefined : Buffer.from(bytes).toString();
 };
 
-test("Session.view shows own writes at once, those of others when durable", async () => {
+test("Session.view shows its own writes at once, and other writes once durable", async () => {
   const { log, engine, open } = await fixture();
   const writer = open();
   const reader = open();
@@ -33,7 +33,7 @@ test("Session.view shows own writes at once, those of others when durable", asyn
   await engine.close();
 });
 
-test("Session.settled() waits for what its reads saw of others beside its own writes", async () => {
+test("Session.settled() also waits for other sessions' writes that it has read", async () => {
   const { log, engine, open } = await fixture();
   const one = open();
   const other = open();
@@ -42,7 +42,7 @@ test("Session.settled() waits for what its reads saw of others beside its own wr
   const own = one.settled();
   await turn();
   await turn();
-  // Another record: the first one is under way.
+  // This goes into a second record, because the first is already in flight.
   other.write((tx) => tx.put("b", value("2")));
   assert.equal(text(one.view().get("b")), "2");
   assert.notEqual(one.settled(), own);
@@ -67,7 +67,7 @@ test("Session.settled() rejects once when its record is lost", async () => {
   await engine.close();
 });
 
-test("Session.settled() tells a loss that came before it was asked", async () => {
+test("Session.settled() reports a loss that happened before the call", async () => {
   const { log, engine, open } = await fixture();
   const session = open();
   session.write((tx) => tx.put("a", value("1")));
@@ -81,7 +81,7 @@ test("Session.settled() tells a loss that came before it was asked", async () =>
   await engine.close();
 });
 
-test("Session.write() passes a throw on and leaves no trace", async () => {
+test("Session.write() rethrows an error and writes nothing", async () => {
   const { engine, open } = await fixture();
   const session = open();
   const fail = (): never => {
@@ -113,7 +113,7 @@ test("Session.within() works in an operation that is running", async () => {
   await engine.close();
 });
 
-test("Session.atomically() makes one operation of many", async () => {
+test("Session.atomically() combines several operations into one", async () => {
   const { engine, open } = await fixture();
   const session = open();
   assert.throws(() => {

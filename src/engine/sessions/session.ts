@@ -44,12 +44,14 @@ import { SessionState } from "./session-state.ts";
 import { SessionWatches } from "./session-watches.ts";
 import type { ZMapWatch, ZMapWatches } from "../keys/zmap-watches.ts";
 
-/** How often WATCH waits for what others write to its keys before it takes them as they are. */
+/** The maximum number of times that WATCH waits for in-flight writes to its keys. */
 const WATCH_WAITS_MAX = 3;
-/** A turn after a WATCH that failed ends after so long without a command: others wait for it. */
+/**
+ * The retry priority after a failed EXEC ends after this much idle time, because it blocks others.
+ */
 const WATCH_IDLE_MS_MAX = 100;
 
-/** What a session needs from the engine. */
+/** The engine services that a session depends on. */
 export interface SessionHost {
   readonly shard: Shard;
   readonly clock: Clock;
@@ -60,7 +62,7 @@ export interface SessionHost {
   readonly warnings: RareWarnings;
 }
 
-/** What begins and ends the transactions of a session: itself, or with several shards another. */
+/** Begins and ends a session's transactions: the session itself, or a cross-shard coordinator. */
 export type Transactions = Pick<Session, "begin" | "commit" | "rollback" | "outcomeOf">;
 
 export class Session {
@@ -68,22 +70,22 @@ export class Session {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #keys: SessionKeys;
-  /** What changes the tree of namespaces; to be called in writeApart(). */
+  /** The namespace service. Changes to the namespace tree must be made inside writeApart(). */
   readonly namespaces: NamespacesService;
   readonly #zmapWatches: ZMapWatches;
   readonly #metrics: EngineMetrics;
   readonly #warnings: RareWarnings;
-  /** Whose session it is, for the log. */
+  /** A description of the session's client, for log messages. */
   owner = "A session";
-  /** With several shards: throws unless the ordered map of the namespace can be used here. */
+  /** Set with several shards. Throws unless the namespace's ordered map is on this shard. */
   checkMap: ((namespaceId: number) => void) | undefined;
   #namespace: NamespaceLookup;
   #context: CallContext;
   #isClosed = false;
   #zmap = new ZSpace(globalNamespace.id);
-  /** What the last transaction read and wrote, if it failed because of others. */
+  /** The read and write sets of the last transaction, if it failed with a conflict. */
   #failed: Footprint | undefined;
-  /** The last EXEC did nothing because of others. */
+  /** True if the last EXEC was aborted because a watched key had changed. */
   #watchFailed = false;
   #watchTurn: Turn | undefined;
   readonly #watches: SessionWatches;
@@ -131,7 +133,7 @@ export class Session {
     });
   }
 
-  /** See SessionState.assumed. */
+  /** The namespace to use instead of a local lookup. See SessionState.assumed. */
   get assumed(): AssumedNamespace | undefined {
     return this.#state.assumed;
   }
@@ -148,35 +150,35 @@ export class Session {
     return this.#context.namespace;
   }
 
-  /** The name of the namespace that is used, even if it no longer exists. */
+  /** The name of the current namespace, even if it no longer exists. */
   get namespaceName(): string {
     return this.#namespace.name;
   }
 
-  /** Works in this namespace from now on. Throws NOT_FOUND and INVALID_ARGUMENT. */
+  /** Switches to a namespace. Throws NOT_FOUND, or INVALID_ARGUMENT for a malformed name. */
   useNamespace(name: string): void {
     this.#namespace = NamespaceLookup.existing(this.#state, name);
     this.#context = this.#contextFor(this.transaction);
   }
 
-  /** Throws as useNamespace() does. */
+  /** Looks up a namespace without switching to it. Throws the same errors as useNamespace(). */
   findNamespace(name: string): SessionNamespace {
     if (this.assumed?.name === name) return liveNamespace(this.assumed);
     return this.namespaces.find(this.#shard.tip, name);
   }
 
-  /** As useNamespace(), but it is looked up when it is needed: it may be made later. */
+  /** Like useNamespace(), but resolves the name lazily, so the namespace need not exist yet. */
   enterNamespace(name: string): void {
     this.#namespace = new NamespaceLookup(this.#state, name);
     this.#context = this.#contextFor(this.transaction);
   }
 
-  /** Full names of the namespaces below one, as they are now. */
+  /** Returns the full names of a namespace's descendants, in the newest state. */
   namespacesBelow(path: string): Iterable<string> {
     return namespacesBelow(this.#state.newestView(), path);
   }
 
-  /** Rows of the ordered map of the namespace. */
+  /** The row range of the current namespace's ordered map. */
   get zmap(): ZSpace {
     const { id } = this.namespace;
     this.checkMap?.(id);
@@ -184,7 +186,9 @@ export class Session {
     return this.#zmap;
   }
 
-  /** The keys of the session's namespace, with the present time. Valid until the next call. */
+  /**
+   * Returns the key context for the current namespace and time. It is valid until the next call.
+   */
   keys(): SessionKeys {
     this.#keys.move(this.namespace, this.now);
     return this.#keys;
@@ -194,12 +198,12 @@ export class Session {
     return this.#keys.watcher.waiters;
   }
 
-  /** What keys() returns, to recognise its operations by. */
+  /** The identity of the object that keys() returns, used to recognize this session's writes. */
   get keysContext(): object {
     return this.#keys;
   }
 
-  /** Wall-clock Unix ms: what expiry is compared with. */
+  /** The wall-clock time that expiry is compared with. It is frozen while a script runs. */
   get now(): WallTimeMs {
     return this.#state.scriptTime ?? this.#clock.now();
   }
@@ -263,8 +267,8 @@ export class Session {
   }
 
   /**
-   * Like atomically(), but no key expires meanwhile, the namespace is restored afterwards, and it
-   * also runs on a read-only shard until it writes.
+   * Like atomically(), but freezes the time so that no key expires, and restores the namespace
+   * afterwards. It also works on a read-only shard, as long as it does not write.
    */
   asScript<T>(run: () => T): T {
     const { name } = this.#namespace;
@@ -277,7 +281,7 @@ export class Session {
     }
   }
 
-  /** Like within(), for a run that can be repeated: nothing of it reaches the open transaction. */
+  /** Like within(), for a repeatable trial run that does not affect the open transaction. */
   asTrial<T>(tx: Transaction, fixed: Pick<Session, "now" | "random">, run: () => T): T {
     const { transaction } = this;
     this.useTransaction(undefined);
@@ -293,17 +297,16 @@ export class Session {
   }
 
   /**
-   * Watches a key of the ordered map from now on. What the session has read must be durable: see
-   * settled().
+   * Starts watching an ordered-map key. The session's reads must already be durable; see settled().
    */
   watchZMap(key: Key): ZMapWatch {
     return this.#zmapWatches.watch(this.zmap.row(key));
   }
 
   /**
-   * Starts a transaction on the newest state, in the place of one that has ended automatically. If
-   * the last one failed because of others, this one goes first: wait for what is returned. While it
-   * is exclusive, no other session writes.
+   * Begins a transaction on the newest state, replacing any aborted one. If the previous
+   * transaction had a conflict, this one gets retry priority. An exclusive transaction blocks all
+   * other writers. In both cases, the returned promise must be awaited.
    */
   begin(isExclusive = false): Promise<void> | undefined {
     this.#state.namespaceNames.clear();
@@ -333,10 +336,10 @@ export class Session {
   async #beginInTurn(turn: Turn): Promise<void> {
     const { context } = this;
     await turn.begun;
-    // Writers that waited for space come first.
+    // Writers that were waiting out backpressure run first.
     await new Promise<void>((resolve) => this.#clock.soon(resolve));
     try {
-      // Otherwise the transaction of a client that has gone would stay open.
+      // Without this check, the transaction of a disconnected client would stay open.
       if (context.isAbandoned) turn.end();
       else this.useTransaction(this.#shard.begin({ turn, onTimeout: this.#tellTimeout }));
     } catch (error) {
@@ -346,9 +349,9 @@ export class Session {
   }
 
   /**
-   * Ends the transaction: see InteractiveTransaction.commit(). The message of a CONFLICT names what
-   * was changed as users know it. With a token, outcomeOf() knows later that it was done, if it
-   * wrote something.
+   * Commits the transaction; see InteractiveTransaction.commit(). A CONFLICT error names the
+   * conflicting data in the user's terms. If `token` is given and the transaction wrote anything,
+   * outcomeOf() can later confirm the commit.
    */
   async commit(
     transaction: InteractiveTransaction,
@@ -379,17 +382,17 @@ export class Session {
   }
 
   /**
-   * What became of the transaction with this token. One that was not done never will be from now
-   * on, even if its COMMIT is still on its way.
+   * Returns the outcome of the transaction with this token. If it has not committed, it is aborted
+   * for good, even if its COMMIT is still in flight.
    */
   async outcomeOf(token: Key): Promise<CommitOutcome> {
     const shard = this.#shard;
-    // Reading first: this also works when nothing can be written.
+    // Try a read first, which also works while the database is read-only.
     const known = findOutcome(shard.current, token, shard.now);
     return known ?? (await shard.execute((tx) => settleOutcome(tx, token)));
   }
 
-  /** Ends the transaction without a trace. What it has read is answered when it is durable. */
+  /** Rolls back the transaction. The reply still waits until the data that it read is durable. */
   rollback(transaction: InteractiveTransaction): void {
     this.useTransaction(undefined);
     if (transaction.pending?.state === "pending") this.seeNewest();
@@ -401,20 +404,20 @@ export class Session {
     return this.transaction?.readVersion ?? this.#shard.durableIndex;
   }
 
-  /** The same as stamps have it. */
+  /** `readIndex`, converted to the version number used in commit stamps. */
   get readVersion(): number {
     return this.#shard.stamps.versionOf(this.readIndex);
   }
 
-  /** Whether reads of the transaction are left out of what commit() checks. */
+  /** If true, the transaction's reads are excluded from the conflict check at commit. */
   set snapshotReads(isOn: boolean) {
     if (this.transaction !== undefined) this.transaction.snapshotReads = isOn;
   }
 
   /**
-   * What to wait for before watch(). What was written to the keys must be durable, so that reads
-   * show it: otherwise EXEC would change what the client has not seen. After an EXEC that did
-   * nothing because of others this one goes first.
+   * Returns a promise to await before watch(), if needed. Writes to the keys must be durable so
+   * that reads show them; otherwise EXEC could overwrite data that the client has not seen. After
+   * an aborted EXEC, this also acquires retry priority.
    */
   watchable(keys: readonly Key[]): Promise<void> | undefined {
     if (!this.#watchFailed && !this.#watches.isInFlight(this.keys(), keys)) return undefined;
@@ -438,9 +441,10 @@ export class Session {
     }
   }
 
-  /** Watches keys from now on. */
+  /** Starts watching the keys. */
   watch(keys: readonly Key[]): void {
-    // With a write of these keys in flight, the reply and all reads before it wait for the tip.
+    // If a write to these keys is in flight, read the newest state and delay the reply until it is
+    // durable.
     if (this.#watches.isInFlight(this.keys(), keys)) this.seeNewest();
     this.#watches.add(this.keys(), keys);
   }
@@ -450,9 +454,9 @@ export class Session {
     return this.#watches.size;
   }
 
-  /** Something watched was written since. */
+  /** Returns true if a watched key has changed, and records the conflict. */
   watchedChanged(): boolean {
-    // The session's namespace may be gone, and need not be theirs.
+    // keys() is avoided: the current namespace may be removed, or differ from the watched keys'.
     const at = { now: this.#clock.now(), watcher: this.#keys.watcher };
     const hasChanged = this.#watches.size > 0 && this.#watches.haveChanged(at);
     if (hasChanged) this.#metrics.count("watchConflicts");
@@ -487,8 +491,8 @@ export class Session {
   }
 
   /**
-   * Resets the session for good. A command that was still waiting to start can no longer write,
-   * because it would do so outside of its transaction and namespace.
+   * Closes the session. A command that was still waiting to start can no longer write, because it
+   * would do so outside of its transaction and namespace.
    */
   close(): void {
     this.#isClosed = true;

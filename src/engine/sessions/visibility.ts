@@ -1,12 +1,13 @@
 /**
- * Which state a session reads outside of a transaction, and what its replies must wait for.
+ * Decides which state a session reads outside a transaction, and what its replies must wait for.
+ * The tip is the newest state, including writes that are not durable yet.
  *
  *   with own writes in flight   the tip, which contains them; replies then wait for the tip
  *   after a conflict            the tip, until the conflicting write is durable
  *   otherwise                   the durable state, which can be returned at once
  *
- * Invariant: everything that a session has read or written is durable when the promise of
- * settled() resolves, if settled() was called afterwards in the same tick of the event loop.
+ * Invariant: everything that a session has read or written is durable when the promise of settled()
+ * resolves, if settled() was called afterwards in the same tick of the event loop.
  */
 import type { Pending } from "../../shard/batch.ts";
 import type { Shard } from "../../shard/shard.ts";

@@ -5,7 +5,7 @@ const HEADERS_MAX = 32;
 const CHARACTERS_MAX = 8192;
 const namePattern = /^[a-z0-9][a-z0-9_.-]*$/i;
 const valuePattern = /^[\t -~]*$/;
-/** These route or frame the request, or the server sets them. */
+/** These headers are reserved because they route or frame the request, or the server sets them. */
 const reservedPrefixes = ["content-", "proxy-", "webhook-"];
 const reservedNames = new Set([
   "connection",
@@ -21,7 +21,7 @@ const reservedNames = new Set([
   "user-agent",
 ]);
 
-/** Returns the headers with names in lower case. Throws INVALID_ARGUMENT. */
+/** Validates the headers and lowercases their names. Throws INVALID_ARGUMENT if any is invalid. */
 export function customHeaders(given: Readonly<Record<string, string>>): Record<string, string> {
   const entries = Object.entries(given);
   if (entries.length > HEADERS_MAX || entries.flat().join("").length > CHARACTERS_MAX) {

@@ -1,4 +1,7 @@
-/** One attempt of a webhook: the event as a signed post, and the answer as its outcome. */
+/**
+ * Makes one webhook attempt: sends the event as a signed POST, and settles it based on the
+ * response.
+ */
 import { isUtf8 } from "node:buffer";
 import { toCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -16,15 +19,18 @@ export interface Posting {
   readonly row: WebhookRow;
   readonly outbound: Outbound;
   readonly clock: Clock;
-  /** Told the error of each attempt that fails. */
+  /** Called with the error of each failed attempt. */
   readonly onFailure: (error: string) => void;
-  /** The tag of the group's perKey limit, which may change while the webhook runs. */
+  /** Returns the tag of the group's perKey limit, which may change while the webhook runs. */
   readonly keyTag: () => string | undefined;
-  /** Stops the webhook. */
+  /** Stops the webhook after the receiver has responded with 410 Gone. */
   readonly onGone: () => Promise<void>;
 }
 
-/** Rejects or postpones the event unless the answer is 2xx; then its worker acknowledges it. */
+/**
+ * Posts the event. On a 2xx response the worker acknowledges it; otherwise it is rejected or
+ * postponed.
+ */
 export async function postEvent(event: EventDelivery, posting: Posting): Promise<void> {
   const { namespace, group, row, outbound, clock } = posting;
   const { topic, id, at, meta, createdAt, attempt, partition, offset, signal } = event;
@@ -50,7 +56,7 @@ export async function postEvent(event: EventDelivery, posting: Posting): Promise
     error = errorOf(answer);
     delayMs = delayOf(answer, clock.now());
   } catch (thrown) {
-    // It was cancelled, or the server stops: the event is not this worker's any more.
+    // The event was cancelled or the server is stopping, so this worker no longer holds it.
     if (signal.aborted) throw thrown;
     error = toCronosError(thrown).message;
   }
@@ -73,7 +79,7 @@ function errorOf({ status, text }: PostAnswer): string {
   return line === "" ? `HTTP ${status}` : `HTTP ${status}: ${line}`;
 }
 
-/** Retry-After has seconds or a date. */
+/** Parses Retry-After, which is either a number of seconds or a date. */
 function delayOf({ retryAfter = "" }: PostAnswer, now: number): number | undefined {
   const ms = /^\d+$/.test(retryAfter) ? Number(retryAfter) * 1000 : Date.parse(retryAfter) - now;
   return ms > 0 ? Math.min(ms, RETRY_AFTER_MS_MAX) : undefined;

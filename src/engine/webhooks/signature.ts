@@ -1,6 +1,6 @@
 /**
- * The headers that prove where a post comes from, as the Standard Webhooks specification has them
- * (standardwebhooks.com), so that its libraries verify them.
+ * Signs webhook requests according to the Standard Webhooks specification (standardwebhooks.com),
+ * so that its libraries can verify them.
  */
 import { createHash, createHmac } from "node:crypto";
 import { invalid } from "../../base/invalid-argument.ts";
@@ -13,7 +13,7 @@ export function newSecret(random: Random): string {
   return PREFIX + Buffer.from(random.bytes(SECRET_BYTES.min)).toString("base64");
 }
 
-/** Throws INVALID_ARGUMENT, which does not repeat it. */
+/** Throws INVALID_ARGUMENT for a malformed secret. The error does not include the secret. */
 export function checkSecret(secret: string): void {
   const key = keyOf(secret);
   const { min, max } = SECRET_BYTES;
@@ -22,7 +22,7 @@ export function checkSecret(secret: string): void {
   throw invalid("secret", undefined, `${PREFIX} and ${min} to ${max} random bytes in base64`);
 }
 
-/** The same for every attempt, and fit for a header whatever the names are. */
+/** Returns an id that is the same for every attempt. It is a hash, so it is always header-safe. */
 export function messageId(names: readonly (string | number)[]): string {
   return `msg_${createHash("sha256").update(JSON.stringify(names)).digest("hex").slice(0, 32)}`;
 }

@@ -1,4 +1,6 @@
-/** A post that continues the trace of its event, also where the server itself does not trace. */
+/**
+ * Sends a webhook request with its event's trace context, even if the server itself is not tracing.
+ */
 import { SpanKind, SpanStatusCode } from "@opentelemetry/api";
 import { activeTrace, readTrace, traceFields } from "../../ports/trace-context.ts";
 import type { Carrier } from "../../ports/trace-context.ts";
@@ -7,13 +9,14 @@ import type { Outbound, Post, PostAnswer } from "./webhook.ts";
 
 export function tracedPost(outbound: Outbound, post: Post, meta: Carrier): Promise<PostAnswer> {
   const send = (): Promise<PostAnswer> => {
-    // Read and written again: meta may hold what must not be in a header.
+    // The context is parsed and reformatted, because `meta` may contain text that is unsafe in a
+    // header.
     const published = readTrace(meta);
     const fields = activeTrace() ?? (published && traceFields(published));
     return outbound.post({ ...post, headers: { ...post.headers, ...fields } });
   };
   if (!isTracing()) return send();
-  // Not the whole URL: its path and query are often the secret.
+  // The URL's path and query are omitted because they often contain a secret.
   const { hostname, port, protocol } = post.url;
   const attributes = {
     "http.request.method": "POST",

@@ -1,4 +1,6 @@
-/** A webhook: the server is the consumer of a group, and posts each of its events to a URL. */
+/**
+ * The types of webhooks. With a webhook, the server consumes a group and posts each event to a URL.
+ */
 import { invalid } from "../../base/invalid-argument.ts";
 import { maskedUrl } from "../../base/masked-url.ts";
 
@@ -6,36 +8,38 @@ const URL_CHARACTERS_MAX = 2000;
 
 export interface WebhookRequest {
   readonly url: string;
-  /** Absent: the one that it has, or a new one. */
+  /** The signing secret. If omitted, the existing secret is kept or a new one is generated. */
   readonly secret?: string | undefined;
   readonly concurrency?: number | undefined;
   readonly timeoutMs?: number | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
 }
 
-/** The value of its row, as JSON. */
+/** A webhook's definition, which is stored as JSON. */
 export interface WebhookRow {
   readonly url: string;
   readonly secret: string;
-  /** Signs too until then, so that the receiver can change over. */
+  /**
+   * The previous secret, which also signs requests until `until` so that the receiver can switch.
+   */
   readonly before?: { readonly secret: string; readonly until: number } | undefined;
   readonly concurrency: number;
   readonly timeoutMs: number;
   readonly headers?: Readonly<Record<string, string>> | undefined;
-  /** The receiver answered 410, so nothing is posted until the webhook is set again. */
+  /** Set after a 410 response. Nothing is posted until the webhook is set again. */
   readonly gone?: true;
-  /** In whose name it runs, binary; absent: the server. */
+  /** The user that the webhook runs as, as a binary string. If absent, it runs as the server. */
   readonly user?: string | undefined;
 }
 
 export interface WebhookInfo extends Omit<WebhookRow, "secret" | "before" | "headers" | "gone"> {
   readonly topic: string;
   readonly group: string;
-  /** Of its custom headers, whose values may be secrets. */
+  /** The names of the custom headers. Their values are omitted because they may be secrets. */
   readonly headerNames?: readonly string[];
-  /** "running", or "stopped: " and why. */
+  /** Either "running", or "stopped: " followed by the reason. */
   readonly status: string;
-  /** Only when it is new. */
+  /** The signing secret, which is returned only when it has just been generated. */
   readonly secret?: string | undefined;
 }
 
@@ -49,20 +53,20 @@ export interface Post {
 
 export interface PostAnswer {
   readonly status: number;
-  /** The beginning of its body. */
+  /** The beginning of the response body. */
   readonly text: string;
   readonly retryAfter: string | undefined;
 }
 
-/** The way out of the server. */
+/** The HTTP client through which the server sends webhooks. */
 export interface Outbound {
-  /** Why nothing may be posted there; undefined: it may. */
+  /** Returns the reason the URL is not allowed, or undefined if it is. */
   refusalOf(url: URL): string | undefined;
-  /** Rejects with the reason in words. */
+  /** Sends a request. Rejects with a readable message if there is no response. */
   post(post: Post): Promise<PostAnswer>;
 }
 
-/** Throws INVALID_ARGUMENT. */
+/** Parses a webhook URL. Throws INVALID_ARGUMENT unless it is a valid HTTP or HTTPS URL. */
 export function urlOf(text: string): URL {
   const url = text.length <= URL_CHARACTERS_MAX && URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol === "http:" || url?.protocol === "https:") return url;

@@ -64,7 +64,7 @@ test("failed posts are repeated with one id, and end as a dead letter", async (t
   );
 });
 
-test("a webhook goes on after a kill with the post that had no answer", async (t) => {
+test("after a kill, a webhook resends the post that had no response", async (t) => {
   const { db, receiver, put, publish } = await setUp(t);
   await put({ concurrency: 1 });
   await publish("a");
@@ -118,7 +118,7 @@ test("events wait while the host or the user is not allowed", async (t) => {
   assert.equal(whole?.url, "https://a.example/hook/7?token=[REDACTED]");
 });
 
-test("a webhook ends with itself, its group and its topic", async (t) => {
+test("a webhook stops when it, its group or its topic is deleted", async (t) => {
   const { db, receiver, put, publish } = await setUp(t);
   const { webhooks } = db.engine;
   const ends = [
@@ -139,7 +139,7 @@ test("a webhook ends with itself, its group and its topic", async (t) => {
   assert.equal(await webhooks.delete(everybody, name), false);
 });
 
-test("what is wrong is refused before a group is made", async (t) => {
+test("an invalid request is rejected before a group is created", async (t) => {
   const { db, put } = await setUp(t);
   await assert.rejects(put({ url: "a.example/x" }), /url.*begins with https:\/\//);
   await assert.rejects(put({ url: "ftp://a.example/x" }), { code: "INVALID_ARGUMENT" });
@@ -148,7 +148,7 @@ test("what is wrong is refused before a group is made", async (t) => {
   assert.deepEqual(await db.events.listGroups("t"), []);
 });
 
-test("a post has the trace context of its event, if that is one", async (t) => {
+test("a post carries its event's trace context if that is valid", async (t) => {
   const { db, receiver, put } = await setUp(t);
   await put({ concurrency: 1 });
   const { traceparent, tracestate } = caller;

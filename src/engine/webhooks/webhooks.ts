@@ -1,7 +1,7 @@
 /**
- * The webhooks of a database: which there are, and a worker for each that may run. That depends on
- * the hosts that the operator allows and on the rights of the user who made it, as they are now.
- * The events of one that is stopped wait in their group.
+ * Stores a database's webhooks and runs a worker for each. A webhook runs only while the operator
+ * allows its host and its creator has the necessary permissions. While it is stopped, its events
+ * wait in their group.
  */
 import { CronosError } from "../../base/errors.ts";
 import { maskedUrl } from "../../base/masked-url.ts";
@@ -37,7 +37,10 @@ import type { Outbound, WebhookInfo, WebhookRequest, WebhookRow } from "./webhoo
 const WEBHOOKS_MAX = 1000;
 const defaults = { concurrency: 8, timeoutMs: 15_000 } as const;
 const OLD_SECRET_MS = 86_400_000;
-/** For posts on their way when a webhook ends; they are made again as the same attempt. */
+/**
+ * The grace period for in-flight posts when a webhook stops. After it, they are redelivered as the
+ * same attempt.
+ */
 const CLOSE_MS = 5000;
 
 export interface WebhooksParts {
@@ -50,13 +53,13 @@ export interface WebhooksParts {
   readonly warn: (message: string) => void;
   readonly eventsOf: (namespace: string) => EventsApi;
   readonly namespaceName: (id: number) => string | undefined;
-  /** Throws NOT_FOUND. */
+  /** Returns a namespace's id, or throws NOT_FOUND. */
   readonly namespaceId: (name: string) => number;
 }
 
 export interface WebhookCaller {
   readonly namespace: string;
-  /** Undefined: may do everything. */
+  /** The user's account, or undefined for unrestricted access. */
   readonly account: Account | undefined;
 }
 
@@ -65,14 +68,14 @@ export interface GroupName {
   readonly group: string;
 }
 
-/** A group in a namespace. */
+/** Identifies a webhook by its namespace, topic and group. */
 export interface WebhookPlace extends GroupName {
   readonly namespaceId: number;
 }
 
 type CheckedRequest = WebhookRequest & Pick<WebhookRow, "user">;
 
-/** The rows, which are on the shards of their topics. Permissions were checked before. */
+/** Stores webhooks on their topics' shards. The caller checks permissions. */
 export interface WebhookStore {
   list(namespaceId: number): Promise<readonly (WebhookInfo & { readonly origin: string })[]>;
   put(place: WebhookPlace, request: CheckedRequest): Promise<WebhookInfo>;
@@ -86,7 +89,7 @@ interface Stored {
 }
 
 export class Webhooks {
-  /** Those of this shard. */
+  /** The store for the local shard's webhooks. */
   readonly own: WebhookStore = {
     list: async (namespaceId) => {
       const stored = this.#stored().filter(({ group }) => group.topic.namespaceId === namespaceId);
@@ -97,15 +100,19 @@ export class Webhooks {
     put: (place, request) => this.#put(place, request),
     delete: (place) => this.#delete(place),
   };
-  /** Replaced if there are several shards. */
+  /**
+   * The store in use. With several shards, it is replaced by one that routes to each topic's shard.
+   */
   store = this.own;
   readonly #parts: WebhooksParts;
-  /** By the id of the group and the text of the row. */
+  /**
+   * The running workers, keyed by group id and definition, so that a change restarts the worker.
+   */
   readonly #running = new Map<string, EventWorker>();
   readonly #ending = new Set<Promise<void>>();
-  /** What the log has said of those that are stopped: each is named, and once. */
+  /** The warnings already logged for stopped webhooks, so that each is logged only once. */
   #toldStopped = new Set<string>();
-  /** Undefined: none runs. */
+  /** The HTTP client. While it is undefined, no webhook runs. */
   #outbound: Outbound | undefined;
   #isLooking = false;
   /** The id of the topic that is about to move to another shard. */
@@ -118,7 +125,10 @@ export class Webhooks {
     parts.shard.attach({ rebuild: () => this.#lookSoon() });
   }
 
-  /** On a server that leads; again when the hosts that it allows have changed. */
+  /**
+   * Starts or restarts all workers. The leader calls this at startup and when the allowed hosts
+   * change.
+   */
   start(outbound: Outbound): void {
     this.#outbound = outbound;
     for (const key of this.#running.keys()) this.#end(key);
@@ -131,14 +141,16 @@ export class Webhooks {
     await Promise.all(this.#ending);
   }
 
-  /** Resolves when the topic has no posts in progress. It gets none until resume(). */
+  /**
+   * Stops the topic's webhooks until resume(), and resolves when their in-flight posts have ended.
+   */
   async suspend(topicId: number): Promise<void> {
     this.#leaving = topicId;
     this.#look();
     await Promise.all(this.#ending);
   }
 
-  /** Also starts the webhooks of topics that have arrived. */
+  /** Ends a suspension, and starts the webhooks of topics that have moved to this shard. */
   resume(): void {
     this.#leaving = undefined;
     this.#lookSoon();
@@ -150,7 +162,8 @@ export class Webhooks {
     const all = await this.store.list(viewer.namespaceId);
     const shown = all.filter(({ topic }) => viewer.sees("listGroups", topic));
     return shown.map(({ origin, ...info }) => {
-      // The path of many a receiver is all that one needs to post to it.
+      // The path is hidden from read-only users, because for many receivers it is the only
+      // credential.
       const mayChange = viewer.may("createGroup", info.topic);
       return mayChange ? info : { ...info, url: `${origin}/…` };
     });
@@ -172,7 +185,7 @@ export class Webhooks {
     return this.store.put({ ...name, namespaceId: viewer.namespaceId }, checked);
   }
 
-  /** The group stays. False: it had none. */
+  /** Deletes a group's webhook but keeps the group. Resolves to false if it had no webhook. */
   async delete(caller: WebhookCaller, name: GroupName): Promise<boolean> {
     const { namespaceId } = this.#allowedToChange(caller, name);
     return this.store.delete({ ...name, namespaceId });
@@ -278,7 +291,7 @@ export class Webhooks {
     this.#parts.clock.soon(() => this.#look());
   }
 
-  /** Starts what may run and does not; ends what is no longer so. */
+  /** Starts and stops workers to match the stored webhooks that are currently allowed to run. */
   #look(): void {
     this.#isLooking = false;
     const outbound = this.#outbound;
@@ -324,7 +337,7 @@ export class Webhooks {
     const key = webhookKey(group.topic.id, group.name);
     await this.#parts.shard.execute((tx) => {
       const stored = tx.get(key);
-      // The answer says nothing about a webhook that was changed meanwhile.
+      // The 410 response does not apply if the webhook has been changed since.
       if (stored === undefined || !jsonValue(row).equals(stored)) return;
       tx.put(key, jsonValue({ ...row, gone: true }));
     });
