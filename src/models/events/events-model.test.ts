@@ -27,7 +27,7 @@ async function opened(t: TestContext) {
   return { model, shard, log, publish, pass };
 }
 
-test("an event is handed to every group when its time comes", async (t) => {
+test("an event is delivered to every group when it is due", async (t) => {
   const { model, publish, pass } = await opened(t);
   const one = await subscribeInbox(model, { group: "one" });
   const two = await subscribeInbox(model, { group: "two" });
@@ -38,7 +38,7 @@ test("an event is handed to every group when its time comes", async (t) => {
   assert.deepEqual([one.inbox.take(), two.inbox.take()], ["a@1", "a@1"]);
 });
 
-test("a stored position behind the end of a topic passes over nothing after a start", async (t) => {
+test("a stored position beyond the end of a topic skips no events after a restart", async (t) => {
   const { model, shard, publish } = await opened(t);
   await publish("a");
   const { inbox, member } = await subscribeInbox(model, { from: "latest" });
@@ -47,7 +47,7 @@ test("a stored position behind the end of a topic passes over nothing after a st
   const position = { ...at.position(), sequence: 0, offset: 50, offsetMin: 50 };
   shard.run((tx) => tx.put(at.key, encodePosition(position)));
   await model.consumers.leave(member, gone);
-  // Twice: what came between the starts is not passed over either.
+  // Restart twice, to check that events published between the restarts are not skipped either.
   model.start();
   await publish("b");
   model.start();
@@ -64,7 +64,7 @@ test("a group without a name ends with its subscription", async (t) => {
   assert.equal([...model.allGroups()].length, 0);
 });
 
-test("a subscription takes the place of its namesake, and what that was handed", async (t) => {
+test("a subscription replaces an earlier one with the same id, and gets its events", async (t) => {
   const { model, publish, pass } = await opened(t);
   const first = await subscribeInbox(model, { subscriptionId: "s" });
   await publish("a");
@@ -77,7 +77,7 @@ test("a subscription takes the place of its namesake, and what that was handed",
   assert.equal(second.inbox.take(), "a@2");
 });
 
-test("seek() voids what is out and hands it out from the first attempt", async (t) => {
+test("seek() revokes open deliveries and redelivers their events as first attempts", async (t) => {
   const { model, publish } = await opened(t);
   const { inbox, member } = await subscribeInbox(model);
   await publish("a");
@@ -90,7 +90,7 @@ test("seek() voids what is out and hands it out from the first attempt", async (
   await assert.rejects(model.consumers.settle(inbox.idOf(1), { ok: true }), hasCode("NOT_FOUND"));
 });
 
-test("members are told why their group ends", async (t) => {
+test("members receive the reason why their group ends", async (t) => {
   const { model, shard } = await opened(t);
   const g = await subscribeInbox(model, { group: "g" });
   const h = await subscribeInbox(model, { group: "h", topic: "other" });
@@ -106,7 +106,7 @@ test("members are told why their group ends", async (t) => {
   );
 });
 
-test("what could not be stored is forgotten: ids and offsets", async (t) => {
+test("the ids and offsets of a publish that could not be stored are forgotten", async (t) => {
   const { model, log, publish, pass } = await opened(t);
   const { inbox } = await subscribeInbox(model);
   assert.equal(await publish("a"), 0);
@@ -114,7 +114,7 @@ test("what could not be stored is forgotten: ids and offsets", async (t) => {
   await assert.rejects(publish("b"), hasCode("IO"));
   await pass(1000);
   assert.equal(await publish("b"), 1);
-  // What a handler has is still its own.
+  // A handler keeps the event that it is running.
   assert.equal(inbox.take(), "a@1 b@1");
   assert.equal(await model.consumers.settle(inbox.idOf(0), { ok: true }), 1);
 });

@@ -1,11 +1,11 @@
 /**
- * The events model of one shard: joins topics, publishing, firing, groups and deliveries, and keeps
- * what they derive from rows in step with the shard.
+ * The events model of one shard. It connects topics, publishing, firing, groups and deliveries, and
+ * keeps their in-memory state consistent with the shard's rows.
  *
- *   publish ─▶ blocks + due index ─(time comes)─▶ fired log ─▶ groups ─▶ deliveries ─▶ settled
+ *   publish ─▶ blocks + due index ─(due time)─▶ fired log ─▶ groups ─▶ deliveries ─▶ settled
  *
- * Parts with a file of their own: publish.ts, firing.ts, dispatcher.ts, settler.ts, groups.ts,
- * schedule-runner.ts.
+ * The stages are implemented in publish.ts, firing.ts, groups.ts, dispatcher.ts and settler.ts;
+ * schedules in schedule-runner.ts.
  */
 import { assert } from "../../base/assert.ts";
 import { bytesField } from "../../base/protobuf.ts";
@@ -74,25 +74,27 @@ export interface EventsModelOptions {
   readonly topicDefaults: TopicSettings;
   readonly tickMs: number;
   readonly wheelSize: number;
-  /** Most credits of a subscription. */
+  /** The maximum credits of a subscription. */
   readonly creditsMax: number;
-  /** Where marks of events in work are kept; undefined: the database ends with the process. */
+  /** The file that marks the events in progress, or undefined for an in-memory database. */
   readonly marks?: FileWriter | undefined;
-  /** Bytes of events that the next start may have to read; absent: some more. */
+  /**
+   * Lowers the limit on the bytes of events that the next startup reads to rebuild the dedup index.
+   */
   readonly unreachedBytesMax?: number | undefined;
-  /** Absent: it is the only shard. */
+  /** Returns whether this is the meta shard. It may be omitted if there is only one shard. */
   readonly isMeta?: () => boolean;
 }
 
-/** What a publish has added to a namespace. */
+/** The events that a publish added to a namespace, as needed for quota checks. */
 export interface StoredEvents {
-  /** The operation. */
+  /** The state as the running operation sees it. */
   readonly view: ReadView;
   readonly namespaceId: number;
-  /** Those that are not due yet. */
+  /** The number of added events that are not due yet. */
   readonly pending: number;
   readonly bytes: number;
-  /** They were there, and due: they take no more space. */
+  /** Whether the events were rescheduled after they fired, and so take no additional space. */
   readonly isMoved?: boolean;
 }
 
@@ -111,15 +113,17 @@ export class EventsModel implements DerivedState {
   readonly schedules: ScheduleRunner;
   readonly retention: RetentionRunner;
   readonly list = new EventList();
-  /** Called when a topic is new; it must not change anything at once. */
+  /** The listeners for new topics. They must not change any state synchronously. */
   readonly onTopicCreated = new Set<(topic: Topic) => void>();
-  /** The same when it is removed, which is not durable yet. */
+  /**
+   * Called when a topic is removed, before that is durable. It must not change state synchronously.
+   */
   onTopicRemoved: (topic: Topic) => void = () => {};
   /** Called before a topic gets events; may throw to undo the operation. */
   onPublishing: ((topic: Topic) => void) | undefined;
-  /** Called with how many events a topic has got. */
+  /** Called with the number of events that were published to a topic. */
   onPublished: ((topicId: number, events: number) => void) | undefined;
-  /** Called in the operation that publishes or moves events; may throw to undo it. */
+  /** Called in the operation that publishes or reschedules events; may throw to undo it. */
   onStored: ((events: StoredEvents) => void) | undefined;
   readonly #shard: Shard;
   readonly #clock: Clock;
@@ -294,12 +298,12 @@ export class EventsModel implements DerivedState {
     };
   }
 
-  /** Settles for the system's own reasons; when that fails, the delivery times out once more. */
+  /** Settles a delivery and ignores errors. If the write fails, the delivery times out again. */
   #settleQuietly(delivery: Delivery, outcome: Outcome): void {
     this.#settler.settle(delivery, outcome).catch(() => undefined);
   }
 
-  /** Reads everything derived from the rows and starts firing. */
+  /** Builds the in-memory state from the rows and starts firing. */
   start(): void {
     const left = this.inWork.load();
     this.#load(this.#shard.tip);
@@ -323,7 +327,7 @@ export class EventsModel implements DerivedState {
     void indexDeadLetters({ shard: this.#shard, clock: this.#clock, catalog, groups }, unindexed);
   }
 
-  /** The tip rolled back: nothing derived from it may stay. */
+  /** Rebuilds all in-memory state after the shard rolled back writes that were not durable. */
   rebuild(view: ReadView): void {
     this.#load(view);
     this.dispatcher.rebuilt(view);
@@ -357,7 +361,7 @@ export class EventsModel implements DerivedState {
     return outcome;
   }
 
-  /** Publishes a run of a schedule that a client asks for. */
+  /** Publishes an extra run of a schedule at a client's request. */
   runSchedule(tx: Transaction, { id }: Topic, name: string): ExtraOccurrence {
     return this.schedules.runNow(tx, { topicId: id, name });
   }
@@ -367,12 +371,12 @@ export class EventsModel implements DerivedState {
     if (published > 0) this.onStored?.({ view, namespaceId, pending, bytes });
   }
 
-  /** Stores the events in the place of unfinished ones with their ids. */
+  /** Publishes the events, replacing any unfinished events that have the same ids. */
   publishInPlace(tx: Transaction, events: ReplacingEvents): Replacement {
     return publishInPlace(tx, this.#replacement, events);
   }
 
-  /** Events whose places those of `list` would take, and that only a search finds. */
+  /** Scans for events that `list` would replace but that the dedup index does not list. */
   findUnindexed(list: EventList, namespaceId: number): Promise<Place[]> {
     return findUnindexed(this.#replacement, list, namespaceId);
   }
@@ -383,25 +387,26 @@ export class EventsModel implements DerivedState {
     return { catalog, changes, publish, successors: this.#successors, open: this.dispatcher.open };
   }
 
-  /** Called when events were put into the partition's due index (again), the earliest at `due`. */
+  /** Schedules firing for events added to the partition's due index, the earliest due at `due`. */
   expect(partition: Partition, due: number): void {
     this.#firing.expect(partition, due);
   }
 
-  /** Wakes `sleeper` at a wall-clock time; one alarm per sleeper. */
+  /** The model's wall-clock alarm, which holds one wake-up time per sleeper. */
   get alarm(): Alarm {
     return this.#alarm;
   }
 
-  /** All groups of all topics. */
+  /** Yields the groups of all topics. */
   *allGroups(): Iterable<Group> {
     for (const topic of this.catalog.topics()) yield* this.groups.of(topic).values();
   }
 
   /**
-   * Ends all work on a topic, so that its rows stay as they are. What consumers have is leased to
-   * them, and they are told to subscribe again. `away`: see Topic.away. Returns how many ms are
-   * left for each delivery in work.
+   * Stops all work on a topic, so that its rows no longer change and can move to another shard.
+   * Consumers get leases for their events and are asked to resubscribe. `away` is stored as
+   * Topic.away. Returns the remaining lease time in ms of each delivery in progress, by delivery
+   * id.
    */
   closeTopic(topic: Topic, away: number): Map<string, number> {
     this.#settler.flush();
@@ -410,7 +415,7 @@ export class EventsModel implements DerivedState {
     this.#shard.run((tx) => {
       tx.useReserve();
       for (const delivery of leased) putLease(tx, delivery);
-      // Those of private groups are only in memory otherwise.
+      // Store the positions of ephemeral groups, which are normally kept only in memory.
       for (const { ephemeral, partitions } of this.groups.of(topic).values()) {
         if (!ephemeral) continue;
         for (const at of partitions.values()) tx.put(at.key, encodePosition(at.position()));
@@ -436,7 +441,9 @@ export class EventsModel implements DerivedState {
     return new Map(inWork.map(({ deliveryId, endsAt }) => [deliveryId, Math.ceil(endsAt - now)]));
   }
 
-  /** Goes on from the rows of a closed topic. `hasIds`: see DedupKeeper.opened(). */
+  /**
+   * Reopens a closed topic from its rows. `hasIds` is true if the dedup index already has its ids.
+   */
   openTopic(ref: TopicRef, row: TopicRow, hasIds: boolean): void {
     const topic = this.#shard.run((tx) => {
       tx.useReserve();
@@ -458,7 +465,7 @@ export class EventsModel implements DerivedState {
     this.#alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, RETURN_MS);
   }
 
-  /** Private groups whose subscribers have not followed the topic. */
+  /** Removes the ephemeral groups whose subscribers did not follow the topic to this shard. */
   #removeDeserted(topic: Topic): void {
     const removing = this.#shard.execute((tx) => {
       if (this.catalog.byId(topic.id) !== topic) return;
@@ -467,7 +474,7 @@ export class EventsModel implements DerivedState {
         if (group.ephemeral && isOld && group.members.size === 0) this.groups.remove(tx, group);
       }
     });
-    // The next start removes them, too.
+    // If this fails, the next startup removes the groups.
     removing.catch(() => {});
   }
 
@@ -503,7 +510,7 @@ export class EventsModel implements DerivedState {
     }
   }
 
-  /** The key of delivery ids, made at the first start. */
+  /** Returns the secret key that signs delivery ids, creating it at the first startup. */
   #ensureKey(): Buffer {
     const stored = this.#shard.tip.get(deliveryKeyKey);
     if (stored !== undefined) return Buffer.from(stored);
@@ -554,7 +561,9 @@ export class EventsModel implements DerivedState {
     return outcome;
   }
 
-  /** Publishes events that were taken out of their places; returns their new offsets. */
+  /**
+   * Publishes previously accepted events without a duplicate check, and returns their new offsets.
+   */
   #publishAgain(
     tx: Transaction,
     { topic, ...place }: { readonly topic: TopicRef; readonly partition?: number },
@@ -562,7 +571,8 @@ export class EventsModel implements DerivedState {
   ): number[] {
     const list = new EventList();
     list.scanBatch(Buffer.concat(events.map((event) => bytesField(1, event))));
-    // They were valid when they were first published, maybe under older rules.
+    // Ignore validation errors: the events were valid when first published, perhaps under older
+    // rules.
     list.error.fill(0);
     const namespaceId = namespaceOf(topic);
     const how = { namespaceId, knownIds: "replace", ...place } as const;
@@ -585,7 +595,10 @@ export class EventsModel implements DerivedState {
   }
 }
 
-/** One of several events is known only to this process. */
+/**
+ * Returns whether the delivery stays valid when its topic moves to another shard. A delivery of
+ * several events does not, because only this process knows its id.
+ */
 export function outlivesMove(delivery: Delivery): boolean {
   return isSingle(delivery) && !delivery.isSettling && delivery.heldBackEvents === 0;
 }

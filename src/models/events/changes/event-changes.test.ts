@@ -34,7 +34,7 @@ test("EventChanges finds pending events whose first entries the dedup index drop
   await db.close();
 });
 
-test("endOfOlder() is where the blocks of a time begin", async () => {
+test("endOfOlder() returns the offset at which the blocks of a given time begin", async () => {
   const db = await EventsShard.open({ partitions: 1 });
   const times: number[] = [];
   for (let batch = 0; batch < 9; batch++) {
@@ -52,7 +52,7 @@ test("endOfOlder() is where the blocks of a time begin", async () => {
   await db.close();
 });
 
-test("EventChanges changes what was pending when it was called, part by part", async () => {
+test("EventChanges changes, in batches, the events that were pending when it was called", async () => {
   const db = await EventsShard.open({ partitions: 2 });
   for (let batch = 0; batch < 30; batch++) await publish(db, `${batch}/`, 200);
   const { changes } = db.model;

@@ -1,11 +1,12 @@
 /**
- * Operations on unfinished events: cancel, reschedule, find by id, get the state.
+ * Cancels and reschedules unfinished events, finds them by id and reports their state.
  *
- * A selector may name a million events. Outside transactions the work is then cut into operations
- * of bounded size: a few hundred events are one step of one of them, and the event loop gets a
- * turn after each. What such an operation finds was there when it was called; what is published
- * while it runs is left alone. An event that fires or changes meanwhile is looked at again when its
- * turn comes, so the count is exact.
+ * A selector may match a million events. Outside a transaction, the work is therefore split into
+ * operations of bounded size, and yields to the event loop after each operation. A bulk change
+ * affects only the events that existed when it was called. Each event is checked again just before
+ * it is changed, because it may have fired or changed in the meantime, so the count is exact.
+ *
+ * Ids are looked up in the tip (the newest state).
  */
 import { partlyApplied } from "../../../base/outcome.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -39,10 +40,10 @@ import { findId } from "../messages/stored-event.ts";
 import type { InNamespace, TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 
-/** An operation of a bulk change is not made larger once it rewrites so much. */
+/** One operation of a bulk change accepts no more events once it reaches either limit. */
 const CHANGED_EVENTS = 1024;
 const CHANGED_BYTES = 256 * 1024;
-/** Reading a block, or the state of a fired event, counts as so many more events. */
+/** The cost of reading a block or the state of a fired event, counted toward CHANGED_EVENTS. */
 const LOOKUP_EVENTS = 3;
 const SLICE_EVENTS = 256;
 
@@ -109,7 +110,7 @@ export class EventChanges {
     return counts;
   }
 
-  /** Changes the selected events in as many operations as it takes. */
+  /** Changes the selected events, using as many operations as necessary. */
   async changeAll(selector: InNamespace<Selector>, change: PendingChange): Promise<ChangeCounts> {
     const wanted = this.#wanted(selector);
     if (wanted instanceof ChangeCounts) return wanted;
@@ -128,7 +129,7 @@ export class EventChanges {
     return counts;
   }
 
-  /** The ids that changeAll() would count as unknown. */
+  /** Returns the ids that changeAll() would count as unknown. */
   async unknownIds(topic: TopicRef, ids: readonly string[]): Promise<readonly string[]> {
     const wanted = this.#wanted({ topic, ids });
     if (wanted instanceof ChangeCounts) return ids;
@@ -139,26 +140,30 @@ export class EventChanges {
     return [...wanted.unknown];
   }
 
-  /** Cancels these events in the running operation, as far as they are not done. */
+  /** Cancels the given events in the running operation. Finished events are skipped. */
   cancel(tx: Transaction, places: Iterable<Place>): ChangeCounts {
     return this.changeAt(tx, places, { kind: "cancel" });
   }
 
-  /** The same for any change. */
+  /** Cancels or reschedules the given events in the running operation, unless they are finished. */
   changeAt(tx: Transaction, places: Iterable<Place>, change: PendingChange): ChangeCounts {
     const step = new ChangeStep(tx, change, this.#hooks);
     for (const { partition, offset } of places) step.add({ partition, offsets: [offset] });
     return step.store();
   }
 
-  /** The places of events with this id in the dedup index. An operation passes itself. */
+  /**
+   * Returns the locations that the dedup index has for this id. Inside an operation, pass the
+   * transaction as `tip`.
+   */
   placesOf(topic: Topic, id: string, tip: ReadView = this.#shard.tip): readonly Place[] {
     return findById({ tip, view: tip }, this.#dedup, { topic, id }).places;
   }
 
   /**
-   * The events at these places, which have this id, are replaced. Drops the entries of finished
-   * ones beyond REPLACED_MAX: the new event keeps the id known.
+   * Limits the dedup index entries of an id whose events are being replaced. Removes the entries of
+   * acknowledged events, except for the last REPLACED_MAX entries. The id stays known through the
+   * new event.
    */
   dropReplaced(tx: Transaction, topic: Topic, { id, places }: ReplacedEvents): void {
     if (places.length <= REPLACED_MAX) return;
@@ -172,12 +177,12 @@ export class EventChanges {
     });
   }
 
-  /** Whether an event with this id would be a duplicate. */
+  /** Returns whether an event with this id would be a duplicate. */
   isKnown(ref: TopicRef, id: Buffer): boolean {
     return this.#someRemembered(ref, id, () => true);
   }
 
-  /** The event whose receipt such a duplicate would get. */
+  /** Returns the original event whose receipt a duplicate with this id would get. */
   originOf(ref: TopicRef, id: Buffer): Origin | undefined {
     let oldest: Origin | undefined;
     this.#someRemembered(ref, id, (origin) => {
@@ -203,7 +208,10 @@ export class EventChanges {
     });
   }
 
-  /** Unfinished events with those of the ids that the dedup index has too often: see Found. */
+  /**
+   * Scans for unfinished events whose id was published so often that the dedup index does not list
+   * all of its events (see `Found`). Other ids are ignored.
+   */
   async findRepeated(topic: Topic, ids: Iterable<string>): Promise<Place[]> {
     const { tip } = this.#shard;
     const often = [...ids].filter((id) => {
@@ -220,14 +228,16 @@ export class EventChanges {
     });
   }
 
-  /** The state of the event with this id; undefined when there is none. */
+  /** Returns the state of the event with this id, or undefined if there is no such event. */
   async stateOf(ref: TopicRef, id: string): Promise<EventState | undefined> {
     const place = await this.find(ref, id);
     if (place === undefined) return undefined;
     return stateAt(this.#shard.tip, this.#hooks.open, place);
   }
 
-  /** The stored, durable event with this id; of several the newest that is not done, if any. */
+  /**
+   * Finds the durable event with this id. If several match, prefers the newest unfinished event.
+   */
   async find(ref: TopicRef, id: string): Promise<Place | undefined> {
     const topic = this.#catalog.find(ref);
     if (topic === undefined) return undefined;
@@ -237,7 +247,7 @@ export class EventChanges {
     const known = newestOf(durable, places);
     if (known !== undefined && places.length === 1 && !hasMore) return known;
     const open = places.filter(isOpen);
-    // Of a retry or a parked event, retention may have left only the id in the block.
+    // For a retrying or parked event, retention may have left only the id in the block.
     const newestOpen = newestOf(durable, open) ?? open[0];
     if (newestOpen !== undefined || !hasMore) return newestOpen ?? known;
     return this.#reads.run(async (view, pause) => {
@@ -252,7 +262,10 @@ export class EventChanges {
     });
   }
 
-  /** What to search for, or the result at once: a topic is only made by its first event. */
+  /**
+   * Resolves a selector into a search request. Returns the final counts instead if the topic does
+   * not exist, which is not an error because a topic is created by its first event.
+   */
   #wanted(selector: InNamespace<Selector>): Wanted | ChangeCounts {
     const selection = selectionOf(selector);
     const topic = this.#catalog.find(selector.topic);
@@ -279,14 +292,15 @@ export class EventChanges {
     await this.#changeBatch(topic, batch, how);
   }
 
-  /** Changes the events of the batch, as many operations as it takes. */
+  /** Changes the events of the batch, using as many operations as necessary. */
   async #changeBatch(topic: Topic, batch: readonly Matches[], how: ChangeRun): Promise<void> {
     let at = 0;
     while (at < batch.length) {
       const changed = await this.#shard.execute((tx) => {
         // The topic may have been deleted meanwhile, and its rows with it.
         if (this.#catalog.find(topic.ref) !== topic) return new ChangeCounts();
-        // What is cancelled goes, but notes of it may be longer than a short event.
+        // Cancelling must work on a full disk, but a history note may take more space than the
+        // short event that is removed.
         if (how.change.kind === "cancel") tx.useReserve();
         const step = new ChangeStep(tx, how.change, this.#hooks);
         let next = at;
@@ -310,14 +324,14 @@ export class EventChanges {
   }
 }
 
-/** One block may have thousands of events. */
+/** Splits the matches into slices of bounded size, because a block may have thousands of events. */
 function* inSlices({ partition, offsets }: Matches): Generator<Matches> {
   for (let at = 0; at < offsets.length; at += SLICE_EVENTS) {
     yield { partition, offsets: offsets.slice(at, at + SLICE_EVENTS) };
   }
 }
 
-/** The changes of one operation: of events that are pending, and of those that fired. */
+/** Collects and stores the changes that one operation makes to pending and fired events. */
 class ChangeStep {
   readonly #pending: PendingChanges;
   readonly #fired: FiredChanges;

@@ -10,7 +10,9 @@ import { findStored } from "../topics/lookup.ts";
 
 const topic = "t";
 
-/** Events that are done, fail, wait and are not due yet; `find` returns the ids that are found. */
+/**
+ * Sets up finished, failed, ready and pending events. `find` returns the ids that a search finds.
+ */
 async function opened(t: TestContext) {
   const db = await EventsShard.open({ partitions: 2, maxAttempts: 9 });
   t.after(() => db.close());
@@ -47,13 +49,13 @@ async function opened(t: TestContext) {
   return { find };
 }
 
-test("searchEvents() by ids finds what is stored, and tells the unknown ids", async (t) => {
+test("searchEvents() by ids finds stored events and reports the unknown ids", async (t) => {
   const { find } = await opened(t);
   const ids = ["done", "failed", "due", "later", "x", "y"];
   assert.deepEqual(find({ ids }), { found: "done due failed later", unknown: "x y" });
 });
 
-test("searchEvents() by prefix finds what may not be done, in every state", async (t) => {
+test("searchEvents() by prefix finds unfinished events in every state", async (t) => {
   const { find } = await opened(t);
   const { found } = find({ prefix: "" });
   for (const id of ["failed", "due", "later"]) assert.ok(found.includes(id), `${id} in ${found}`);

@@ -1,10 +1,10 @@
 /**
- * Finding the events that a selector means, as far as they can be unfinished: pending, fired and
- * not done by every group, or waiting for a retry (retention may have removed them elsewhere).
+ * Finds the events that match a selector and may be unfinished: pending events, fired events that
+ * some group has not finished, and retries (whose block retention may have removed).
  *
- * Ids are looked up in the dedup index; a prefix or tags need a scan.
- * Searches are generators that pause often (by yielding undefined): the caller gives the event loop
- * a turn at each pause, or continues at once inside a transaction. An event may be found twice.
+ * Ids are looked up in the dedup index; a prefix or tags need a scan. A search is a generator that
+ * often yields undefined as a pause. At each pause the caller yields to the event loop or, inside a
+ * transaction, continues immediately. An event may be found twice.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
@@ -19,14 +19,14 @@ import { idMatcher } from "./select.ts";
 import type { EventMatcher, Selection } from "./select.ts";
 import type { Topic } from "../topics/topic.ts";
 
-/** Ids looked up between two pauses. */
+/** The number of ids that a search looks up between two pauses. */
 const IDS_PER_STEP = 256;
-/** Events of the fired log collected between two pauses. */
+/** The number of fired events that a search collects between two pauses. */
 const FIRED_PER_STEP = 100_000;
-/** Retries examined between two pauses. */
+/** The number of retries that a search examines between two pauses. */
 const RETRIES_PER_STEP = 1024;
 
-/** What a search reads: `tip` for looking ids up, `view` for the rest. */
+/** The views that a search reads: `tip` (the newest state) for id lookups, `view` for scans. */
 export interface SearchViews {
   readonly tip: ReadView;
   readonly view: ReadView;
@@ -37,18 +37,21 @@ export type Search = Generator<Matches | undefined, void>;
 export interface Wanted {
   readonly topic: Topic;
   readonly selection: Selection;
-  /** Gets the ids that were requested and not found. */
+  /** The search adds each requested id that it does not find to this set. */
   readonly unknown: Set<string>;
 }
 
-/** Events of the topic that are selected. */
+/** Returns a search for the selected events of the topic. */
 export function searchEvents(views: SearchViews, index: DedupIndex, wanted: Wanted): Search {
   const { topic, selection, unknown } = wanted;
   if (selection.kind === "matching") return searchAll(views.view, topic, selection.matches);
   return searchIds(views, index, { topic, ids: selection.ids, unknown });
 }
 
-/** The events of ids that were stored so often that the index does not have all: see Found. */
+/**
+ * Scans for ids that were published so often that the dedup index does not list all of their events
+ * (see `Found`).
+ */
 export function* searchRepeated(view: ReadView, topic: Topic, ids: ReadonlySet<string>): Search {
   if (ids.size > 0) yield* searchAll(view, topic, idMatcher(ids));
 }
@@ -63,7 +66,7 @@ function* searchIds(
   const often = new Set<string>();
   let looked = 0;
   for (const id of ids) {
-    // Read at the tip: an id is found as soon as its publish was called.
+    // Read the newest state, so that an id is found even before its publish is durable.
     const known = findById({ tip: views.tip, view: views.tip }, index, { topic, id });
     const places = known.hasMore ? [] : known.places;
     if (known.hasMore) often.add(id);
@@ -75,7 +78,7 @@ function* searchIds(
     }
     if (++looked % IDS_PER_STEP === 0) yield undefined;
   }
-  // In the order of offsets, so that each block is read and written once.
+  // Yield the events in offset order, so that each block is read and written once.
   for (const [partition, offsets] of found) yield* inParts(partition, offsets);
   yield* searchRepeated(views.view, topic, often);
 }
@@ -88,7 +91,7 @@ function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): Search
   }
 }
 
-/** Fired events that a group may not be done with; without groups, all of them. */
+/** Scans the fired events that some group may not have finished, or all if there is no group. */
 function* scanFired(view: ReadView, partition: Partition, matches: EventMatcher): Search {
   let from = Number.POSITIVE_INFINITY;
   for (const { ephemeral, settledSequence } of partition.positions) {
@@ -112,7 +115,7 @@ function* scanFired(view: ReadView, partition: Partition, matches: EventMatcher)
 function* scanRetries(view: ReadView, partition: Partition, matches: EventMatcher): Search {
   let examined = 0;
   for (const group of partition.positions) {
-    // In the order of offsets, so that each block is written once.
+    // Yield the events in offset order, so that each block is written once.
     const offsets = new OffsetSet();
     for (const { offset, value } of group.rowsIn(view)) {
       const { event } = decodeFailed(value);

@@ -1,30 +1,33 @@
 /**
- * The state of an event, and the counts of a change of events. Groups differ: an event has the
- * first of these states that it has in any group: running, retrying, ready, dead, acknowledged.
+ * Defines the states of an event, and the counts that a cancel or reschedule returns. If the state
+ * differs between groups, the first of these states wins: running, retrying, ready, dead,
+ * acknowledged.
  *
- *   pending       not due yet
- *   ready         due, and no handler has it; that includes an event of a topic without groups
- *   retrying      it failed and waits for its next attempt
- *   running       a handler has it
- *   acknowledged  every group is done with it
- *   dead          a group gave it up, the others are done with it
+ *   pending       the event is not due yet
+ *   ready         the event is due and no handler has it, also in a topic without groups
+ *   retrying      the event failed and waits for its next attempt
+ *   running       a handler is processing the event
+ *   acknowledged  every group has finished the event
+ *   dead          the event is a dead letter in one group, and the other groups have finished it
  */
 export type EventState = "pending" | "ready" | "retrying" | "running" | "acknowledged" | "dead";
 
-/** From what decides to what does not matter while there is another. */
+/** The states in order of precedence, highest first. */
 const byWeight = ["running", "retrying", "ready", "dead", "acknowledged", "pending"] as const;
 
-/** The state that counts of those of several groups; `ready` when there is no group. */
+/** Combines an event's states in several groups by precedence. Returns `ready` for no groups. */
 export function heaviest(states: readonly EventState[]): EventState {
   return byWeight.find((state) => states.includes(state)) ?? "ready";
 }
 
-/** Whether a consumer will still work on the event, or could. */
+/** Returns whether a consumer may still process an event in this state. */
 export function isUnfinished(state: EventState): boolean {
   return state !== "acknowledged" && state !== "dead";
 }
 
-/** See ChangedEvents in engine/events/events-api.ts. */
+/**
+ * The number of selected events in each state. See ChangedEvents in engine/events/events-api.ts.
+ */
 export class ChangeCounts {
   pending = 0;
   ready = 0;
@@ -37,7 +40,7 @@ export class ChangeCounts {
     return this.pending + this.ready + this.retrying + this.running;
   }
 
-  /** The state of a changed event; of several, the one closest to a handler. */
+  /** The most advanced state among the changed events: running, retrying, ready or pending. */
   get first(): Exclude<EventState, "acknowledged" | "dead"> {
     if (this.running > 0) return "running";
     if (this.retrying > 0) return "retrying";

@@ -23,7 +23,7 @@ async function handedOut(t: TestContext, batchSize: number) {
   return { db, model, inbox, pass };
 }
 
-test("a cancelled event of a larger delivery does not come again with the others", async (t) => {
+test("a cancelled event is not redelivered with the other events of its delivery", async (t) => {
   const { model, inbox, pass } = await handedOut(t, 3);
   assert.equal(inbox.take(), "a+b+c@1");
   const counts = await model.changes.changeAll({ topic, ids: ["b"] }, cancel);
@@ -34,7 +34,7 @@ test("a cancelled event of a larger delivery does not come again with the others
   assert.equal(inbox.take(), "a@2 c@2");
 });
 
-test("a cancelled event is taken from its consumer, whose answer counts no more", async (t) => {
+test("a cancelled event is revoked from its consumer, whose response is ignored", async (t) => {
   const { model, inbox, pass } = await handedOut(t, 1);
   assert.equal(inbox.take(), "a@1 b@1 c@1");
   await model.changes.changeAll({ topic, ids: ["b"] }, cancel);
@@ -47,7 +47,7 @@ test("a cancelled event is taken from its consumer, whose answer counts no more"
   assert.doesNotMatch(inbox.take(), /b/);
 });
 
-test("an acknowledgement that was given before counts, though it is not stored yet", async (t) => {
+test("an earlier acknowledgement takes effect even if it is not stored yet", async (t) => {
   const { model, inbox } = await handedOut(t, 1);
   const acknowledged = model.consumers.settle(inbox.idOf(0), { ok: true });
   const counts = await model.changes.changeAll({ topic, ids: ["a"] }, cancel);
@@ -55,7 +55,7 @@ test("an acknowledgement that was given before counts, though it is not stored y
   await acknowledged;
 });
 
-test("a move that fails leaves the event with its consumer", async (t) => {
+test("a failed reschedule leaves the event with its consumer", async (t) => {
   const { db, model, inbox } = await handedOut(t, 1);
   const failure = new Error("Undone");
   const change = { kind: "reschedule", at: db.clock.now() + 1000 } as const;

@@ -1,13 +1,13 @@
 /**
- * Cancels and reschedules events that have fired and are not finished, inside one operation.
- * Whatever a group does with such an event, the event is taken from it:
+ * Cancels and reschedules events that have fired and are not finished, inside one operation. The
+ * event is removed from every group, depending on its state there:
  *
- *   waits for a consumer   its place in the block is emptied, and it is passed over
- *   waits for a retry      the retry's row goes, too
- *   is with a consumer     the consumer is notified; its answer no longer counts
+ *   waits for a consumer   the event is removed from its block, and the group skips it
+ *   waits for a retry      the retry row is deleted as well
+ *   is with a consumer     the consumer is notified, and its response is ignored
  *
- * An event that moves is published anew, at its new time. Groups that are done with it leave the
- * new one out.
+ * A rescheduled event is published again with its new time. Groups that had already finished the
+ * event skip the new copy.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Block } from "../topics/block.ts";
@@ -27,18 +27,18 @@ import type { Notes } from "../topics/note.ts";
 import { changeNote } from "../topics/note.ts";
 
 export interface FiredChangeHooks {
-  /** Deliveries that are out. */
+  /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
-  /** The event of this delivery was cancelled. */
+  /** Revokes a delivery whose event was cancelled. */
   revoke(delivery: Delivery): void;
-  /** The event is gone for good: that is durable. `block` is as it was. */
+  /** Called when the cancellation is durable. `block` is the block from before the change. */
   onCancelled(place: Place, block: Block): void;
-  /** Publishes Event messages, whatever is known of their ids; returns their offsets. */
+  /** Publishes encoded events without checking for duplicate ids, and returns their offsets. */
   publish(tx: Transaction, partition: Partition, events: readonly Uint8Array[]): number[];
   readonly history: Notes;
 }
 
-/** An event that moves, and which groups are done with it. */
+/** An event that is being rescheduled, and the groups that have already finished it. */
 interface Move {
   readonly change: FiredEvent;
   readonly event: Uint8Array;
@@ -49,7 +49,7 @@ export class FiredChanges {
   readonly #tx: Transaction;
   readonly #hooks: FiredChangeHooks;
   readonly #states: FiredStates;
-  /** By partition, then by offset. */
+  /** The events to change, keyed by partition and then by offset. */
   readonly #changes = new Map<Partition, Map<number, FiredEvent>>();
   #bytes = 0;
   #lastBlock: number | undefined;
@@ -60,12 +60,12 @@ export class FiredChanges {
     this.#states = new FiredStates(tx, hooks.open);
   }
 
-  /** Bytes of the blocks that will be rewritten, about. */
+  /** The approximate size of the blocks that will be rewritten. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Adds the event, unless it is done; returns where it is. */
+  /** Adds the event unless it is finished, and returns its state. */
   add(place: Place): EventState {
     const change = this.#states.find(place);
     const state = this.#states.of(change);
@@ -83,7 +83,7 @@ export class FiredChanges {
     return this.#changes.get(partition)?.has(offset) === true;
   }
 
-  /** Cancels what was taken in, or moves it to `at`. */
+  /** Cancels the added events, or reschedules them if `at` is given. */
   store(at?: number): void {
     for (const [partition, changes] of this.#changes) {
       const moves = at === undefined ? [] : this.#movesOf(changes.values());
@@ -143,7 +143,10 @@ export class FiredChanges {
     putCheckpoint(this.#tx, partition);
   }
 
-  /** Empties the places of the block that holds offset `from`; returns which offset is next. */
+  /**
+   * Removes the changed events from the block that contains `offsets[from]`. Returns the index of
+   * the first offset beyond that block.
+   */
   #emptyBlock(partition: Partition, offsets: Float64Array, from: number): number {
     const first = offsets[from] as number;
     const block = findBlock(this.#tx, partition, first);

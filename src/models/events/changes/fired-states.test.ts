@@ -5,7 +5,7 @@ import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 
 const topic = "t";
 
-test("of several groups the one counts that is most at work on an event", async (t) => {
+test("with several groups, an event has the state of the group that is most active on it", async (t) => {
   const db = await EventsShard.open({ partitions: 1, maxAttempts: 1 });
   t.after(() => db.close());
   const { model } = db;
@@ -28,7 +28,7 @@ test("of several groups the one counts that is most at work on an event", async 
   assert.equal(await state(), "dead");
 });
 
-test("what waits in the buffer of a consumer is not running", async (t) => {
+test("an event in a consumer's buffer is not running", async (t) => {
   const db = await EventsShard.open({ partitions: 1 });
   t.after(() => db.close());
   const at = db.clock.now();

@@ -1,6 +1,4 @@
-/**
- * The states of fired events: what each group has done with them.
- */
+/** Determines the state of a fired event from the progress of each group. */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Block } from "../topics/block.ts";
 import { findDueSpan } from "../topics/due-index.ts";
@@ -15,13 +13,14 @@ import type { Partition } from "../topics/partition.ts";
 
 export interface FiredEvent extends FiredPlace {
   readonly partition: Partition;
-  /** Undefined when at most a retry row is left of the event. */
+  /** The block that contains the event, or undefined if the event was removed from its block. */
   readonly block: Block | undefined;
 }
 
-/** The state of the event; `open`: the deliveries in progress. */
+/** Returns the state of an event. `open` lists the deliveries that consumers currently hold. */
 export function stateAt(view: ReadView, open: Iterable<Delivery>, place: Place): EventState {
-  // First, because the search in the fired log is long for an overdue event that is not in it.
+  // Check this first, because searching the fired log is slow for an overdue event that has not
+  // fired yet.
   if (isPending(view, place)) return "pending";
   const states = new FiredStates(view, open);
   return states.of(states.find(place));
@@ -32,23 +31,28 @@ export function isPending(view: ReadView, { partition, offset }: Place): boolean
   return due !== undefined && findDueSpan(view, partition, { due, offset }) !== undefined;
 }
 
-/** Valid within one turn of the event loop; find() only until a block is written. */
+/**
+ * Looks up the states of fired events and caches what it reads. An instance is valid for one tick
+ * of the event loop, and find() must not be called after a block was written.
+ */
 export class FiredStates {
   readonly #view: ReadView;
   readonly #open: Iterable<Delivery>;
-  /** What has the events that are out, by group and offset; made for the second request. */
+  /** The open delivery of each event, by group and offset. It is built on the second lookup. */
   #holders: Map<FiredListener, Map<number, Delivery>> | undefined;
   #holderRequests = 0;
-  /** Many events are requested in the order of their offsets. */
+  /**
+   * The block and span of the previous lookup, cached because lookups often come in offset order.
+   */
   #last: Omit<FiredEvent, "offset"> | undefined;
 
-  /** `open`: the deliveries in progress. */
+  /** `open` lists the deliveries that consumers currently hold. */
   constructor(view: ReadView, open: Iterable<Delivery>) {
     this.#view = view;
     this.#open = open;
   }
 
-  /** Reads what is left of the event. */
+  /** Reads the event's block and its span in the fired log, if they still exist. */
   find({ partition, offset }: Place): FiredEvent {
     const view = this.#view;
     const last = this.#last?.partition === partition ? this.#last : undefined;
@@ -65,7 +69,7 @@ export class FiredStates {
     return { partition, offset, block, span };
   }
 
-  /** The progress of the groups with it. */
+  /** Returns the event's combined state across all stored groups. */
   of(event: FiredEvent): EventState {
     const states: EventState[] = [];
     for (const group of event.partition.positions) {
@@ -75,18 +79,18 @@ export class FiredStates {
     return heaviest(states);
   }
 
-  /** The progress of this group with it. */
+  /** Returns the event's state in one group. */
   in(group: FiredListener, event: FiredEvent): EventState {
     const state = group.whereIs(this.#view, event);
     if (state !== "out") return state;
     const holder = this.holderOf(group, event.offset);
-    // No consumer has it: it was acknowledged late, and that is being stored.
+    // If no consumer holds the event, a late acknowledgement for it is being stored.
     if (holder === undefined || holder.isAcknowledged) return "acknowledged";
     if (holder.startedAt !== undefined) return "running";
     return holder.attempt > 1 ? "retrying" : "ready";
   }
 
-  /** The delivery that has the event, if it is out in this group. */
+  /** Returns the group's open delivery that contains the event, if there is one. */
   holderOf(group: FiredListener, offset: number): Delivery | undefined {
     if (this.#holderRequests++ === 0) return findHolder(this.#open, group, offset);
     this.#holders ??= holdersOf(this.#open);
@@ -98,7 +102,7 @@ function isIn(block: Block | undefined, offset: number): boolean {
   return block !== undefined && offset >= block.firstOffset && offset < block.endOffset;
 }
 
-/** Like holdersOf(), it takes the last of several. */
+/** Finds the delivery that contains an event. As in holdersOf(), the last match wins. */
 function findHolder(open: Iterable<Delivery>, group: FiredListener, offset: number) {
   let holder: Delivery | undefined;
   for (const delivery of open) {

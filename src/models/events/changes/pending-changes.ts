@@ -1,12 +1,12 @@
 /**
- * Cancelling and rescheduling inside one operation: collects the events, then rewrites each block
- * they are in once, and the spans of the due index that hold them.
+ * Cancels and reschedules pending events inside one operation. It collects the events first, so
+ * that each affected block and each affected span of the due index is rewritten only once.
  *
- *   cancel      the event's length becomes 0; its offset stays taken
- *   reschedule  the event gets a new schedule_ts behind its bytes and a span of its own; if that
- *               time has come it goes to the fired log at once
+ *   cancel      the event's length becomes 0; its offset is not reused
+ *   reschedule  a new schedule_ts is appended to the event, which gets a new span; if the new
+ *               time has already come, the event goes straight to the fired log
  *
- * Only pending events can be changed: others of their blocks may have fired.
+ * Other events in the same blocks may have fired; they are not changed here.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -27,35 +27,35 @@ export type PendingChange =
   | { readonly kind: "cancel" }
   | { readonly kind: "reschedule"; readonly at: number };
 
-/** What changes of pending events need from the model, and report to it. */
+/** The callbacks that connect `PendingChanges` to the rest of the events model. */
 export interface PendingChangeHooks {
-  /** Wall clock, Unix ms. */
+  /** Returns the wall-clock time in Unix milliseconds. */
   wallNow(): number;
-  /** Events were put into the due index, due at `due`. */
+  /** Called after events with the due time `due` were added to the due index. */
   onScheduled(partition: Partition, due: number): void;
-  /** Events that were due at once are durable. */
+  /** Called when events that fired immediately have become durable. */
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
-  /** The event is gone for good: that is durable. `block` is as it was. */
+  /** Called when the cancellation is durable. `block` is the block from before the change. */
   onCancelled(place: Place, block: Block): void;
   readonly history: Notes;
 }
 
-/** A block as it was when the operation began to look at it. */
+/** An unmodified block, and which of its events are to be changed. */
 interface Edit {
   readonly block: Block;
-  /** Per position: 1 when the event changes. */
+  /** One flag for each event of the block: 1 if the event is to be changed. */
   readonly isChanged: Uint8Array;
 }
 
-/** Changes in a partition. */
+/** The changes collected for one partition. */
 class PartitionEdits {
   readonly partition: Partition;
   readonly blocks = new Map<number, Edit>();
-  /** Spans of the due index that hold changed events. */
+  /** The spans of the due index that contain changed events. */
   readonly spans = new Map<Key, DueSpan>();
-  /** Offsets of changed events. */
+  /** The offsets of the changed events. */
   readonly offsets: number[] = [];
-  /** Events come in the order of their offsets, mostly: the next look-up is often the last one. */
+  /** The result of the previous block lookup, cached because events mostly come in offset order. */
   lastEdit: Edit | undefined;
   lastRun: DueSpan | undefined;
 
@@ -69,7 +69,7 @@ export class PendingChanges {
   readonly #change: PendingChange;
   readonly #hooks: PendingChangeHooks;
   readonly #partitions = new Map<Partition, PartitionEdits>();
-  /** The time to which events are moved has come. */
+  /** Whether the events are rescheduled to a time that has already come. */
   readonly #isDue: boolean;
   #bytes = 0;
 
@@ -80,12 +80,12 @@ export class PendingChanges {
     this.#isDue = change.kind === "reschedule" && change.at <= Math.min(hooks.wallNow(), tx.now);
   }
 
-  /** Bytes of the blocks that will be rewritten. */
+  /** The total size of the blocks that will be rewritten. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Adds the event if it is pending. Reads only: add() everything, then store(). */
+  /** Adds the event and returns true if it is pending. Nothing is written until store(). */
   add({ partition, offset }: Place): boolean {
     let edits = this.#partitions.get(partition);
     if (edits === undefined) {
@@ -108,7 +108,7 @@ export class PendingChanges {
     return true;
   }
 
-  /** Writes everything; returns how many events changed. */
+  /** Writes all collected changes and returns the number of changed events. */
   store(): number {
     const change = this.#blockChange();
     let count = 0;
@@ -138,7 +138,7 @@ export class PendingChanges {
     return edits.lastEdit;
   }
 
-  /** Notes the span of the due index that holds the event; false when none does. */
+  /** Records the span of the due index that contains the event. Returns false if there is none. */
   #findSpan(
     edits: PartitionEdits,
     event: { readonly due: number; readonly offset: number },
@@ -172,7 +172,7 @@ export class PendingChanges {
     putCheckpoint(tx, partition);
   }
 
-  /** Leaves in the due index what does not change of the spans. */
+  /** Rewrites the affected spans of the due index without the changed events. */
   #shortenSpans({ partition, spans }: PartitionEdits, offsets: Float64Array): void {
     for (const span of spans.values()) {
       const { due, offset, count } = span;
@@ -206,7 +206,7 @@ export class PendingChanges {
     });
   }
 
-  /** Puts moved events where they wait, or where they are when their time has come. */
+  /** Adds rescheduled events to the due index, or to the fired log if they are already due. */
   #move(
     partition: Partition,
     spans: readonly DueSpan[],
@@ -223,7 +223,7 @@ export class PendingChanges {
   }
 }
 
-/** Spans of consecutive offsets, which are ascending. */
+/** Groups ascending offsets into spans of consecutive offsets. */
 function spansOfOffsets(offsets: Float64Array, due: number): DueSpan[] {
   const spans: DueSpan[] = [];
   for (let i = 0; i < offsets.length;) {
@@ -236,7 +236,7 @@ function spansOfOffsets(offsets: Float64Array, due: number): DueSpan[] {
   return spans;
 }
 
-/** Place of the first offset that is not smaller. */
+/** Returns the index of the first element that is not less than `offset`. */
 function lowerBound(ascending: Float64Array, offset: number): number {
   let low = 0;
   let high = ascending.length;

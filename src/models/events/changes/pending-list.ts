@@ -1,6 +1,6 @@
 /**
  * Lists pending events in the order of (due time, partition, offset), page by page. A page is read
- * in slices, one per turn of the event loop, so that a long one does not block other requests.
+ * in slices, one per tick of the event loop, so that a long page does not block other requests.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { LongReads } from "../topics/long-reads.ts";
@@ -14,23 +14,23 @@ import { decodeEvent } from "../messages/stored-event.ts";
 import type { Block } from "../topics/block.ts";
 import type { Topic } from "../topics/topic.ts";
 
-/** Events of a slice. */
+/** The maximum number of events read in one tick of the event loop. */
 const SLICE_EVENTS = 512;
 
 export interface PendingPage {
   readonly items: readonly DecodedEvent[];
-  /** The last item's place, if more may follow. */
+  /** The position of the last item, or undefined if this is the last page. */
   readonly next: TimePosition | undefined;
 }
 
 export interface PendingRange {
   readonly after: TimePosition;
-  /** Due before it. */
+  /** The exclusive upper bound of the due times. */
   readonly to: number;
   readonly limit: number;
 }
 
-/** The topic's pending events after `range.after`, as far as they are durable. */
+/** Returns a page of the topic's durable pending events that follow `range.after`. */
 export async function listPending(
   reads: LongReads,
   topic: Topic,
@@ -78,7 +78,8 @@ class PageReader {
       for (let offset = span.offset; offset < span.offset + span.count; offset++) {
         if (this.#items.length >= this.#range.limit) this.#isFull = true;
         if (this.#items.length >= end || this.#isFull) return;
-        // Found anew when the partition changes, too: blocks of two may have the same offsets.
+        // Look up the block again for each span, because another partition may use the same
+        // offsets.
         if (offset === span.offset || block === undefined || offset >= block.endOffset) {
           block = findBlock(view, partition, offset);
         }
@@ -89,7 +90,7 @@ class PageReader {
     this.#isAtEnd = true;
   }
 
-  /** Adds the event, if it is still there; false when it must go to the next page. */
+  /** Adds the event to the page unless it was removed. Returns false if the event does not fit. */
   #take(block: Block | undefined, partition: Partition, offset: number): boolean {
     const position = offset - (block?.firstOffset ?? 0);
     if (block === undefined || block.isGone(position)) return true;

@@ -5,7 +5,7 @@ import { mergePending, positionBefore } from "./pending-merge.ts";
 
 const topic = "t";
 
-test("mergePending() goes on behind any event of the topic, in order", async () => {
+test("mergePending() resumes in order after any event of the topic", async () => {
   const db = await EventsShard.open({ partitions: 3 });
   const now = db.clock.now();
   for (let batch = 0; batch < 5; batch++) {

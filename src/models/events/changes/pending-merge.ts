@@ -1,7 +1,7 @@
 /**
- * The due indexes of several partitions as one, in the order of (due time, partition, offset), from
- * a position on. A position is the last event that was seen, so it stays right while events fire
- * and are added.
+ * Merges the due indexes of several partitions in the order of (due time, partition, offset),
+ * starting after a position. A position identifies the last event that was returned, so it stays
+ * valid while events fire or are added.
  */
 import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
@@ -10,14 +10,14 @@ import { dueSpanKey, dueSpanOf, findDueSpan } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 
-/** The place of an event in the order of due times; a replay's are schedule times. */
+/** The position of an event in due-time order. In a replay, `due` holds the schedule time. */
 export interface TimePosition {
   readonly due: number;
   readonly partition: number;
   readonly offset: number;
 }
 
-/** A span of a partition. */
+/** A due span together with its partition. */
 export interface PartitionSpan extends DueSpan {
   readonly partition: Partition;
 }
@@ -27,26 +27,29 @@ interface Cursor {
   span: PartitionSpan;
 }
 
-/** Order of spans that do not overlap. */
+/** Returns whether `a` sorts before `b`. The spans must not overlap. */
 function isEarlier(a: PartitionSpan, b: PartitionSpan): boolean {
   if (a.due !== b.due) return a.due < b.due;
   if (a.partition !== b.partition) return a.partition.number < b.partition.number;
   return a.offset < b.offset;
 }
 
-/** Everything due at `from` or later is behind this position. */
+/** Returns a position that precedes every event due at `from` or later. */
 export function positionBefore(from: number): TimePosition {
   return { due: from, partition: -1, offset: -1 };
 }
 
-/** The span without its events up to the position. */
+/** Returns the part of the span that follows the position. */
 function cutAfter(span: PartitionSpan, after: TimePosition): PartitionSpan {
   if (span.due !== after.due || span.partition.number !== after.partition) return span;
   const skipped = Math.max(0, after.offset + 1 - span.offset);
   return { ...span, offset: span.offset + skipped, count: span.count - skipped };
 }
 
-/** The spans after `after`, the first one cut to start after it. Use it within one turn. */
+/**
+ * Yields the spans that follow the position `after`, trimming the first span if necessary. The
+ * generator must be consumed within one tick of the event loop.
+ */
 export function* mergePending(
   view: ReadView,
   partitions: readonly Partition[],
@@ -82,7 +85,7 @@ function openCursor(view: ReadView, partition: Partition, after: TimePosition): 
   return { rows, span: cutAfter({ partition, ...dueSpanOf(row.value) }, after) };
 }
 
-/** Key of the first span that has an event after the position, or of where it would be. */
+/** Returns the key at which to start reading the partition's spans that follow the position. */
 function startKey(view: ReadView, partition: Partition, after: TimePosition): Key {
   const { due } = after;
   if (partition.number > after.partition) return dueSpanKey(partition, due, 0);

@@ -1,9 +1,10 @@
 /**
- * Looking at many pending events: first which offsets they have (the due index, in the order of due
- * times), then block by block in the order of offsets, so that each block is read once.
+ * Scans many pending events in two phases. It first collects their offsets from the due index,
+ * which is ordered by due time, and then reads the events in offset order, so that each block is
+ * read once.
  *
- * Both are generators that pause often: the caller gives the event loop a turn at each pause, or
- * continues at once inside a transaction.
+ * Both phases are generators that pause often. At each pause the caller yields to the event loop
+ * or, inside a transaction, continues immediately.
  */
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -13,17 +14,17 @@ import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { EventMatcher } from "./select.ts";
 
-/** Rows of the due index, and events of blocks, between two pauses: about 1 ms. */
+/** The numbers of due index rows and of events read between two pauses (about 1 ms of work). */
 const ROWS_PER_STEP = 1024;
 const EVENTS_PER_STEP = 2048;
 
-/** Events of one block. */
+/** The offsets of matching events in one partition. */
 export interface Matches {
   readonly partition: Partition;
   readonly offsets: readonly number[];
 }
 
-/** Pending events of the partition that match; pauses: undefined. */
+/** Yields the partition's matching pending events, and undefined where the caller may pause. */
 export function* scanPending(
   view: ReadView,
   partition: Partition,
@@ -37,7 +38,9 @@ export function* scanPending(
   }
 }
 
-/** Fills the set from the due index; returns where to continue when the set is full. */
+/**
+ * Adds offsets from the due index to the set. If the set fills up, returns the key to resume at.
+ */
 function* collect(
   view: ReadView,
   partition: Partition,
@@ -61,7 +64,7 @@ function* collect(
   return undefined;
 }
 
-/** The events of the set that match, block by block. */
+/** Reads the events at the given offsets and yields the matches, block by block. */
 export function* matchBlocks(
   view: ReadView,
   partition: Partition,

@@ -17,7 +17,7 @@ function matcherOf(selector: Omit<Selector, "topic">): EventMatcher {
 }
 
 function isMatch(matches: EventMatcher, ...fields: readonly Buffer[]): boolean {
-  // Neighbours must not be looked at.
+  // The matcher must ignore the bytes before and after the event.
   const neighbour = Buffer.concat([bytesField(1, "neighbour"), tag("color", "red")]);
   const event = Buffer.concat([varintField(2, 9), ...fields]);
   const bytes = Buffer.concat([neighbour, event, neighbour]);
@@ -62,7 +62,7 @@ for (const [name, meta, tags, expected] of tagged) {
   });
 }
 
-test("selectionOf() takes ids once each; idMatcher() compares whole ids", () => {
+test("selectionOf() removes repeated ids; idMatcher() compares whole ids", () => {
   const selection = selectionOf({ topic, ids: ["a", "über-1", "a"] });
   assert.ok(selection.kind === "ids");
   assert.deepEqual([...selection.ids], ["a", "über-1"]);
@@ -70,7 +70,7 @@ test("selectionOf() takes ids once each; idMatcher() compares whole ids", () => 
   assert.equal(isMatch(idMatcher(new Set(["über", "neighbour"])), id), false);
 });
 
-test("selectionOf() tells what is wrong with a selector", () => {
+test("selectionOf() reports what is wrong with a selector", () => {
   const many = Array.from({ length: 100_001 }, (_, k) => `${k}`);
   const wrong: readonly (readonly [Omit<Selector, "topic">, RegExp])[] = [
     [{}, /exactly one of ids, prefix and meta: it has 0/],

@@ -1,6 +1,4 @@
-/**
- * Selects the pending events of an operation: by ids, or by checking each event.
- */
+/** Validates an event selector and turns it into a set of ids or a predicate on encoded events. */
 import { CronosError } from "../../../base/errors.ts";
 import { textOfNumber } from "../../../base/number-text.ts";
 import { checkWellFormed } from "../../../base/well-formed.ts";
@@ -8,10 +6,10 @@ import type { InNamespace } from "../messages/topic-ref.ts";
 import { FieldReader } from "../messages/field-reader.ts";
 import { findId } from "../messages/stored-event.ts";
 
-/** Most ids of one selector. */
+/** The maximum number of ids in one selector. */
 export const SELECTED_IDS_MAX = 100_000;
 
-/** See EventSelector in engine/events/events-api.ts. */
+/** Selects events by ids, id prefix or tags. See EventSelector in engine/events/events-api.ts. */
 export interface Selector {
   readonly topic: string;
   readonly ids?: readonly string[];
@@ -19,7 +17,7 @@ export interface Selector {
   readonly meta?: Readonly<Record<string, string | number | bigint>>;
 }
 
-/** Returns whether the event in bytes[start … end) is meant. */
+/** Returns whether the event encoded in bytes[start … end) matches. */
 export type EventMatcher = (bytes: Buffer, start: number, end: number) => boolean;
 
 export type Selection =
@@ -30,7 +28,7 @@ const META = 5;
 const reader = new FieldReader();
 const entryReader = new FieldReader();
 
-/** Checks a selector. INVALID_ARGUMENT names what is wrong with it. */
+/** Compiles a selector. Throws INVALID_ARGUMENT if the selector is invalid. */
 export function selectionOf(selector: InNamespace<Selector>): Selection {
   const { ids, prefix, meta } = selector;
   const given = [ids, prefix, meta].filter((part) => part !== undefined).length;
@@ -89,7 +87,7 @@ export function metaMatcher(meta: NonNullable<Selector["meta"]>): EventMatcher {
       const entry = readEntry(bytes, reader.start, reader.end);
       for (const [i, { key, value }] of tags.entries()) {
         if (key.compare(bytes, entry.keyStart, entry.keyEnd) !== 0) continue;
-        // If a key occurs twice, the last value counts.
+        // If a key occurs twice, the last value wins.
         holds[i] = value.compare(bytes, entry.valueStart, entry.valueEnd) === 0;
       }
     }

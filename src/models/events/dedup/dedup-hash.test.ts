@@ -4,7 +4,7 @@ import { mixHash1, mixHash2, repeatedHash1 } from "./dedup-hash.ts";
 
 test("mixHash1() is never 0", () => {
   for (let hash = 0; hash < 100_000; hash++) assert.ok(mixHash1(0, hash) >= 1);
-  // The one hash that mixes to 0 for topic 0.
+  // This is the only hash that mixes to 0 for topic 0.
   assert.equal(mixHash1(0, 0x9e3779b1), 1);
 });
 
@@ -30,11 +30,11 @@ test("mixHash1() spreads neighbours and topics over the top bits", () => {
   for (const count of buckets) assert.ok(count > 800 && count < 1200, `${count} of 1000`);
 });
 
-test("repeatedHash1() is never 0, and another one for each hash", () => {
+test("repeatedHash1() is never 0 and differs for each hash", () => {
   const hashes = new Set<number>();
   for (let hash = 1; hash <= 100_000; hash++) hashes.add(repeatedHash1(hash));
   assert.equal(hashes.size, 100_000);
   assert.ok(!hashes.has(0));
-  // The one that mixes to 0.
+  // This is the only hash that mixes to 0.
   assert.equal(repeatedHash1(0x27d4eb2f), 1);
 });

@@ -1,10 +1,10 @@
 /**
- * The two hashes under which the dedup index keeps an id: mixed from the topic's number and two
- * hashes of the id's bytes, so that every bit of the input moves every bit of the output. The index
- * takes the top bits of the first one for a place in a table, a page or a filter block.
+ * Computes the two hashes under which the dedup index stores an id. Each mixes the topic's number
+ * with a hash of the id's bytes, so that every input bit affects every output bit. The index uses
+ * the top bits of the first hash to choose a table slot, a page or a filter block.
  *
- * For one topic each function is one-to-one (but for the value 0, see mixHash1): mixing loses
- * nothing of the hashes it is given.
+ * For a given topic, each function is one-to-one (except for the value 0, see mixHash1()), so
+ * mixing adds no collisions.
  */
 
 /** Spreads every bit over the word: two rounds of xor-shift and multiply. */
@@ -14,22 +14,23 @@ function spread(hash: number): number {
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/** First hash, 1 … 2^32-1: tables mark an empty slot with 0. */
+/** Returns the first hash, in 1 … 2^32-1. It is never 0, which marks an empty table slot. */
 export function mixHash1(topicId: number, hash1: number): number {
   const mixed = spread(hash1 ^ Math.imul(topicId + 1, 0x9e3779b1));
   return mixed === 0 ? 1 : mixed;
 }
 
 /**
- * First hash of the entries of an id's further events, made from that of the first one. They are
- * apart, so that looking for a duplicate meets the first event only, however many there are.
+ * Derives the first hash for the second and later events with the same id. These events are indexed
+ * under a separate hash, so that a duplicate check sees only the first event, however often the id
+ * was repeated.
  */
 export function repeatedHash1(hash1: number): number {
   const mixed = spread(hash1 ^ 0x27d4eb2f);
   return mixed === 0 ? 1 : mixed;
 }
 
-/** Second hash, 0 … 2^32-1. */
+/** Returns the second hash, in 0 … 2^32-1. */
 export function mixHash2(topicId: number, hash2: number): number {
   return spread(hash2 ^ Math.imul(topicId + 1, 0xc2b2ae35));
 }

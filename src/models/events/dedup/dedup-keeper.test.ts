@@ -33,7 +33,7 @@ function turn(): Promise<void> {
   });
 }
 
-/** What publishing needs of a database, on a log that outlives it. */
+/** A minimal database that can publish. Its log survives a simulated crash. */
 class Database {
   readonly clock: SimulatedClock;
   readonly shard: Shard;
@@ -79,7 +79,7 @@ class Database {
     }
   }
 
-  /** Publishes ids; returns how many were duplicates. */
+  /** Publishes the ids and returns the number of duplicates. */
   publish(
     ids: readonly string[],
     options: { readonly size?: number; readonly allowDuplicate?: boolean } = {},
@@ -93,7 +93,7 @@ class Database {
     });
   }
 
-  /** Publishes one id; returns the offset in the outcome. */
+  /** Publishes one id and returns the offset in its receipt. */
   offset(id: string): number {
     this.publish([id]);
     return this.#publisher.outcome.offset[0] as number;
@@ -108,7 +108,7 @@ class Database {
     return duplicates;
   }
 
-  /** Waits until nothing is left to be done or to become durable. */
+  /** Waits until all background work is finished and durable. */
   async settle(): Promise<void> {
     await until(() => !this.keeper.index.hasWork, { everyTurn: true });
     await this.shard.tipDurable();
@@ -125,7 +125,7 @@ class Database {
     return value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
   }
 
-  /** Gives up the process: what became durable is in the log. */
+  /** Simulates a crash, which only the durable records survive. */
   async kill(): Promise<void> {
     this.keeper.close();
     await this.shard.tipDurable();
@@ -143,16 +143,16 @@ test("DedupKeeper.start() knows the ids of stored blocks", async () => {
   assert.equal(database.publishRange(1000, 1010), 0);
 });
 
-test("DedupKeeper.start() with more ids than a table holds claims none too early", async () => {
+test("DedupKeeper.start() does not advance the reach too early when the ids fill several tables", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   const count = TABLE_ENTRIES_MAX + 20_000;
   let database = await Database.open(log, clock);
-  // Killed before a segment is written: all ids are after the reach.
+  // The process crashes before a segment is written, so all ids must be read from blocks.
   assert.equal(database.publishRange(0, count), 0);
   await database.kill();
   database = await Database.open(log, clock);
-  // Killed again when one of two tables is written.
+  // The process crashes again after the first of two tables is written.
   await until(() => database.keeper.index.segments > 0, { everyTurn: true });
   assert.equal(database.reach, 0);
   await database.kill();
@@ -163,7 +163,7 @@ test("DedupKeeper.start() with more ids than a table holds claims none too early
   assert.equal(database.publish(sample), sample.length);
 });
 
-test("DedupKeeper.published() has ids written before too many bytes are unreached", async () => {
+test("DedupKeeper.published() flushes ids before too many bytes accumulate after the reach", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   let database = await Database.open(log, clock);
@@ -180,7 +180,7 @@ test("DedupKeeper.published() has ids written before too many bytes are unreache
   assert.equal(database.publish(ids), ids.length);
 });
 
-test("DedupKeeper gives a duplicate the first one's offset after a restart, too", async () => {
+test("DedupKeeper gives a duplicate the original's offset after a restart", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   let database = await Database.open(log, clock);
@@ -195,7 +195,7 @@ test("DedupKeeper gives a duplicate the first one's offset after a restart, too"
   assert.equal(database.offset("a"), first);
 });
 
-test("DedupKeeper.published() moves the reach over repeated ids, too", async () => {
+test("DedupKeeper.published() also advances the reach over repeated ids", async () => {
   const database = await Database.open(new MemoryLog(), new SimulatedClock());
   database.publish(["a", "b", "c", "d"]);
   database.keeper.index.freeze();
@@ -223,7 +223,7 @@ test("DedupKeeper.expire() drops segments that are too old", async () => {
   }
 });
 
-test("DedupKeeper keeps exact through a log that fails", async () => {
+test("DedupKeeper stays exact when the log fails", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   const database = await Database.open(log, clock);

@@ -1,10 +1,12 @@
 /**
- * Keeps the dedup index in step with the blocks: fills it when the database is opened, has its full
- * tables written and merged in the background, and writes down how far the ids of each partition
- * are in segments (the *reach*), so that only the blocks after it are read at the next start.
+ * Keeps the dedup index consistent with the stored blocks. It loads the index when the database
+ * opens, and writes full tables and merges segments in the background. For each partition it stores
+ * the *reach*: the offset up to which all ids are in segments. At startup, only the blocks after
+ * the reach are read.
  *
- * A start is to be quick, so a table is written before it is full when its ids' blocks are large;
- * with the reach goes a checkpoint of the partition, which saves reading those blocks, too.
+ * To keep startup fast, a table is written before it is full if the blocks of its ids are large. A
+ * checkpoint of the partition is stored with the reach, so that loading the partition skips those
+ * blocks too.
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -27,15 +29,19 @@ import { blockKeyOffset, dedupReachKey } from "../topics/rows.ts";
 import { findId } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 
-/** Bytes of blocks after the reach: about 0.2 s of reading at the next start. */
+/**
+ * The limit on the size of the blocks whose ids are not in segments yet. Reading this many bytes at
+ * startup takes about 0.2 s.
+ */
 const UNREACHED_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * Slices in a turn, about 0.3 ms each, for each frozen table that waits after the first one, or
- * when merging falls behind. A table has 55: however many ids a turn adds, few tables wait.
+ * The number of slices (about 0.3 ms each) written per tick for each waiting frozen table beyond
+ * the first, or when merging falls behind. A table takes 55 slices, so few tables wait however many
+ * ids a tick adds.
  */
 const SLICES_BEHIND = 8;
 const SEGMENTS_MAX = 16;
-/** A start that read more than this has the reach moved, so that the next one need not. */
+/** If startup read more than this, the ids are flushed so that the next startup can skip them. */
 const FILLED_BYTES_MAX = 16 * 1024 * 1024;
 const FILLED_IDS_MAX = 50_000;
 
@@ -49,15 +55,15 @@ export class DedupKeeper {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #catalog: Catalog;
-  /** Partitions with ids that are in no frozen table yet. */
+  /** The partitions that have ids in the active table. */
   #touched = new Set<Partition>();
-  /** Bytes of the blocks of these ids. */
+  /** The total size of the blocks whose ids are in the active table. */
   #unreachedBytes = 0;
   #unreachedBytesMax = UNREACHED_BYTES_MAX;
-  /** Ids of blocks that are stored are being added. */
+  /** Whether start() is adding the ids of stored blocks. */
   #isFilling = false;
   #filledIds = 0;
-  /** The active table is to be frozen, so that the reach moves. */
+  /** Whether the next background step must freeze the active table, even if it is not full. */
   #isFreezeDue = false;
   #stepping = false;
   #closed = false;
@@ -70,8 +76,8 @@ export class DedupKeeper {
   }
 
   /**
-   * Fills the index from segments and from the blocks after them. The next start will read at most
-   * `unreachedBytesMax` of blocks; the less, the more merging.
+   * Loads the index from its segments and from the blocks that they do not cover. The next startup
+   * will read at most `unreachedBytesMax` bytes of blocks; a lower limit causes more merging.
    */
   start(view: ReadView, unreachedBytesMax = UNREACHED_BYTES_MAX): void {
     this.#unreachedBytesMax = unreachedBytesMax;
@@ -81,14 +87,15 @@ export class DedupKeeper {
       for (const partition of topic.partitions) this.#readBlocks(view, topic, partition);
     }
     this.#isFilling = false;
-    // Tables that filled up meanwhile do not record the reach; the last one does.
+    // Tables that filled up during loading do not record the reach, so freeze a last table that
+    // does.
     const bytesMax = Math.min(FILLED_BYTES_MAX, unreachedBytesMax);
     const hasReadMuch = this.#unreachedBytes > bytesMax || this.#filledIds > FILLED_IDS_MAX;
     if (this.index.backlog > 0 || hasReadMuch) this.#isFreezeDue = true;
     this.#schedule();
   }
 
-  /** The partition got events, stored in so many bytes; they are the tip. */
+  /** Records that a publish added `bytes` bytes of events to the partition. */
   published(partition: Partition, bytes: number): void {
     this.#touched.add(partition);
     this.#unreachedBytes += bytes;
@@ -96,13 +103,19 @@ export class DedupKeeper {
     this.#schedule();
   }
 
-  /** A block of a closed topic has come from another shard. `topic` is an open copy of it. */
+  /**
+   * Indexes a block that was moved here from another shard. The block's topic is still closed, so
+   * `topic` is a temporary open copy.
+   */
   arrived(view: ReadView, topic: Topic, place: BlockPlace): void {
     this.#addBlock(view, topic, place);
     this.#schedule();
   }
 
-  /** The topic was opened. With `hasIds`, arrived() has seen all of its blocks. */
+  /**
+   * Indexes a topic that was just opened. If `hasIds` is true, arrived() has already indexed all of
+   * its blocks.
+   */
   opened(view: ReadView, topic: Topic, hasIds: boolean): void {
     for (const partition of topic.partitions) {
       if (!hasIds) this.#readBlocks(view, topic, partition);
@@ -117,19 +130,19 @@ export class DedupKeeper {
     this.#schedule();
   }
 
-  /** Gives the event an entry that outlives expire(before), unless it has one. */
+  /** Ensures that the event has an index entry that survives expire(before). */
   renew({ topic, number }: Partition, { offset, event }: NeededId, before: number): void {
     const { start, end } = findId(event, 0, event.length);
     const hashes = hashesOf(topic, event.subarray(start, end));
     this.index.renew(hashes, this.#shard.tip, { partition: number, offset, before });
   }
 
-  /** Forgets ids of events created before `before`, where whole segments are that old. */
+  /** Drops the segments that contain only ids of events created before `before`. */
   expire(before: number): void {
     this.#shard.run((tx) => this.index.expire(tx, before));
   }
 
-  /** Resolves when what was added until now is in segments. */
+  /** Resolves when all ids added so far have been written to segments. */
   async writeAdded(pause: () => Promise<void>): Promise<void> {
     const { index } = this;
     index.freeze();
@@ -162,7 +175,9 @@ export class DedupKeeper {
     });
   }
 
-  /** Usually one slice in a turn of the event loop; more when ids come faster than that. */
+  /**
+   * Writes one slice per tick of the event loop, or several if the background work falls behind.
+   */
   #step(): void {
     const { backlog, segments } = this.index;
     const hasManySegments = backlog === 0 && segments > SEGMENTS_MAX;
@@ -173,13 +188,13 @@ export class DedupKeeper {
   }
 
   #freeze(): void {
-    // Without new ids, only repeated ones, there may be no table that would move the reach.
+    // If only repeated ids were published, there may be no table to write, so store the reach here.
     if (!this.index.freeze() && this.index.backlog === 0) this.#shard.run(this.#coverage());
     this.#isFreezeDue = false;
   }
 
   #coverage(): CoverageWriter {
-    // A partition's offset does not show yet which of its ids were added.
+    // During loading, a partition's offset may be ahead of the ids that have been added.
     if (this.#isFilling) return () => {};
     const reach = Array.from(this.#touched, (partition) => ({
       partition,
@@ -198,7 +213,7 @@ export class DedupKeeper {
     };
   }
 
-  /** Adds the ids of the partition's blocks after its reach. */
+  /** Adds the ids from those blocks of the partition that no segment covers yet. */
   #readBlocks(view: ReadView, topic: Topic, partition: Partition): void {
     const value = view.get(dedupReachKey(topic.id, partition.number));
     const from = value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
@@ -209,7 +224,7 @@ export class DedupKeeper {
       this.#addBlock(view, topic, { partition, block: new Block(row, blockKeyOffset(key)) });
       isRead = true;
     }
-    // Only now: a table that fills up meanwhile must not record the partition's reach.
+    // Mark the partition last, so that a table that fills up in the loop does not record its reach.
     if (isRead) this.#touched.add(partition);
   }
 
@@ -220,8 +235,9 @@ export class DedupKeeper {
   }
 
   /**
-   * Adds a stored event's id. How it was published is not stored: it becomes a repeat if an earlier
-   * event with the id is unfinished, and otherwise it may have replaced that event.
+   * Adds a stored event's id to the index. The publish options are not stored, so they are
+   * inferred: if an earlier event with the id is unfinished, this event is indexed as a repeat;
+   * otherwise it may have replaced the earlier event.
    */
   #addStored(
     view: ReadView,
@@ -252,7 +268,7 @@ export class DedupKeeper {
     if (isThere) return;
     if (first !== undefined) {
       const isFull = entries >= REPLACED_MAX;
-      // The groups of a topic that is still arriving are not known.
+      // While a topic is being moved to this shard, its groups are not known yet.
       const isOpen = this.#catalog.find(topic.ref) === topic;
       if (isOpen ? progressOf(view, first) === "unfinished" : isFull) {
         return this.index.addRepeat([hash1, hash2], view, own);

@@ -1,4 +1,6 @@
-/** Merging segments of the dedup index: which ones, and their entries as one sorted stream. */
+/**
+ * Chooses the segments of the dedup index to merge, and reads their entries as one sorted stream.
+ */
 import { assert } from "../../../base/assert.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -10,17 +12,17 @@ import type { DedupSegment } from "./dedup-segment.ts";
 import { PAGE_ENTRIES, readPage } from "./dedup-segment.ts";
 import { ENTRY_WORDS } from "./dedup-table.ts";
 
-/** Segments of about one size that are merged into one. */
+/** The number of segments of similar size that are merged into one. */
 const SEGMENTS_MERGED = 4;
-/** Smaller segments count as this large. */
+/** When sizes are compared, a smaller segment is treated as having this many entries. */
 const ENTRIES_MIN = 4096;
 /**
- * Segments of so many entries are no longer merged: it would save little, and large segments keep
- * their oldest ids as long as their newest.
+ * Segments with this many entries are no longer merged. Merging them would save little, and a
+ * segment cannot drop its oldest ids until its newest ids expire.
  */
 const ENTRIES_MAX = 16 * 1024 * 1024;
 
-/** The segments to merge next; none when there are too few of each size. */
+/** Returns the segments to merge next, or an empty array if too few have a similar size. */
 export function dedupSegmentsToMerge(segments: readonly DedupSegment[]): readonly DedupSegment[] {
   const mergeable = segments.filter(({ entries }) => entries < ENTRIES_MAX);
   return segmentsToMerge(mergeable, SEGMENTS_MERGED, ({ entries }) => {
@@ -28,12 +30,12 @@ export function dedupSegmentsToMerge(segments: readonly DedupSegment[]): readonl
   });
 }
 
-/** Iterates over the entries of a segment, of which it reads one page at a time. */
+/** Iterates over the entries of a segment, reading one page at a time. */
 class DedupSegmentCursor implements SegmentCursor {
   readonly #segment: DedupSegment;
   #page = 0;
   words: Uint32Array = new Uint32Array(0);
-  /** Where the entry starts in `words`. */
+  /** The index in `words` at which the current entry starts. */
   at = 0;
 
   constructor(segment: DedupSegment) {

@@ -1,7 +1,7 @@
 /**
- * Writes a segment of the dedup index in slices, each in an operation of its own, so that none of
- * them holds up the operations around it: the pages of entries, then the summary, at last the meta
- * row.
+ * Writes a segment of the dedup index: first the entry pages, then the summary, and finally the
+ * meta row. The work is split into slices, each in a separate operation, so that it does not delay
+ * other operations.
  *
  * A writer whose slice failed is unusable: discard it and start again.
  */
@@ -13,10 +13,10 @@ import type { DedupSegmentMeta } from "./dedup-segment.ts";
 import { ENTRY_WORDS } from "./dedup-table.ts";
 import { dedupPageKey } from "../topics/rows.ts";
 
-/** Pages written in one slice: 64 KiB, about 0.3 ms. */
+/** The number of pages written in one slice (64 KiB, about 0.3 ms). */
 export const SLICE_PAGES = 16;
 
-/** Entries in order of (hash1, hash2). */
+/** A stream of index entries, sorted by (hash1, hash2). */
 export interface EntrySource {
   readonly entries: number;
   /** Fills `into` with the next entries. */
@@ -31,7 +31,7 @@ export class DedupSegmentWriter {
   readonly #summary: Uint32Array;
   readonly #filter: Uint32Array;
   readonly #page = new Uint32Array(PAGE_WORDS);
-  /** The page to write next: of the entries, then of the summary. */
+  /** The number of the next page to write. The summary pages follow the entry pages. */
   #next = 0;
 
   constructor(id: number, source: EntrySource) {
@@ -48,7 +48,7 @@ export class DedupSegmentWriter {
     return this.#summary.byteLength + this.#page.byteLength;
   }
 
-  /** Writes the next pages; true when only finish() is left. */
+  /** Writes the next pages. Returns true when all pages are written and finish() can be called. */
   writeSlice(tx: Transaction): boolean {
     const pagesAll = this.#pages + Math.ceil(this.#summary.length / PAGE_WORDS);
     const end = Math.min(pagesAll, this.#next + SLICE_PAGES);
@@ -60,7 +60,7 @@ export class DedupSegmentWriter {
     return this.#next === pagesAll;
   }
 
-  /** Writes the meta row. `newest`: when the newest event was created, or later. */
+  /** Writes the meta row. `newest` is an upper bound of the creation times of the events. */
   finish(tx: Transaction, newest: number): DedupSegment {
     const { entries } = this.#source;
     const meta: DedupSegmentMeta = { id: this.id, entries, filterWords: this.#filterWords, newest };

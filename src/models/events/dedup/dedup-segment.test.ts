@@ -29,7 +29,7 @@ test("DedupSegment.candidates() finds every entry of segments of all sizes", () 
   }
 });
 
-test("DedupSegment.candidates() follows equal hashes over the borders of pages", () => {
+test("DedupSegment.candidates() follows equal hashes across page boundaries", () => {
   const store = new RowStore();
   const equal = Array.from({ length: 600 }, (_, k) => {
     return { hash1: 0x7fffffff, hash2: 5 + (k % 2), offset: k };
@@ -43,7 +43,7 @@ test("DedupSegment.candidates() follows equal hashes over the borders of pages",
   assert.equal(visits, 200);
 });
 
-test("loadDedupSegments() reads the segments whose meta row is there", () => {
+test("loadDedupSegments() reads the segments that have a meta row", () => {
   const store = new RowStore();
   const entries = spreadEntries(0, 2000);
   writeSegment(store, 4, source(entries));

@@ -1,19 +1,20 @@
 /**
- * A segment of the dedup index: many ids, sorted, immutable, in the store. Rows (see rows.ts):
+ * Reads the segments of the dedup index. A segment is an immutable, sorted list of id hashes,
+ * stored in these rows (see rows.ts):
  *
  *   kind 10  segment id → meta
  *     0   1  version: 1
- *     1   4  entries
- *     5   4  words of the filter
+ *     1   4  number of entries
+ *     5   4  number of words in the Bloom filter
  *     9   6  newest: no event in the segment was created later, Unix ms
  *   kind 11  segment id, page number → page: up to PAGE_ENTRIES × 16 bytes
  *     pages 0 …     entries: hash1 u32, hash2 u32, offset low u32, offset high u16,
  *                   partition u16; sorted by (hash1, hash2); all pages but the last one are full
- *     pages behind  summary: the filter's words, then the first hash1 of each page of entries
+ *     later pages   summary: the filter's words, then the first hash1 of each entry page
  *
- * All little-endian. The meta row is written last and removed first: without it the pages are not
- * there. In memory: the summary, 16.1 bits per id. A look-up checks the filter, finds the page by
- * the first hashes, reads that page and searches in it.
+ * All numbers are little-endian. The meta row is written last and deleted first; pages without a
+ * meta row are ignored. Only the summary is kept in memory (16.1 bits per id). A lookup checks the
+ * filter, finds the page by its first hash, and then reads and searches that page.
  */
 import { assert } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -33,8 +34,8 @@ import {
 } from "../topics/rows.ts";
 
 /**
- * Entries of a page. With its checksum a page stays under 4080 bytes, which LMDB keeps in one of
- * its overflow pages; a few entries more would take two.
+ * The number of entries in a full page. With its checksum a page stays under 4080 bytes, which fit
+ * in one LMDB overflow page; a few more entries would need two.
  */
 export const PAGE_ENTRIES = 252;
 export const PAGE_WORDS = PAGE_ENTRIES * ENTRY_WORDS;
@@ -52,12 +53,12 @@ export interface DedupSegmentMeta {
   readonly newest: number;
 }
 
-/** Pages of entries that so many entries take. */
+/** Returns the number of pages needed for this many entries. */
 export function entryPages(entries: number): number {
   return Math.ceil(entries / PAGE_ENTRIES);
 }
 
-/** A segment whose meta row is there. */
+/** A completely written segment, with its summary in memory. */
 export class DedupSegment {
   readonly id: number;
   readonly entries: number;
@@ -81,14 +82,12 @@ export class DedupSegment {
     return this.#summary.byteLength;
   }
 
-  /**
-   * False when the segment does not hold the id; true when it does, and rarely when it does not.
-   */
+  /** Checks the Bloom filter. It has rare false positives, but no false negatives. */
   mayHold(hash1: number, hash2: number): boolean {
     return filterHas(this.#filter, hash1, hash2);
   }
 
-  /** Visits the entries with these hashes; true when the visitor stopped. */
+  /** Visits the entries with these hashes. Returns true if the visitor stopped the search. */
   candidates(hashes: readonly [number, number], view: ReadView, visit: CandidateVisitor): boolean {
     const [hash1, hash2] = hashes;
     for (let page = this.#firstPage(hash1); page < this.#firstHashes.length; page++) {
@@ -105,7 +104,9 @@ export class DedupSegment {
     return false;
   }
 
-  /** The page in which entries with this hash start, if any: the last one that starts lower. */
+  /**
+   * Returns the first page that may contain this hash: the last page that starts with a lower hash.
+   */
   #firstPage(hash1: number): number {
     let low = 0;
     let high = this.#firstHashes.length;
@@ -118,7 +119,7 @@ export class DedupSegment {
   }
 }
 
-/** Word position of the first entry whose hash1 is not smaller. */
+/** Returns the word index of the first entry whose hash1 is at least `hash1`. */
 function firstEntry(words: Uint32Array, hash1: number): number {
   let low = 0;
   let high = words.length / ENTRY_WORDS;
@@ -130,7 +131,7 @@ function firstEntry(words: Uint32Array, hash1: number): number {
   return low * ENTRY_WORDS;
 }
 
-/** The words of a page of entries. */
+/** Reads an entry page as 32-bit words. */
 export function readPage(
   view: ReadView,
   segment: { readonly id: number; readonly entries: number },
@@ -158,7 +159,7 @@ function readWords(view: ReadView, key: Key, count: number): Uint32Array {
   return words;
 }
 
-/** Reads what is kept in memory of every segment that exists, in order of their ids. */
+/** Loads the summaries of all complete segments, ordered by segment id. */
 export function loadDedupSegments(view: ReadView): DedupSegment[] {
   const segments: DedupSegment[] = [];
   for (const [key, row] of view.range(dedupSegmentPrefix, prefixEnd(dedupSegmentPrefix))) {
@@ -189,7 +190,7 @@ function readSummary(view: ReadView, meta: DedupSegmentMeta): Uint32Array {
   return summary;
 }
 
-/** Writes the row that makes the segment's pages count. */
+/** Writes the meta row, which marks the segment as complete. */
 export function putMeta(tx: Transaction, meta: DedupSegmentMeta): void {
   const bytes = Buffer.alloc(META_BYTES);
   bytes[0] = VERSION;
@@ -205,7 +206,6 @@ export function deleteDedupSegment(tx: Transaction, id: number): void {
   deletePages(tx, id);
 }
 
-/** Deletes the segment's pages. */
 export function deletePages(tx: Transaction, id: number): void {
   tx.deleteRange(dedupPagesPrefix(id), prefixEnd(dedupPagesPrefix(id)));
 }

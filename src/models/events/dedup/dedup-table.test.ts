@@ -36,7 +36,7 @@ function assertSorted(all: Uint32Array): void {
   }
 }
 
-test("DedupTable.candidates() finds every entry, whatever its size of offset and partition", () => {
+test("DedupTable.candidates() finds every entry, however large its offset and partition", () => {
   const table = new DedupTable();
   const entries: readonly [number, number, number, number][] = [
     [1, 0, 0, 0],
@@ -87,7 +87,7 @@ test("DedupTable.add() grows the table, keeps it sorted and loses nothing", () =
   }
 });
 
-test("DedupTable.add() takes TABLE_ENTRIES_MAX entries and then says no", () => {
+test("DedupTable.add() accepts TABLE_ENTRIES_MAX entries and then returns false", () => {
   const table = new DedupTable();
   for (let i = 0; i < TABLE_ENTRIES_MAX; i++) assert.ok(table.add(mixHash1(1, i), i, 0, i));
   assert.equal(table.slots, TABLE_SLOTS_MAX);
@@ -95,7 +95,7 @@ test("DedupTable.add() takes TABLE_ENTRIES_MAX entries and then says no", () => 
   assert.equal(table.count, TABLE_ENTRIES_MAX);
 });
 
-test("DedupTable.add() says no when PROBE_MAX equal hashes would make it slow", () => {
+test("DedupTable.add() returns false when PROBE_MAX equal hashes would make it slow", () => {
   for (const hash of [1, 0x12345678, 0xffffffff]) {
     const table = new DedupTable();
     let added = 0;
@@ -105,9 +105,9 @@ test("DedupTable.add() says no when PROBE_MAX equal hashes would make it slow", 
   }
 });
 
-test("DedupTable.remove() takes out one entry and finds all others", () => {
+test("DedupTable.remove() removes one entry and keeps all others findable", () => {
   const table = new DedupTable();
-  // Few homes, so that clusters are long and run into each other.
+  // Use few home slots, so that clusters are long and run into each other.
   const hash = (i: number) => (1 + (i % 40)) * 0x00100000 + (i % 3);
   for (let i = 0; i < 600; i++) table.add(hash(i), 0, 0, i);
   const left = new Set(Array.from({ length: 600 }, (_, i) => i));
@@ -125,7 +125,7 @@ test("DedupTable.remove() takes out one entry and finds all others", () => {
   }
 });
 
-test("DedupTable.clear() empties it and keeps its size", () => {
+test("DedupTable.clear() empties the table and keeps its capacity", () => {
   const table = new DedupTable();
   for (let i = 0; i < 10_000; i++) table.add(mixHash1(1, i), i, 0, i);
   const { slots } = table;

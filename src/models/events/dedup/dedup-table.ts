@@ -1,54 +1,56 @@
 /**
- * Recent ids of the dedup index: an open addressing table in one typed array that is always sorted.
+ * Holds the recent ids of the dedup index in an open-addressing hash table, which is one typed
+ * array and is always sorted.
  *
  *   slot   4 words: hash1 (0 = empty), hash2, offset low, offset high u16 | partition u16 << 16
- *   home   the slot an entry belongs to: the top bits of hash1
+ *   home   an entry's preferred slot, given by the top bits of hash1
  *
- * Entries that meet are kept in order of (hash1, hash2), later ones after equal ones ("ordered
- * linear probing"): an insert moves the larger ones of its cluster one slot up. Because homes are
- * top bits, the whole array is then in order. That gives three things: a search ends at the first
- * larger hash, so the id that does not exist, the usual case, costs as little as one that is; the
- * table is written out as a sorted segment without sorting; growing is one pass from start to end.
+ * Colliding entries are ordered by (hash1, hash2), and equal entries by insertion ("ordered linear
+ * probing"): an insert moves the larger entries of its cluster up by one slot. Because the top bits
+ * choose the home slot, the whole array is sorted. This has three benefits. A search ends at the
+ * first larger hash, so a miss, which is the usual case, is as cheap as a hit. The table can be
+ * written as a segment without sorting. Growing the table takes a single pass.
  *
- * Invariants: an entry is at its home or after it, at most PROBE_MAX slots, no empty slot between.
- * Slots do not wrap around: PROBE_MAX of them follow the last home, and one that stays empty.
+ * Invariants: an entry is in its home slot or at most PROBE_MAX slots after it, with no empty slot
+ * in between. Probing does not wrap around: the last home slot is followed by PROBE_MAX more slots
+ * and one slot that always stays empty.
  */
 import { assert } from "../../../base/assert.ts";
 
-/** Receives a place where an id may be; returns true to stop: this was the event looked for. */
+/** Receives the location of an event that may have the id. Returns true to stop the search. */
 export type CandidateVisitor = (partition: number, offset: number) => boolean;
 
-/** Slots of a new table: 80 KiB. */
+/** The number of slots in a new table (80 KiB). */
 export const TABLE_SLOTS_MIN = 4096;
 /**
- * Slots of a full table: 4 MiB. A larger one would save merges, but what is done at once (growing,
- * clearing, reading its ids again after a restart) would take longer.
+ * The maximum number of slots (4 MiB). A larger table would save merges, but the steps that cannot
+ * be split would take longer: growing, clearing, and reloading its ids after a restart.
  */
 export const TABLE_SLOTS_MAX = 256 * 1024;
 /**
- * Entries per slot. More would cost less memory per id, but beyond three quarters the clusters, and
- * with them the time of an insert, grow steeply.
+ * The maximum load factor. A higher one would use less memory per id, but above three quarters the
+ * cluster length, and with it the insert time, grows steeply.
  */
 const LOAD_MAX = 0.75;
 export const TABLE_ENTRIES_MAX = TABLE_SLOTS_MAX * LOAD_MAX;
 /**
- * Most slots between an entry and its home. With hashes that are spread, a few hundred are never
- * reached; many entries of equal hashes fill the table early instead of making it slow.
+ * The maximum distance between an entry and its home slot. Well-distributed hashes stay below a few
+ * hundred. Many equal hashes make the table full early instead of making it slow.
  */
 export const PROBE_MAX = 1024;
 
-/** Words of a slot; of an entry in a page, too. */
+/** The number of 32-bit words in a table slot, and in an entry of a segment page. */
 export const ENTRY_WORDS = 4;
-/** Moves of more words than this are left to copyWithin, which costs a call. */
+/** Up to this many words are moved in a loop, which is cheaper than a call of copyWithin(). */
 const COPIED_WORDS_MAX = 64;
 const HIGH = 0x100000000;
 
-/** The entry's offset, from its words 2 and 3. */
+/** Decodes an entry's offset from its words 2 and 3. */
 export function entryOffset(low: number, high: number): number {
   return (high & 0xffff) * HIGH + low;
 }
 
-/** The entry's partition, from its word 3. */
+/** Decodes an entry's partition number from its word 3. */
 export function entryPartition(high: number): number {
   return high >>> 16;
 }
@@ -60,11 +62,11 @@ function allocate(slots: number): Uint32Array {
 export class DedupTable {
   #words: Uint32Array;
   #slots: number;
-  /** hash1 >>> shift is the home. */
+  /** The right shift that turns hash1 into the number of its home slot. */
   #shift: number;
   #count = 0;
 
-  /** `slots`: a power of two from TABLE_SLOTS_MIN to TABLE_SLOTS_MAX. */
+  /** `slots` must be a power of two from TABLE_SLOTS_MIN to TABLE_SLOTS_MAX. */
   constructor(slots = TABLE_SLOTS_MIN) {
     assert(slots >= TABLE_SLOTS_MIN && slots <= TABLE_SLOTS_MAX, "Slots must be in bounds");
     assert((slots & (slots - 1)) === 0, "Slots must be a power of two");
@@ -86,8 +88,9 @@ export class DedupTable {
   }
 
   /**
-   * Adds an entry; equal hashes may be there already. False when the table is full: it has
-   * TABLE_ENTRIES_MAX entries, or PROBE_MAX around this one. Needs hash1 >= 1.
+   * Adds an entry, even if entries with equal hashes exist. `hash1` must be at least 1. Returns
+   * false if the table has TABLE_ENTRIES_MAX entries, or if there is no empty slot within
+   * PROBE_MAX.
    */
   // oxlint-disable-next-line max-params -- called for every event: an object would be garbage
   add(hash1: number, hash2: number, partition: number, offset: number): boolean {
@@ -116,7 +119,7 @@ export class DedupTable {
     return true;
   }
 
-  /** Visits the entries with these hashes; true when the visitor stopped. */
+  /** Visits the entries with these hashes. Returns true if the visitor stopped the search. */
   candidates(hash1: number, hash2: number, visit: CandidateVisitor): boolean {
     for (let entry = this.find(hash1, hash2); entry >= 0; entry = this.next(entry)) {
       if (visit(this.partition(entry), this.offset(entry))) return true;
@@ -124,7 +127,7 @@ export class DedupTable {
     return false;
   }
 
-  /** The first entry with these hashes, or -1. */
+  /** Returns the word index of the first entry with these hashes, or -1. */
   find(hash1: number, hash2: number): number {
     const words = this.#words;
     let at = (hash1 >>> this.#shift) * ENTRY_WORDS;
@@ -143,7 +146,7 @@ export class DedupTable {
     return -1;
   }
 
-  /** The next entry with the same hashes as `entry`, which find() or next() returned, or -1. */
+  /** Returns the next entry with the same hashes, or -1. `entry` comes from find() or next(). */
   next(entry: number): number {
     const words = this.#words;
     const next = entry + ENTRY_WORDS;
@@ -158,7 +161,7 @@ export class DedupTable {
     return entryOffset(this.#words[entry + 2] as number, this.#words[entry + 3] as number);
   }
 
-  /** Removes one entry; what follows it in its cluster moves down. */
+  /** Removes one entry, and moves the displaced entries after it down by one slot. */
   remove(entry: number): void {
     const words = this.#words;
     assert(words[entry] !== 0, "The entry to remove must be there");
@@ -169,15 +172,15 @@ export class DedupTable {
     this.#count--;
   }
 
-  /** Empties it for another use; its size stays. */
+  /** Empties the table for reuse, keeping its capacity. */
   clear(): void {
     this.#words.fill(0);
     this.#count = 0;
   }
 
   /**
-   * Fills `into` with the next entries in order, from `position` on (0 at first). Returns the
-   * position to continue from. The caller knows from `count` that there are as many.
+   * Fills `into` with the next entries in order, starting at `position` (initially 0), and returns
+   * the position to continue from. The caller must not read more than `count` entries.
    */
   read(position: number, into: Uint32Array): number {
     const words = this.#words;
@@ -191,12 +194,15 @@ export class DedupTable {
     return at;
   }
 
-  /** Where the entry at `at` belongs. */
+  /** Returns the word index of the home slot of the entry at `at`. */
   #home(at: number): number {
     return ((this.#words[at] as number) >>> this.#shift) * ENTRY_WORDS;
   }
 
-  /** Doubles the slots. Entries are in order, so each one's place is its home or the next one. */
+  /**
+   * Doubles the number of slots. The entries are sorted, so each goes to its home slot or to the
+   * next free slot.
+   */
   #grow(): void {
     const old = this.#words;
     this.#slots *= 2;

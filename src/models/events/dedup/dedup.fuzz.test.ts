@@ -7,17 +7,17 @@ import { mixHash1, mixHash2 } from "./dedup-hash.ts";
 import { DedupIndex } from "./dedup.ts";
 import { dedupReachKey } from "../topics/rows.ts";
 
-/** Different ids may have equal hashes: few values, often met. */
+/** The hashes have few distinct values, so that different ids often collide. */
 const HASHES = 300;
 
 /**
- * A topic of one partition: offset → id, with a durable and a newer part as a shard has it. Every
- * publish goes through the index; a Map says what the answer must be.
+ * Simulates a topic with one partition. As in a shard, only its older events are durable. Every
+ * publish goes through the index, and a Map provides the expected result.
  */
 class Topic {
   readonly store = new RowStore();
   index = this.#open();
-  /** id of each offset; undefined: cancelled. */
+  /** The id at each offset, or undefined if the event was cancelled. */
   log: (number | undefined)[] = [];
   #durable: (number | undefined)[] = [];
   #addedUntil = 0;
@@ -50,7 +50,7 @@ class Topic {
     this.#addedUntil = this.log.length;
   }
 
-  /** A publish whose operation throws behind the add. */
+  /** Simulates a publish whose operation throws after the id was added to the index. */
   publishUndone(id: number): void {
     if (this.find(id) < 0) this.index.add(...hashesOf(id), 0, this.log.length);
   }
@@ -93,7 +93,7 @@ class Topic {
     this.index.reload(this.store);
   }
 
-  /** The process dies and comes back: only durable rows are left. */
+  /** Simulates a crash and a restart, which only the durable rows survive. */
   restart(): void {
     this.log = [...this.#durable];
     this.store.rollBack();
@@ -156,7 +156,7 @@ function execute(topic: Topic, next: Command): void {
   }
 }
 
-test("DedupIndex answers like a Map whatever happens in between", () => {
+test("DedupIndex gives the same results as a Map across failures and restarts", () => {
   const commands = fc.array(command, { minLength: 5, maxLength: 120, size: "max" });
   fc.assert(
     fc.property(commands, (list) => {

@@ -28,14 +28,14 @@ class Ids {
     this.index.add(mixHash1(1, id), mixHash2(1, id), id % 5, id);
   }
 
-  /** Whether id is there, verified as a caller does. */
+  /** Returns whether the index has the id, verifying the candidates as a real caller does. */
   has(id: number): boolean {
     return this.index.candidates(mixHash1(1, id), mixHash2(1, id), this.store, (part, offset) => {
       return part === id % 5 && offset === id;
     });
   }
 
-  /** How far the ids are in segments, as the rows say. */
+  /** Returns the stored offset up to which all ids are in segments. */
   get reach(): number {
     return Number(this.store.get(dedupReachKey(0, 0)) ?? 0);
   }
@@ -44,7 +44,7 @@ class Ids {
     while (this.index.step(this.store.run));
   }
 
-  /** Freezes and writes what was added. */
+  /** Freezes the active table and writes it as a segment. */
   flush(): void {
     this.index.freeze();
     this.work();
@@ -75,7 +75,7 @@ test("DedupIndex finds ids in the active table, frozen tables and segments", () 
   assert.equal(ids.index.entries, 3000);
 });
 
-test("DedupIndex.step() writes the coverage of the moment of the freeze", () => {
+test("DedupIndex.step() stores the coverage as of the time of the freeze", () => {
   const ids = new Ids();
   ids.add(1000);
   ids.index.freeze();
@@ -120,11 +120,12 @@ test("DedupIndex merges segments into few, and leaves no pages of the old ones",
   assert.ok(ids.index.segments <= 6, `${ids.index.segments} segments`);
   ids.assertAll();
   const pages = ids.store.range(dedupPageKey(0, 0), dedupPageKey(0xffffffff, 0));
-  // 16 bytes an entry, 2 of filter and little more: nothing is there twice.
+  // An entry takes 16 bytes plus 2 in the filter, so this bound proves that nothing is stored
+  // twice.
   assert.ok(pages.reduce((total, [, row]) => total + row.length, 0) < 8000 * 18.5);
 });
 
-test("DedupIndex freezes and goes on when equal hashes fill a table early", () => {
+test("DedupIndex freezes a table that equal hashes fill early, and continues", () => {
   const ids = new Ids();
   for (let offset = 0; offset < 3 * PROBE_MAX; offset++) ids.index.add(9, 9, 0, offset);
   assert.equal(ids.index.backlog, 2);
@@ -139,7 +140,7 @@ test("DedupIndex freezes and goes on when equal hashes fill a table early", () =
   }
 });
 
-test("DedupIndex.remove() takes out that entry only", () => {
+test("DedupIndex.remove() removes only the given entry", () => {
   const ids = new Ids();
   for (let offset = 0; offset < 4; offset++) ids.index.add(9, 9, 1, offset);
   ids.index.remove(9, 9, 1, 2);
@@ -164,7 +165,7 @@ test("DedupIndex.reload() loses no entry when the tip rolls back at any step", (
     ids.add(5000);
     ids.index.freeze();
     ids.add(100);
-    // Twice: to be written again must work as well as to be written.
+    // Repeat, because rewriting a segment must work as well as writing it for the first time.
     for (let round = 0; round < 2; round++) {
       for (let step = 0; step < steps; step++) ids.index.step(ids.store.run);
       ids.store.rollBack();
@@ -183,7 +184,7 @@ test("DedupIndex.reload() withdraws the coverage of tables frozen before", () =>
   ids.index.freeze();
   ids.store.rollBack();
   ids.index.reload(ids.store);
-  // Ids 900 to 999 were lost; others get their offsets.
+  // Ids 900 to 999 were lost, and other ids reuse their offsets.
   ids.added = 900;
   ids.work();
   assert.equal(ids.reach, 0);
@@ -192,7 +193,7 @@ test("DedupIndex.reload() withdraws the coverage of tables frozen before", () =>
   assert.equal(ids.reach, 1100);
 });
 
-test("DedupIndex.step() that throws starts the work again", () => {
+test("DedupIndex.step() restarts its work after it has thrown", () => {
   const ids = new Ids();
   ids.add(20_000);
   ids.index.freeze();

@@ -1,23 +1,23 @@
 /**
- * The dedup index: which events may have a given id. Exact deduplication is built on it: it maps
- * the two hashes of (topic, id) to *candidates*, places where an event with that id may be stored;
- * the caller compares the candidate's stored id and age. An entry that turns out to be wrong (a
- * lost publish, an event that was cancelled or is too old, equal hashes) is passed over, so nothing
- * ever has to be undone; an entry that is missing would be a wrong answer, so none is ever lost:
+ * The dedup index finds the events that may have a given id. It maps the two hashes of (topic, id)
+ * to *candidates*: locations at which an event with that id may be stored. The caller checks each
+ * candidate's stored id and age, so deduplication is exact. A wrong entry (from a lost publish, a
+ * cancelled or expired event, or a hash collision) is skipped, so nothing ever has to be undone. A
+ * missing entry would give a wrong result, so no entry is ever lost:
  *
- *   active table   takes new entries (dedup-table.ts)
- *   frozen tables  full ones, written as segments in slices by step(), oldest first
- *   segments       sorted rows in the store, filters in memory (dedup-segment.ts); step() merges
- *   written tables their segment is in the tip but not durable yet: kept in case the tip rolls back
+ *   active table   receives new entries (dedup-table.ts)
+ *   frozen tables  are full; step() writes them as segments in slices, oldest first
+ *   segments       are sorted rows with filters in memory (dedup-segment.ts); step() merges them
+ *   written tables have a segment that is not durable yet, and are kept in case of a rollback
  *
- * Invariants. Every entry added is in the active table, a frozen one, or a segment of the tip.
- * `#segments` are the segments whose meta rows are in the tip.
+ * Invariants: every added entry is in the active table, a frozen table, or a segment in the tip
+ * (the newest state). `#segments` lists the segments whose meta rows are in the tip.
  *
- * After a restart the tables are gone. The caller's rows record which ids are in segments:
- * `onFreeze` is called when a table is frozen, and returns a function that writes how far the ids
- * are now covered (for each partition: every id of a smaller offset has been added); it is run in
- * the operation that makes the table's segment count. The ids after that are then read from the
- * blocks and added again.
+ * The tables are lost in a restart, so the caller stores the *coverage*: for each partition, the
+ * offset below which all ids are in segments. `onFreeze` is called when a table is frozen, and
+ * returns a function that stores the coverage as of that moment. That function runs in the
+ * operation that completes the table's segment. After a restart, the caller reads the ids that are
+ * not covered from the blocks and adds them again.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -32,27 +32,30 @@ import type { CandidateVisitor } from "./dedup-table.ts";
 import { DedupTable } from "./dedup-table.ts";
 import { dedupPagesPrefix, prefixEnd } from "../topics/rows.ts";
 
-/** Writes down how far ids are covered by segments. */
+/** Stores, for each partition, the offset below which all ids are in segments. */
 export type CoverageWriter = (tx: Transaction) => void;
 
-/** Runs an operation and returns its result; throws when it was undone. */
+/** Runs an operation and returns its result. Throws if the operation was undone. */
 export type RunOperation = <T>(operation: (tx: Transaction) => T) => T;
 
 const SEGMENT_ID_MAX = 0xffffffff;
 /**
- * Of an id that is stored again and again so many further events are kept. A search that finds as
- * many must look for the others in the events: an id that all events have would fill the index.
+ * The maximum number of additional events that are indexed for a repeated id. Without a limit, an
+ * id shared by all events would fill the index. A search that finds this many must scan the events
+ * for the rest.
  */
 export const REPEATS_MAX = 64;
 /**
- * Finished events that were replaced keep about so many entries of their id in a table. Every
- * operation on the id visits them, and an id may be replaced without end.
+ * The approximate number of entries that a table keeps for the finished, replaced events of one id.
+ * It is limited because every lookup of the id visits them, and an id may be replaced indefinitely.
  */
 export const REPLACED_MAX = 16;
 
 interface FrozenTable {
   readonly table: DedupTable;
-  /** Undefined after the tip rolled back: offsets it counts may have been given anew. */
+  /**
+   * Stores the table's coverage. A rollback clears it, because its offsets may be assigned again.
+   */
   coverage: CoverageWriter | undefined;
 }
 
@@ -64,37 +67,39 @@ interface MergeJob {
 export class DedupIndex {
   readonly #onFreeze: () => CoverageWriter;
   #active = new DedupTable();
-  /** Oldest first. */
+  /** The tables that wait to be written as segments, oldest first. */
   #frozen: FrozenTable[] = [];
   #written: FrozenTable[] = [];
   #tablesWritten = 0;
-  /** A table to use again: a fresh one costs a page fault for every 4 KiB. */
+  /** An empty table kept for reuse, because a new table costs a page fault for every 4 KiB. */
   #spare: DedupTable | undefined;
   #segments: readonly DedupSegment[] = [];
   #mergeable: readonly DedupSegment[] = [];
-  /** Writes the oldest frozen table. */
+  /** The writer that is turning the oldest frozen table into a segment. */
   #flush: DedupSegmentWriter | undefined;
   #merge: MergeJob | undefined;
-  /** Pages of unfinished segments may be in the store. */
+  /** Whether the store may contain pages of abandoned, incomplete segments. */
   #hasStrayPages = false;
 
   /**
-   * `onFreeze` must not count ids that are not added yet, such as those of the running operation
-   * after the one whose add() froze the table.
+   * The coverage that `onFreeze` captures must not include ids that are not added yet. Note that
+   * add() may freeze a table in the middle of an operation.
    */
   constructor(onFreeze: () => CoverageWriter) {
     this.#onFreeze = onFreeze;
   }
 
   /**
-   * Frozen tables that step() has not written yet, 4 MiB each: a caller that adds much must call
-   * step() often.
+   * The number of frozen tables that step() has not written yet. Each takes 4 MiB, so a caller that
+   * adds many ids must call step() often.
    */
   get backlog(): number {
     return this.#frozen.length;
   }
 
-  /** How many frozen tables step() has written; one that was undone does not count. */
+  /**
+   * The number of frozen tables that step() has written, excluding writes that were rolled back.
+   */
   get tablesWritten(): number {
     return this.#tablesWritten;
   }
@@ -104,7 +109,7 @@ export class DedupIndex {
     return this.#frozen.length > 0 || this.#mergeable.length > 0 || this.#hasStrayPages;
   }
 
-  /** Entries, stale ones included. */
+  /** The total number of entries, including stale entries. */
   get entries(): number {
     const tables = this.#active.count + sum(this.#frozen, ({ table }) => table.count);
     return tables + sum(this.#segments, (segment) => segment.entries);
@@ -114,7 +119,7 @@ export class DedupIndex {
     return this.#segments.length;
   }
 
-  /** Bytes of tables, filters and page starts. */
+  /** The memory used by the tables and the segment summaries. */
   get memoryBytes(): number {
     return (
       this.#active.memoryBytes +
@@ -127,7 +132,7 @@ export class DedupIndex {
     );
   }
 
-  /** Starts with the segments that are in the store. The caller then adds the ids after them. */
+  /** Loads the stored segments. The caller must then add the ids that they do not cover. */
   load(view: ReadView): void {
     this.#flush = undefined;
     this.#merge = undefined;
@@ -136,8 +141,8 @@ export class DedupIndex {
   }
 
   /**
-   * The tip rolled back to `view`. Tables whose segment is not durable are written again; none of
-   * them says how far ids are covered, the next table to be frozen does.
+   * Recovers from a rollback to `view`. Tables whose segment was not durable are written again.
+   * They no longer store their coverage; the next table to be frozen does.
    */
   reload(view: ReadView): void {
     this.#tablesWritten -= this.#written.length;
@@ -148,8 +153,8 @@ export class DedupIndex {
   }
 
   /**
-   * Visits the places where an event with these hashes may be stored, until `visit` returns true:
-   * then it returns true. `view` is the tip. The visitor must not call the index.
+   * Visits the locations at which an event with these hashes may be stored. Stops and returns true
+   * as soon as `visit` returns true. `view` must be the tip. The visitor must not call the index.
    */
   // oxlint-disable-next-line max-params -- called for every event: an object would be garbage
   candidates(hash1: number, hash2: number, view: ReadView, visit: CandidateVisitor): boolean {
@@ -175,7 +180,7 @@ export class DedupIndex {
     this.#active.add(hash1, hash2, partition, offset);
   }
 
-  /** Visits places of further events with the id of these hashes; see REPEATS_MAX. */
+  /** Visits the locations that addRepeat() added for these hashes. See REPEATS_MAX. */
   repeats(
     [hash1, hash2]: readonly [number, number],
     view: ReadView,
@@ -196,9 +201,8 @@ export class DedupIndex {
   }
 
   /**
-   * Removes an entry that can never be right again, if it is in the active table: for ids that
-   * are used over and over, whose dead entries would all be visited by every look-up. Returns
-   * whether it was there.
+   * Removes an obsolete entry if it is in the active table, and returns whether it was. This keeps
+   * lookups fast for ids that are reused often, because every lookup visits all entries of its id.
    */
   // oxlint-disable-next-line max-params -- the same four as add()
   remove(hash1: number, hash2: number, partition: number, offset: number): boolean {
@@ -214,8 +218,8 @@ export class DedupIndex {
   }
 
   /**
-   * Has the active table written as a segment, full or not: what is in a segment is not read at
-   * start. False when it is empty.
+   * Queues the active table to be written as a segment, even if it is not full, so that its ids
+   * need not be reloaded at startup. Returns false if the table is empty.
    */
   freeze(): boolean {
     if (this.#active.count === 0) return false;
@@ -226,8 +230,9 @@ export class DedupIndex {
   }
 
   /**
-   * Does the next piece of background work, at most 64 KiB of rows, in one operation; returns
-   * whether there is more. If the operation fails the piece's work starts again, and it throws.
+   * Does the next slice of background work (at most 64 KiB of rows) in one operation, and returns
+   * whether work remains. If the operation fails, this rethrows, and later calls write the segment
+   * again from its start.
    */
   step(run: RunOperation): boolean {
     try {
@@ -243,14 +248,14 @@ export class DedupIndex {
     return this.hasWork;
   }
 
-  /** Whether expire() would drop something. */
+  /** Returns whether expire(before) would drop a segment. */
   hasOlder(before: number): boolean {
     return this.#segments.some((segment) => segment.newest < before);
   }
 
   /**
-   * Adds the entry of an event that exists already, unless it has one that outlives
-   * `expire(before)`. One of very many with an id becomes a repeat.
+   * Indexes an existing event again, unless it has an entry that survives `expire(before)`. If its
+   * id already has REPEATS_MAX entries, the event is added as a repeat.
    */
   renew(
     [hash1, hash2]: readonly [number, number],
@@ -271,7 +276,7 @@ export class DedupIndex {
     else this.addRepeat([hash1, hash2], view, event);
   }
 
-  /** candidates() without what is in segments that are older than `since`. */
+  /** Works like candidates(), but skips the segments that are older than `since`. */
   #visit(
     hashes: readonly [number, number],
     { view, since }: { readonly view: ReadView; readonly since: number },
@@ -310,18 +315,18 @@ export class DedupIndex {
     this.#mergeable = this.#merge?.source.segments ?? dedupSegmentsToMerge(segments);
   }
 
-  /** Larger than the id of every segment and of every page there is, finished or not. */
+  /** Returns a segment id higher than that of any segment, complete or still being written. */
   #nextId(): number {
     return Math.max(0, ...this.#ids()) + 1;
   }
 
-  /** The ids of segments and jobs, ascending. */
+  /** Returns the ids of all segments in ascending order, including those being written. */
   #ids(): number[] {
     const jobs = [this.#flush, this.#merge?.writer].filter((writer) => writer !== undefined);
     return [...this.#segments, ...jobs].map(({ id }) => id).sort((a, b) => a - b);
   }
 
-  /** Deletes pages that belong to no segment and to no job: a crash or a failure left them. */
+  /** Deletes the pages of incomplete segments that a crash or a failed write left behind. */
   #deleteStrayPages(tx: Transaction): void {
     let start = dedupPagesPrefix(0);
     for (const id of this.#ids()) {
@@ -351,9 +356,10 @@ export class DedupIndex {
     tx.onDurable(() => this.#retire(frozen));
   }
 
-  /** The table's segment is durable: the table is no longer needed. */
+  /** Releases a table whose segment has become durable, and keeps it as the spare if possible. */
   #retire(frozen: FrozenTable): void {
-    // After a roll-back it may be in the backlog again: then it becomes a second segment, no harm.
+    // A rollback may have queued the table again. It then becomes a second segment, which is
+    // harmless.
     if (!this.#written.includes(frozen)) return;
     this.#written = this.#written.filter((other) => other !== frozen);
     if (this.#spare !== undefined || frozen.table.slots !== this.#active.slots) return;

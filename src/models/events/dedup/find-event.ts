@@ -1,7 +1,7 @@
 /**
- * Finding stored events by id, through the dedup index. It has every event that is unfinished, is a
- * dead letter, or was finished within the dedup time (needed-ids.ts), and the event's block has its
- * id for as long (id-blocks.ts).
+ * Finds stored events by id through the dedup index. The index has every event that is unfinished,
+ * is a dead letter, or was finished within `dedupTtlMs` (needed-ids.ts). The event's block keeps
+ * the id for just as long (id-blocks.ts).
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { REPEATS_MAX } from "./dedup.ts";
@@ -15,20 +15,23 @@ import { Block } from "../topics/block.ts";
 import type { Topic } from "../topics/topic.ts";
 import { keyU48 } from "../../../base/key.ts";
 
-/** The place of a stored event. */
+/** The location of a stored event. */
 export interface Place {
   readonly partition: Partition;
   readonly offset: number;
 }
 
 export interface Found {
-  /** That of the first event, which makes others duplicates, and those of further ones. */
+  /** The locations of the original event and of later events with the same id. */
   readonly places: readonly Place[];
-  /** The id was stored so often that the events must be searched for the others. */
+  /** Whether the id was published so often that more events may exist, which only a scan finds. */
   readonly hasMore: boolean;
 }
 
-/** The places in `view` of the topic's events with this id; `tip` is what the index reads. */
+/**
+ * Finds the topic's events with this id that exist in `view`. The index itself is read from `tip`
+ * (the newest state).
+ */
 export function findById(
   views: { readonly tip: ReadView; readonly view: ReadView },
   index: DedupIndex,
@@ -43,7 +46,7 @@ export function findById(
     repeats++;
     const partition = topic.partitionAt(number);
     if (partition === undefined) return false;
-    // A publish that was undone and repeated has left two entries.
+    // A publish that was undone and then repeated leaves two entries for one location.
     if (places.some((each) => each.partition === partition && each.offset === offset)) return false;
     const stored = findStored(views.view, partition, offset);
     if (stored === undefined) return false;
@@ -57,7 +60,7 @@ export function findById(
   return { places, hasMore: repeats >= REPEATS_MAX };
 }
 
-/** The hashes of a topic's event id in the index. */
+/** Returns the two hashes under which the dedup index stores an event id of this topic. */
 export function hashesOf(topic: { readonly id: number }, id: Buffer): readonly [number, number] {
   return [
     mixHash1(topic.id, hashId1(id, 0, id.length)),
@@ -65,7 +68,7 @@ export function hashesOf(topic: { readonly id: number }, id: Buffer): readonly [
   ];
 }
 
-/** Of these places the one of the newest event that retention did not remove. */
+/** Returns the location of the newest of these events that has not been removed. */
 export function newestOf(view: ReadView, places: readonly Place[]): Place | undefined {
   let newest: Place | undefined;
   let newestAt = -1;
@@ -79,7 +82,7 @@ export function newestOf(view: ReadView, places: readonly Place[]): Place | unde
   return newest;
 }
 
-/** Offset after the partition's blocks that were created before `before`, Unix ms. */
+/** Returns the end offset of the partition's blocks that were created before `before` (Unix ms). */
 export function endOfOlder(view: ReadView, partition: Partition, before: number): number {
   let low = 0;
   let high = partition.nextOffset;
@@ -93,7 +96,7 @@ export function endOfOlder(view: ReadView, partition: Partition, before: number)
   return low;
 }
 
-/** The last block that starts at or before `offset`. */
+/** Returns the last block that starts at or before `offset`. */
 function blockUpTo(view: ReadView, partition: Partition, offset: number): Block | undefined {
   const end = partition.blocksPrefix + keyU48(offset + 1);
   for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true, limit: 1 })) {

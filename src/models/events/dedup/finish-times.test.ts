@@ -24,7 +24,7 @@ function opened() {
   return { fixture, store, partition, finish, last, rows };
 }
 
-test("graceMs() is 1% of the dedup time, up to a limit", () => {
+test("graceMs() is 1% of dedupTtlMs, up to a limit", () => {
   const { fixture, partition } = opened();
   for (const [ttl, grace] of [
     [0, 0],
@@ -58,7 +58,7 @@ test("noteFinished() counts a private subscription only where there is no group"
   assert.deepEqual([rows(), consumedUntil(store, partition)], [1, 110]);
 });
 
-test("expireFinishTimes() deletes old rows, part by part", () => {
+test("expireFinishTimes() deletes old rows in batches", () => {
   const { store, partition, finish, last, rows } = opened();
   finish(200, { offset: 0, count: 1500 * ROW_OFFSETS });
   finish(300, { offset: 5, count: 1 });

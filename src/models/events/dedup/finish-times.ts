@@ -1,15 +1,16 @@
 /**
- * When events were finished: an id is known for the topic's dedup time from then on.
+ * Records when events were finished, because an id is remembered for the topic's `dedupTtlMs` from
+ * that time.
  *
- * Most events are finished soon after they are due, and a row for each would slow every
- * acknowledgement down. So nothing is stored for an event that is finished within the *grace
- * period* after its due time, and every event counts as finished at the end of that period at the
- * earliest. Later times are stored, for 16 consecutive offsets in a row:
+ * Most events are finished soon after they are due, and a row for each would slow down every
+ * acknowledgement. So nothing is stored for an event that is finished within the *grace period*
+ * after its due time; it counts as finished at the end of that period. Later finish times are
+ * stored, in one row for 16 consecutive offsets:
  *
  *   0   6 × 16   shard time at which a group last finished the event, little-endian; 0: none
  *
- * In a partition without groups no event is ever finished. If private subscriptions consume it,
- * its ids must still expire, so one row has the due time up to which they have come (u48).
+ * In a partition without groups, no event is ever finished. If private subscriptions consume the
+ * partition, its ids must still expire, so one row holds the due time that they have reached (u48).
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48 } from "../../../base/key.ts";
@@ -22,17 +23,17 @@ import { consumedKey, finishTimesPrefix, prefixEnd, readLastOffset } from "../to
 export const GRACE_MS_MAX = 600_000;
 export const ROW_OFFSETS = 16;
 const TIME_BYTES = 6;
-/** More than the key of either row takes in a record. */
+/** An upper bound of the space that the key of either kind of row takes in a log record. */
 const KEY_BYTES = 32;
-/** Rows that one operation examines for expired times. */
+/** The maximum number of rows that one operation checks for expired times. */
 const OPERATION_ROWS = 1024;
 
-/** How much longer than its dedup time an id may be known. */
+/** Returns the grace period: how much longer than `dedupTtlMs` an id may be remembered. */
 export function graceMs({ topic }: Partition): number {
   return Math.min(Math.floor(topic.settings.dedupTtlMs / 100), GRACE_MS_MAX);
 }
 
-/** A group has acknowledged these events, or given them up. */
+/** Records that a group has acknowledged these events or made them dead letters. */
 export function noteFinished(
   tx: Transaction,
   { partition, ephemeral }: { readonly partition: Partition; readonly ephemeral: boolean },
@@ -51,7 +52,7 @@ export function noteFinished(
   }
 }
 
-/** The latest stored finish time of the events from `offset` to before `end`; 0: none. */
+/** Returns the latest stored finish time of the events in [offset, end), or 0 if there is none. */
 export function lastFinish(
   view: ReadView,
   partition: Partition,
@@ -66,20 +67,23 @@ export function lastFinish(
   return last;
 }
 
-/** Private subscriptions have consumed the events that were due until then; 0: none has. */
+/** Returns the due time up to which private subscriptions have consumed the partition, or 0. */
 export function consumedUntil(view: ReadView, { topic, number }: Partition): number {
   const value = view.get(consumedKey(topic.id, number));
   return value === undefined ? 0 : (timesOf(value)[0] as number);
 }
 
 export interface ExpiredTimes {
-  /** The offset to continue from; undefined at the end. */
+  /** The offset to continue from, or undefined if all rows were examined. */
   readonly next: number | undefined;
-  /** Whether one of the examined rows stays. */
+  /** Whether any of the examined rows was kept. */
   readonly hasKept: boolean;
 }
 
-/** Deletes some of the rows from offset `from` on that have no time later than `until`. */
+/**
+ * Examines a batch of rows starting at offset `from`, and deletes each row that has no finish time
+ * later than `until`.
+ */
 export function expireFinishTimes(
   tx: Transaction,
   partition: Partition,
@@ -97,19 +101,19 @@ export function expireFinishTimes(
 function noteConsumed(tx: Transaction, partition: Partition, due: number): void {
   for (const { ephemeral } of partition.positions) if (!ephemeral) return;
   if (due <= consumedUntil(tx, partition)) return;
-  // Ahead by the grace period, so that the row is written once in that time.
+  // Add the grace period, so that the row is written only once per grace period.
   const value = Buffer.alloc(TIME_BYTES);
   value.writeUIntLE(due + graceMs(partition), 0, TIME_BYTES);
   putWithReserve(tx, consumedKey(partition.topic.id, partition.number), value);
 }
 
-/** Acknowledgements must succeed on a full disk. */
+/** Writes a row using the disk reserve, because acknowledgements must succeed on a full disk. */
 function putWithReserve(tx: Transaction, key: Key, value: Buffer): void {
   tx.put(key, value);
   tx.useReserve(KEY_BYTES + value.length);
 }
 
-/** Key of the row that has the time of this offset. */
+/** Returns the key of the row that holds the finish time of this offset. */
 function rowKey(partition: Partition, offset: number): Key {
   return keyAt(partition, offset - (offset % ROW_OFFSETS));
 }

@@ -25,7 +25,7 @@ async function fail(db: EngineFixture, inbox: Inbox, delayMs: number): Promise<v
   await db.events.settleEncoded(deliveryId, { ok: false, error: "no", delayMs });
 }
 
-/** Each leaves the event "a" in this state until `wait` has passed, at least. */
+/** Each function keeps the event "a" in the named state at least until `wait` has passed. */
 const unfinished: Record<string, [string, (db: EngineFixture) => Promise<unknown>]> = {
   pending: ["pending", (db) => db.publish("a", db.now + wait)],
   "due in a topic without groups": ["ready", (db) => db.publish("a")],
@@ -106,7 +106,7 @@ for (const [name, [state, prepare]] of Object.entries(unfinished)) {
   }
 }
 
-test("an id is known while a handler has its event, and for the dedup time after", async (t) => {
+test("an id is known while a handler has its event, and for dedupTtlMs afterwards", async (t) => {
   const db = await start(t);
   const inbox = await db.subscribe();
   await db.publish("a");
@@ -162,7 +162,7 @@ test("ids expire in a topic that only private subscriptions consume", async (t) 
   assert.equal((await db.publish("unseen")).duplicate, true);
 });
 
-test("with a dedup time of 0 every unfinished event with an id is cancelled", async (t) => {
+test("with a dedupTtlMs of 0, cancelling an id cancels all of its unfinished events", async (t) => {
   const db = await start(t, { dedupTtlMs: 0 });
   for (const count of [3, 100]) {
     for (let k = 0; k < count; k++) await db.publish("a", db.now + (k % 2) * hour);

@@ -1,6 +1,7 @@
 /**
- * How long a stored event makes others with its id duplicates: while it is unfinished, and for the
- * topic's dedup time after that (finish-times.ts). With a dedup time of 0 no event does.
+ * Decides whether a stored event makes new events with its id duplicates. It does so while it is
+ * unfinished, and for the topic's `dedupTtlMs` after that (finish-times.ts). A `dedupTtlMs` of 0
+ * disables deduplication.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { findDueSpan } from "../topics/due-index.ts";
@@ -16,22 +17,26 @@ export interface StoredAt {
   readonly stored: StoredPlace;
 }
 
-/** When and where an event was stored. */
+/** The creation time and location of a stored event. */
 export type Origin = readonly [createdAt: number, partition: number, offset: number];
 
 /**
- * `replace` and `allowDuplicate` can leave several remembered events with one id. A duplicate gets
- * the receipt of the oldest, because the order of the index changes with restarts and moves.
+ * Returns whether `event` was stored before `other`. `replace` and `allowDuplicate` can leave
+ * several remembered events with one id. A duplicate gets the receipt of the oldest, because the
+ * order in the index changes with restarts and moves.
  */
 export function isOlder(event: Origin, other: Origin | undefined): boolean {
   if (other === undefined) return true;
   return (event[0] - other[0] || event[1] - other[1] || event[2] - other[2]) < 0;
 }
 
-/** `dead`: finished, but a redrive may bring it back. */
+/** An event's progress across all groups. A `dead` event is finished, but may be redriven. */
 export type Progress = "unfinished" | "dead" | "finished";
 
-/** `now` is the wall clock: shard time may be far ahead, and would end the dedup time early. */
+/**
+ * Returns whether the event's id still causes duplicates. `now` must be wall-clock time, because
+ * shard time may be far ahead and would expire the id early.
+ */
 export function isRemembered(view: ReadView, event: StoredAt, now: number): boolean {
   const { partition, offset, stored } = event;
   const { dedupTtlMs } = partition.topic.settings;
@@ -43,14 +48,17 @@ export function isRemembered(view: ReadView, event: StoredAt, now: number): bool
   return progressOf(view, event) === "unfinished";
 }
 
-/** An event is finished when every group has acknowledged it or given it up. */
+/**
+ * Returns the event's progress. It is unfinished until every group has acknowledged it or made it a
+ * dead letter.
+ */
 export function progressOf(view: ReadView, { partition, offset, stored }: StoredAt): Progress {
   const { due, isRemoved } = stored;
   const isPending = !isRemoved && findDueSpan(view, partition, { due, offset }) !== undefined;
   if (isPending) return "unfinished";
   const groups = [...partition.positions].filter(({ ephemeral }) => !ephemeral);
   if (groups.length === 0) {
-    // The first group will receive it.
+    // An unconsumed event is unfinished, because the first group to be created will receive it.
     return isRemoved || due <= consumedUntil(view, partition) ? "finished" : "unfinished";
   }
   const span = isRemoved ? undefined : findFiredSpan(view, partition, { due, offset });

@@ -10,7 +10,7 @@ function idsOf({ store, partition }: PartitionFixture, now: number): string[] {
   return found.flatMap((id) => (id === undefined ? [] : [idOf(id.event)]));
 }
 
-test("neededIds() finds old events that are unfinished or were due in the dedup time", () => {
+test("neededIds() finds old events that are unfinished or were due within dedupTtlMs", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 5000, 5500, 9000]);
   for (const now of [10, 5000, 5500]) fixture.fire(now);

@@ -1,10 +1,10 @@
 /**
- * Finds the old events that must stay in the dedup index: those that are unfinished, dead letters,
- * which may be redriven, and those that were finished within the dedup time. It may find some more,
- * such as finished events behind one that is still in progress.
+ * Finds the old events that must stay in the dedup index: unfinished events, dead letters (which
+ * may be redriven), and events that were finished within `dedupTtlMs`. The result may include a few
+ * more, such as finished events that fired after an event that is still in progress.
  *
  * The search reads the indexes that lead to these events, not all old blocks. It is a generator
- * that pauses often (by yielding undefined).
+ * that pauses often by yielding undefined.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU16, keyU48 } from "../../../base/key.ts";
@@ -27,15 +27,15 @@ import {
 import { endOfOlder } from "./find-event.ts";
 import { consumedUntil, graceMs, ROW_OFFSETS } from "./finish-times.ts";
 
-/** Rows, or their bytes, between two pauses: about 1 ms. */
+/** The limits on the rows and bytes that are read between two pauses (about 1 ms of work). */
 const ROWS_PER_STEP = 512;
 const BYTES_PER_STEP = 256 * 1024;
-/** Events between two pauses; the caller looks each one up in the index. */
+/** The number of events yielded between two pauses. The caller looks each up in the index. */
 const EVENTS_PER_STEP = 512;
 
 export interface NeededId {
   readonly offset: number;
-  /** The Event message, or only its id field. */
+  /** The encoded event, or only its id field if retention has removed the rest. */
   readonly event: Buffer;
 }
 
@@ -44,7 +44,10 @@ interface Offsets {
   readonly count: number;
 }
 
-/** Those of the partition's events that were created before `before`; `now` is the wall clock. */
+/**
+ * Yields the partition's events that were created before `before` and must stay in the dedup index.
+ * `now` is wall-clock time.
+ */
 export function* neededIds(
   view: ReadView,
   partition: Partition,
@@ -63,7 +66,7 @@ export function* neededIds(
   yield* idsAt(view, partition, offsets);
 }
 
-/** The rows of the partition's retries, parked events and dead letters, of all groups. */
+/** Yields the rows of the partition's retries, parked events and dead letters, for all groups. */
 export function* failedRows(view: ReadView, partition: Partition): Generator<Row | undefined> {
   for (const kind of ["retries", "parked", "dead"] as const) {
     const all = failedRowsPrefix(kind, partition.topic.id);
@@ -93,7 +96,7 @@ function* neededOffsets(
   for (const row of inSteps(view, times, times + keyU48(end))) {
     yield row && { offset: readLastOffset(row[0]), count: ROW_OFFSETS };
   }
-  // Events that were due since then are known, even if they were finished at once.
+  // An event that was due at this time or later is remembered even if it was finished immediately.
   const dueSince = now - partition.topic.settings.dedupTtlMs - graceMs(partition) + 1;
   const log = { low: firstSequence(view, partition), high: partition.nextSequence };
   const recent = firstSequenceSince(view, partition, { ...log, time: dueSince });
@@ -102,11 +105,12 @@ function* neededOffsets(
     if (row === undefined) yield undefined;
     else yield* firedRowSpans(row);
   }
-  // Retention may have removed such events from the fired log. Then few old blocks are left.
+  // Retention may have removed recently due events from the fired log, so scan the blocks. In that
+  // case few old blocks remain.
   if (recent === log.low && log.low > 0) yield* dueInBlocks(view, partition, { dueSince, end });
 }
 
-/** All events of the fired log before this sequence are settled. */
+/** Returns the sequence number before which all events of the fired log are settled. */
 function firstUnsettled(
   view: ReadView,
   partition: Partition,
@@ -136,7 +140,7 @@ function* dueInBlocks(
   }
 }
 
-/** Reads each block once. */
+/** Yields the events at the given offsets, reading each block once. */
 function* idsAt(
   view: ReadView,
   partition: Partition,
@@ -154,7 +158,10 @@ function* idsAt(
   }
 }
 
-/** No range of the view is open while the caller has a row or pauses. */
+/**
+ * Yields the rows of a key range, with pauses. Rows are read in batches, so that no store iterator
+ * is open while the generator is suspended.
+ */
 function* inSteps(view: ReadView, from: Key, end: Key): Generator<Row | undefined> {
   for (let start = from; ;) {
     const rows: Row[] = [];

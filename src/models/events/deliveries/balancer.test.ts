@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { openEvents } from "../../../../test/support/open-events.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 
-test("those who do not say how much they can take get all of it, little by little", async (t) => {
+test("members that specify no credits gradually receive all events", async (t) => {
   const { model, publish, pass } = await openEvents(t);
   const members = await Promise.all(
     [1, 2].map(() => subscribeInbox(model, { credits: undefined, batchSize: 1 })),
   );
-  // The second round delivers exactly as many deliveries as a turn of the event loop may.
+  // The second round makes exactly the maximum number of deliveries for one tick.
   for (let batch = 0; batch < 10; batch++) {
     const letters = Array.from({ length: 40 }, (_, k) => 256 + batch * 40 + k);
     await publish(String.fromCodePoint(...letters));
@@ -19,7 +19,7 @@ test("those who do not say how much they can take get all of it, little by littl
   assert.equal(handed.length, 400);
 });
 
-test("what waits in the buffer of a busy member goes to one that is free", async (t) => {
+test("events buffered by a busy member move to an idle member", async (t) => {
   const { model, publish, ack, pass } = await openEvents(t, { ackTimeoutMs: 60_000 });
   const ours = { heldIds: [], credits: undefined };
   const busy = await subscribeInbox(model, ours);
@@ -40,7 +40,7 @@ test("what waits in the buffer of a busy member goes to one that is free", async
   assert.equal(busy.inbox.take(), "f@1");
 });
 
-test("who is at work for long is given nothing that others could do", async (t) => {
+test("a member that is busy for a long time gets no events that others could handle", async (t) => {
   const { model, publish, pass } = await openEvents(t, { ackTimeoutMs: 60_000 });
   const busy = await subscribeInbox(model, { credits: undefined });
   await publish("abcdefghij");

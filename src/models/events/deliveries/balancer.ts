@@ -1,26 +1,27 @@
 /**
- * Decides which members get the events of a group when the usual limits would leave events waiting.
+ * Rebalances a group's events among its members when normal flow control would leave events
+ * waiting.
  *
- * Events in the queue could wait for ever when every member already holds as much as its pace
- * allows: a consumer that collects events before it acknowledges any shows no pace. So a member
- * that has been silent for a second may hold more and more, if no other member acknowledges
- * anything.
+ * Queued events could wait forever if every member's window is full: a consumer that collects
+ * events before it acknowledges any has no measurable speed, so its window never grows. The window
+ * of a member that has been silent for a second is therefore doubled repeatedly, provided that no
+ * other member acknowledges anything.
  *
- * Events in the buffer of a busy member move to an idle one. Urgent events also move to a member
- * that has handled a less urgent event from start to end while they waited.
+ * Events in the buffer of a busy member move to an idle member. Urgent events also move to a member
+ * that has started and finished a less urgent event while they waited.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Delivery, Group, Member, TakenRetry, TakenSpan } from "../groups/group.ts";
 
-/** Pause between two looks at a group. */
+/** The interval between two checks of a group. */
 const LOOK_MS = 100;
 const SILENCE_MS = 1000;
-/** After so long it may hold twice as many again. */
+/** The interval at which the window of a silent member is doubled again. */
 const AGAIN_MS = 200;
-/** An event waits no longer in the buffer of a busy member while another one is idle. */
+/** The longest time that an event waits in a busy member's buffer while another member is idle. */
 const BUFFERED_MS = 1000;
 
-/** See Dispatcher. */
+/** The methods of `Dispatcher` that the balancer uses. */
 interface HandOut {
   takeBack(member: Member, deliveries: readonly Delivery[], reason: string): void;
   requestPump(group: Group): void;
@@ -40,7 +41,7 @@ export class Balancer {
     this.#closed = true;
   }
 
-  /** Checks the group repeatedly, as long as something is in the wrong place. */
+  /** Checks the group periodically for as long as its events may need rebalancing. */
   watch(group: Group): void {
     if (group.look !== undefined) return;
     if (!hasSurplus(group) && !isUneven(group) && !mayInvertPriorities(group)) return;
@@ -56,7 +57,7 @@ export class Balancer {
   #handOutSurplus(group: Group): void {
     const now = this.#clock.monotonic();
     const members = Array.from(group.members.values());
-    // Members that answered lately will take what is left.
+    // Members that responded recently will take the remaining events.
     if (members.some(({ heardAt }) => now < heardAt + SILENCE_MS)) return this.watch(group);
     for (const member of members) {
       if (!couldTakeMore(member)) continue;
@@ -88,8 +89,9 @@ export class Balancer {
   }
 
   /**
-   * That the other member has only started an event is not enough: an urgent event would go back
-   * and forth between two slow members, and always miss the moment when a handler is free.
+   * Takes urgent events back from the buffers of slow members. The faster member must have finished
+   * an event, not just started one. Otherwise an urgent event would go back and forth between two
+   * slow members, and always miss the moment when a handler is free.
    */
   #shareUrgent(group: Group): void {
     const old = this.#clock.monotonic() - BUFFERED_MS;
@@ -110,25 +112,28 @@ export class Balancer {
   }
 }
 
-/** The member could have had the delivery, and has handled a less urgent one since it was sent. */
+/**
+ * Returns whether the member could have received the delivery, and has handled a less urgent
+ * delivery since it was sent.
+ */
 function hasPassed(member: Member, { sentAt, priority, spans, retries }: Delivery): boolean {
   if (member.doneStartedAt <= sentAt || member.donePriority >= priority) return false;
   return [...spans, ...retries].every(({ at }) => member.partitions.includes(at));
 }
 
-/** One member's buffer may hold more urgent events than another member works on. */
+/** Returns whether one member may be buffering events more urgent than another is handling. */
 function mayInvertPriorities({ members, topic }: Group): boolean {
   if (members.size < 2 || topic.priorities.length === 0) return false;
   for (const member of members.values()) if (canShare(member)) return true;
   return false;
 }
 
-/** Its buffer holds something, and it supports revocations. */
+/** Returns whether the member has buffered deliveries and supports revocations. */
 function canShare({ isReturning, buffered }: Member): boolean {
   return isReturning && buffered.size > 0;
 }
 
-/** A member is idle while another one has more than it can work on. */
+/** Returns whether one member is idle while another has buffered deliveries that could move. */
 function isUneven({ members }: Group): boolean {
   if (members.size < 2) return false;
   let someCanShare = false;
@@ -141,7 +146,7 @@ function isUneven({ members }: Group): boolean {
   return false;
 }
 
-/** Something waits that a member could take if its pace allowed it. */
+/** Returns whether events are waiting that a member could take if its window were larger. */
 function hasSurplus(group: Group): boolean {
   for (const member of group.members.values()) if (couldTakeMore(member)) return true;
   return false;
@@ -149,7 +154,7 @@ function hasSurplus(group: Group): boolean {
 
 function couldTakeMore(member: Member): boolean {
   const { isPaced, isStuck, isReturning, credits } = member;
-  // A member with `isReturning` requests more itself.
+  // A member with `isReturning` requests more credits itself.
   if (!isPaced || isStuck || isReturning || credits > 0 || member.isBusy) return false;
   return member.partitions.some((at) => at.hasWork);
 }

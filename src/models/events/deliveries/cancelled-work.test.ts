@@ -36,7 +36,7 @@ for (const limits of [onePerKey, { concurrency: 1 }]) {
   });
 }
 
-test("the slot of a remote handler is free when it answers, or its lease runs out", async (t) => {
+test("a remote handler's concurrency slot is freed when it responds or its lease expires", async (t) => {
   const { db, replace } = await limited(t, onePerKey);
   const { received } = await db.subscribe();
   const lastId = (): string => must(received.at(-1)).deliveryId;
@@ -55,7 +55,7 @@ test("the slot of a remote handler is free when it answers, or its lease runs ou
   assert.equal(received.length, 3);
 });
 
-test("the event behind a cancelled one can be acknowledged after a restart", async (t) => {
+test("the event after a cancelled event can be acknowledged after a restart", async (t) => {
   const db = await EngineFixture.start(t);
   await db.events.createGroup("g", "t");
   await db.publishRange(0, 2);

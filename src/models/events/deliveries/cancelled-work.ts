@@ -1,9 +1,9 @@
 /**
- * Handlers that still work on an event that was cancelled, moved or replaced. Each keeps its slot
- * under the limits of its group until it answers or its lease runs out. Otherwise the replacement
- * would start beside it, and might finish first.
+ * Tracks the handlers that are still processing an event that was cancelled, rescheduled or
+ * replaced. Each handler keeps its concurrency slot in the group until it responds or its lease
+ * expires. Otherwise the replacement event would run at the same time, and might finish first.
  *
- * A handler in another process outlives a crash of the server, so its slot is stored as a lease.
+ * A handler in another process survives a crash of the server, so its slot is stored as a lease.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -17,7 +17,7 @@ export class CancelledWork {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #timeouts: Alarm;
-  /** Each with what ends it when its lease runs out. */
+  /** The tracked deliveries, each with the timeout that frees its slot when its lease expires. */
   readonly #all = new Map<Delivery, Sleeper>();
   readonly #byId = new Map<string, Delivery>();
 
@@ -27,11 +27,14 @@ export class CancelledWork {
     this.#timeouts = parts.timeouts;
   }
 
-  /** The delivery is about to be revoked, which ends what the limiter has counted until now. */
+  /**
+   * Starts tracking a delivery that is about to be revoked. It is counted in the limiter a second
+   * time, because the revocation releases its original slot.
+   */
   add(delivery: Delivery): void {
     count(delivery);
     if (delivery.member !== undefined) delivery.member.cancelledWork++;
-    // After a restart it has a lease and no member, until its consumer is back.
+    // After a restart, a delivery has a lease but no member until its consumer reconnects.
     const isRemote = needsLease(delivery) || delivery.leaseKey !== undefined;
     if (isRemote) this.#write((tx) => putLease(tx, delivery, "cancelled"));
     this.keep(delivery, delivery.endsAt - this.#clock.monotonic());
@@ -44,12 +47,12 @@ export class CancelledWork {
     this.extend(delivery, ms);
   }
 
-  /** After Limiter.forgetWork(). */
+  /** Adds the group's tracked deliveries to its limiter again, after Limiter.forgetWork(). */
   countAgain(group: Group): void {
     for (const delivery of this.#all.keys()) if (delivery.group === group) count(delivery);
   }
 
-  /** Does nothing for a delivery that is not one of these. */
+  /** Extends the lease of a tracked delivery. Other deliveries are ignored. */
   extend(which: Delivery | string, ms?: number): void {
     const delivery = this.#find(which);
     const sleeper = delivery && this.#all.get(delivery);
@@ -58,7 +61,7 @@ export class CancelledWork {
     else this.#timeouts.setAfter(sleeper, Math.ceil(ms ?? delivery.ackTimeoutMs));
   }
 
-  /** Likewise. */
+  /** Frees the concurrency slot of a tracked delivery. Other deliveries are ignored. */
   end(which: Delivery | string): void {
     const delivery = this.#find(which);
     const sleeper = delivery && this.#all.get(delivery);
@@ -77,7 +80,7 @@ export class CancelledWork {
     try {
       this.#shard.run(operation);
     } catch {
-      // A shard that takes no writes now. After a restart the slot is free early or late, no more.
+      // The shard is rejecting writes. At worst, the slot is freed early or late after a restart.
     }
   }
 
@@ -86,7 +89,7 @@ export class CancelledWork {
   }
 }
 
-/** By the keys of before: the event is no longer stored. */
+/** Counts the delivery in the limiter under its saved keys, since its event is no longer stored. */
 function count({ group, keys = [] }: Delivery): void {
   for (const key of keys) group.limiter?.adoptKey(key);
 }

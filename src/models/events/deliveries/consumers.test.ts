@@ -27,28 +27,28 @@ async function opened(t: TestContext, settings: Partial<TopicSettings> = {}) {
   return { consumers: model.consumers, model, publish, pass };
 }
 
-test("settle() takes an id for as long as its event is not settled", async (t) => {
+test("settle() accepts a delivery id for as long as its event is not settled", async (t) => {
   const { model, consumers, publish, pass } = await opened(t, { ackTimeoutMs: 500 });
   const { inbox, member } = await subscribeInbox(model);
   await publish("abc");
   await pass(500);
-  // Waiting for its retry.
+  // This event is waiting for its retry.
   await consumers.settle(inbox.idOf(0), ok);
   await consumers.leave(member, gone);
-  // Back in the queue, and never delivered to another consumer.
+  // This event is back in the queue, and was never delivered to another consumer.
   await consumers.settle(inbox.idOf(2), ok);
   await assert.rejects(consumers.settle(inbox.idOf(2), ok), hasCode("NOT_FOUND"));
   await assert.rejects(consumers.settle(inbox.idOf(1), failed), hasCode("NOT_FOUND"));
   await pass(1000);
   const other = await subscribeInbox(model);
   assert.equal(other.inbox.take(), "b@2");
-  // Another consumer has it, and is notified.
+  // Another consumer has this event, and is notified.
   await consumers.settle(inbox.idOf(1), ok);
   assert.deepEqual(other.inbox.revocations, ["Another consumer acknowledged the event"]);
   await assert.rejects(consumers.settle(other.inbox.idOf(0), ok), hasCode("NOT_FOUND"));
 });
 
-test("work that was done too late for its last attempt is no dead letter", async (t) => {
+test("a late acknowledgement of the last attempt removes the dead letter", async (t) => {
   const { model, consumers, publish, pass } = await opened(t, {
     ackTimeoutMs: 500,
     maxAttempts: 1,
@@ -64,7 +64,7 @@ test("work that was done too late for its last attempt is no dead letter", async
   await assert.rejects(consumers.settle(inbox.idOf(0), ok), hasCode("NOT_FOUND"));
 });
 
-test("what a consumer refused stays refused", async (t) => {
+test("an event that a consumer rejected stays rejected", async (t) => {
   const { model, consumers, publish } = await opened(t, { maxAttempts: 1 });
   const { inbox } = await subscribeInbox(model);
   await publish("a");
@@ -72,7 +72,7 @@ test("what a consumer refused stays refused", async (t) => {
   await assert.rejects(consumers.settle(inbox.idOf(0), ok), hasCode("NOT_FOUND"));
 });
 
-test("a retry that somebody asked for in vain waits for its time all the same", async (t) => {
+test("a refused late response does not make a retry run early", async (t) => {
   const { model, consumers, publish, pass } = await opened(t);
   const { inbox } = await subscribeInbox(model);
   await publish("a");
@@ -101,7 +101,7 @@ test("extend() gives the handler more time, counted from now", async (t) => {
   assert.throws(() => consumers.extend("unknown"), hasCode("NOT_FOUND"));
 });
 
-test("a consumer that comes back keeps what its handlers have, and nothing else", async (t) => {
+test("a consumer that reconnects keeps only the events that its handlers have", async (t) => {
   const { model, consumers, publish, pass } = await opened(t, { ackTimeoutMs: 60_000 });
   const request = { subscriptionId: "me", handlers: 2, heldIds: [] };
   const first = await subscribeInbox(model, request);
@@ -119,7 +119,7 @@ test("a consumer that comes back keeps what its handlers have, and nothing else"
   assert.equal(model.dispatcher.open.find(first.inbox.idOf(0)), undefined);
 });
 
-test("a consumer that does not come back has failed at what its handlers had", async (t) => {
+test("the events in progress fail if their consumer does not reconnect", async (t) => {
   const { model, consumers, publish, pass } = await opened(t, { ackTimeoutMs: 60_000 });
   const { member } = await subscribeInbox(model, { subscriptionId: "me", heldIds: [] });
   await publish("ab");
@@ -132,7 +132,7 @@ test("a consumer that does not come back has failed at what its handlers had", a
   assert.equal(other.inbox.take(), "a@2");
 });
 
-test("two groups have nothing in common but the events", async (t) => {
+test("two groups consume the same events independently", async (t) => {
   const { model, consumers, publish } = await opened(t);
   const one = await subscribeInbox(model, { group: "one" });
   const two = await subscribeInbox(model, { group: "two" });
@@ -143,7 +143,7 @@ test("two groups have nothing in common but the events", async (t) => {
   assert.equal(model.dispatcher.inFlightEvents, 0);
 });
 
-test("subscribe() draws names: none can be made out of another one", async (t) => {
+test("subscribe() generates random names that cannot be derived from each other", async (t) => {
   const { model } = await opened(t);
   const seen: string[] = [];
   for (let k = 0; k < 3; k++) {

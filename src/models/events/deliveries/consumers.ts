@@ -1,14 +1,14 @@
 /**
- * The consumers of a shard: how subscriptions begin and end, and how consumers answer for the
- * events delivered to them.
+ * Manages the consumers of a shard: opens and ends their subscriptions, and handles their responses
+ * to deliveries.
  *
  * What happens to the events of a subscription depends on how it ends:
  *
- *                     in work                                        buffered
- *   closed            stay with their handlers, who still answer     back in the queue
- *   gone              failed: a later attempt, or dead               back in the queue
- *   gone, may return  wait for it for RETURN_MS, then failed         back in the queue
- *   database closes   back in the queue                              back in the queue
+ *                                events in progress                   buffered events
+ *   closed                       stay with their handlers             are requeued
+ *   disconnected                 fail (a retry or a dead letter)      are requeued
+ *   disconnected, may reconnect  fail after RETURN_MS if it does not  are requeued
+ *   the database closes          are requeued                         are requeued
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -35,33 +35,39 @@ import type { Outcome, Settler } from "./settler.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 
-/** Credits of a private subscription, which does not share events. */
+/** The default credits of a private subscription, which does not share its events with others. */
 const PRIVATE_CREDITS = 1000;
 const CLAIM_MS = 100;
 const CLAIM_TRIES = 100;
 
-/** A subscription to open; see engine/events/events-api.ts. */
+/** The parameters of a new subscription. See engine/events/events-api.ts. */
 export interface SubscribeRequest {
   readonly topic: TopicRef;
-  /** Undefined: an ephemeral group of its own. */
+  /** The group to join. If undefined, the subscription gets its own ephemeral group. */
   readonly group: string | undefined;
-  /** Undefined: all. */
+  /** The partition to consume, or undefined for all partitions. */
   readonly partition: number | undefined;
   readonly from: SeekTarget;
   readonly replay: boolean;
-  /** Undefined: as many as it is quick enough for. */
+  /**
+   * The number of events that the consumer may hold. If undefined, it adapts to the consumer's
+   * speed.
+   */
   readonly credits: number | undefined;
   readonly subscriptionId: string | undefined;
   readonly batchSize: number | undefined;
-  /** See MemberOptions. */
+  /** The number of concurrent handlers. See `MemberOptions`. */
   readonly handlers: number | undefined;
-  /** Deliveries that its handlers have from before; undefined: it does not come back. */
+  /**
+   * The ids of the deliveries that the consumer's handlers still have from an earlier connection,
+   * or undefined if the consumer never reconnects.
+   */
   readonly heldIds: readonly string[] | undefined;
-  /** It goes on as this member, whose topic has moved. */
+  /** The member's previous state, if it resubscribes because its topic moved to this shard. */
   readonly moved?: MovedMember | undefined;
-  /** Of a divided topic: its ephemeral group, which is the same on all shards. */
+  /** The ephemeral group to use in a divided topic, where it must be the same on all shards. */
   readonly privateGroup?: Pick<Group, "name" | "id"> | undefined;
-  /** These two: see MemberOptions. */
+  /** `MemberOptions` describes `takesByPriority` and `isBrief`. */
   readonly takesByPriority?: boolean;
   readonly isBrief?: boolean;
 }
@@ -70,8 +76,8 @@ export interface SubscribeRequest {
 export type Ending =
   | { readonly kind: "closed" }
   /**
-   * Its consumer is gone; `error` is the reason that its event's failure gets. `brokeOn`: the
-   * delivery that ended it, if that is known; the others come again as the same attempt.
+   * The consumer has disconnected, and its events in progress fail with `error`. If `brokeOn` names
+   * the delivery that caused this, only that delivery fails; the others do not lose an attempt.
    */
   | { readonly kind: "gone"; readonly error: string; readonly brokeOn?: Delivery };
 
@@ -83,19 +89,25 @@ export interface ConsumersOptions {
   readonly dispatcher: Dispatcher;
   readonly settler: Settler;
   readonly results: EventResults;
-  /** Most credits of a subscription. */
+  /** The maximum credits of a subscription. */
   readonly creditsMax: number;
   readonly random: Random;
-  /** No consumer waits for the events of a group now. */
+  /** Called after a group was deleted, because retention may now be able to remove its events. */
   readonly onGroupRemoved: () => void;
 }
 
 export class Consumers {
-  /** For the consumers that the database runs itself. */
+  /**
+   * Notifies the consumers that the database runs itself that a group's subscriptions have ended.
+   */
   onGroupEnded = (): void => {};
-  /** For the same: keeps a topic on this shard, and resolves when it is here. */
+  /**
+   * Pins a topic to this shard for a consumer that cannot follow a move, such as one that the
+   * database runs itself. If the topic is elsewhere, returns a promise that resolves when it
+   * arrives.
+   */
   claim = (topic: Topic, _group?: string): Promise<void> | undefined => {
-    // Bindings start a moment before the shards are joined, which replaces this.
+    // Bindings start shortly before the sharding layer replaces this default, so wait for that.
     return topic.isWhole ? undefined : this.#claimLater(topic);
   };
   readonly #options: ConsumersOptions;
@@ -103,11 +115,11 @@ export class Consumers {
   readonly #settler: Settler;
   /** Ephemeral groups whose subscription ended, and that are to be removed. */
   readonly #left = new Set<Group>();
-  /** Why settleIn() failed last: see strictly(). */
+  /** The last error that settleIn() threw, which strictly() rethrows. */
   #refusal: CronosError | undefined;
-  /** The function of a transaction is running. */
+  /** Whether the callback of a transaction is running. */
   isInTransaction = false;
-  /** For the subscriptions that begin from now on. */
+  /** The maximum credits of a subscription. A change affects only new subscriptions. */
   creditsMax: number;
 
   constructor(options: ConsumersOptions) {
@@ -126,7 +138,8 @@ export class Consumers {
     const id = request.subscriptionId ?? newName(random, "subscription");
     const given = request.group ?? request.moved?.group ?? request.privateGroup?.name;
     const name = given ?? newName(random, "ephemeral");
-    // A client that polls must not wait each time until writes of others are durable.
+    // Skip the write if possible, so that a polling client does not wait each time for other
+    // clients' writes to become durable.
     const known = request.isBrief === true ? this.#completeGroup(request.topic, name) : undefined;
     const group = known ?? (await shard.execute((tx) => this.#ensureGroup(tx, request, name)));
     return this.#join(group, { ...request, id }, subscriber);
@@ -150,11 +163,12 @@ export class Consumers {
   }
 
   /**
-   * Settles a delivery, by itself or by its id; see Settler.settle(). An id counts for as long as
-   * its event is not settled, whatever became of the delivery.
+   * Settles a delivery, given as an object or by id; see Settler.settle(). An id stays valid until
+   * its event is settled, even if the delivery has timed out.
    */
   settle(delivery: Delivery | string, outcome: Outcome): Promise<number> {
-    // It is no part of a transaction: in the function of one, execute() fails.
+    // This call is not allowed inside a transaction's callback. execute() produces the error for
+    // that.
     if (this.isInTransaction) return this.#options.shard.execute(() => 0);
     const known = typeof delivery === "string" ? this.#dispatcher.open.find(delivery) : delivery;
     if (known?.isOut === true) return this.#answered(known, outcome);
@@ -164,9 +178,9 @@ export class Consumers {
   }
 
   /**
-   * Settles a delivery in a running operation, with all that this writes. Only the consumer that
-   * still has the event may do that: another one would do its work again. Otherwise NOT_FOUND,
-   * after which the whole operation must be undone.
+   * Settles a delivery atomically with the other writes of a running operation. Throws NOT_FOUND
+   * unless the consumer still holds the event, because another consumer would repeat the work. The
+   * whole operation must then be undone.
    */
   settleIn(tx: Transaction, id: string, outcome: Outcome): void {
     const delivery = this.#outOrLeased(id);
@@ -180,7 +194,7 @@ export class Consumers {
     else if (!this.#isWatched(id)) throw (this.#refusal = takenAway(id));
   }
 
-  /** Runs the function of an operation, which fails if settleIn() did, even if that was caught. */
+  /** Runs a transaction's callback. Throws if settleIn() threw, even if the callback caught it. */
   strictly<T>(run: () => T): T {
     this.#refusal = undefined;
     this.isInTransaction = true;
@@ -195,8 +209,8 @@ export class Consumers {
   }
 
   /**
-   * The handler needs the event for `ms` more from now on (absent: the topic's time). Returns for
-   * how long it has it. NOT_FOUND when it is no longer in progress: another consumer may have it.
+   * Extends the delivery's lease to `ms` from now (by default the topic's `ackTimeoutMs`), and
+   * returns that duration. Throws NOT_FOUND if the delivery is no longer in progress.
    */
   extend(delivery: Delivery | string, ms?: number): number {
     const known = typeof delivery === "string" ? this.#outOrLeased(delivery) : delivery;
@@ -212,7 +226,7 @@ export class Consumers {
     return leaseMs;
   }
 
-  /** Stores a progress report. NOT_FOUND when the delivery is not in progress. */
+  /** Stores a progress report. Throws NOT_FOUND if the delivery is not in progress. */
   reportProgress(tx: Transaction, id: string, progress: string): void {
     const delivery = this.#outOrLeased(id);
     if (delivery === undefined || !delivery.isOut || delivery.isStored) throw notFound();
@@ -222,13 +236,16 @@ export class Consumers {
     }
   }
 
-  /** After a move: so much time is left for a delivery, if that is still in work. */
+  /**
+   * Restores the remaining lease time of a delivery in progress after its topic moved to this
+   * shard.
+   */
   giveTime(id: string, ms: number): void {
     const delivery = this.#outOrLeased(id);
     if (delivery?.startedAt !== undefined) this.#dispatcher.extend(delivery, ms);
   }
 
-  /** The topic that the delivery with this id is of; undefined when the id means nothing. */
+  /** Returns the topic of the delivery with this id, or undefined if the id is invalid. */
   topicOf(id: string): Topic | undefined {
     const { open } = this.#dispatcher;
     const known = open.find(id);
@@ -237,20 +254,22 @@ export class Consumers {
     return topicId === undefined ? undefined : this.#options.catalog.byId(topicId);
   }
 
-  /** The member can hold so many events, whatever its pace was until now. */
+  /** Lets the member hold this many events, regardless of its measured speed. */
   allow(member: Member, credits: number): void {
     member.pace.allow(credits);
     member.queueUp();
     this.#dispatcher.requestPump(member.group);
   }
 
-  /** The subscriber's socket accepts data again. */
+  /** Resumes deliveries to a member whose socket accepts data again. */
   resume(member: Member): void {
     member.isBlocked = false;
     this.#dispatcher.requestPump(member.group);
   }
 
-  /** Moves a group, in one partition or all. */
+  /**
+   * Moves a group's position in one partition, or in all partitions if `partition` is undefined.
+   */
   async seek(group: Group, partition: number | undefined, target: SeekTarget): Promise<void> {
     this.#settler.flush();
     await this.#options.shard.execute((tx) => {
@@ -280,7 +299,7 @@ export class Consumers {
     });
   }
 
-  /** Ends the subscriptions of a group that is gone. */
+  /** Ends the subscriptions and revokes the deliveries of a group that was deleted. */
   end(group: Group, reason: string): void {
     this.#endMembers(group, reason);
     for (const delivery of Array.from(this.#dispatcher.open)) {
@@ -290,7 +309,8 @@ export class Consumers {
   }
 
   /**
-   * Ends all subscriptions: the database is closing. Handlers of consumers that return continue.
+   * Ends all subscriptions because the database is closing. The handlers of consumers that can
+   * reconnect keep running.
    */
   close(): void {
     for (const topic of this.#options.catalog.topics()) {
@@ -301,7 +321,9 @@ export class Consumers {
     for (const delivery of Array.from(this.#dispatcher.open)) this.#dispatcher.drop(delivery);
   }
 
-  /** Forgets which private groups are to be removed: the rows say which there are. */
+  /**
+   * Rebuilds the set of ephemeral groups to remove, after the groups were loaded from their rows.
+   */
   reload(groups: Iterable<Group>): void {
     this.#left.clear();
     for (const group of groups) {
@@ -309,13 +331,13 @@ export class Consumers {
     }
   }
 
-  /** The last consumer has left: topics that only consumers have named are forgotten. */
+  /** Removes ended ephemeral groups, and unused topics that were created only by subscribing. */
   forgetUnused(tx: Transaction): void {
     this.removeLeft(tx);
     this.#removeAwaited(tx, Array.from(this.#options.catalog.topics()));
   }
 
-  /** Removes private groups that ended. */
+  /** Removes the ephemeral groups whose subscription has ended. */
   removeLeft(tx: Transaction): void {
     const left = [...this.#left];
     for (const group of left) if (this.#isThere(group)) this.#options.groups.remove(tx, group);
@@ -349,8 +371,8 @@ export class Consumers {
   }
 
   /**
-   * The delivery with this id. After a restart its consumer may say that it has the event before it
-   * has subscribed again.
+   * Returns the open or leased delivery with this id. After a restart, a consumer may refer to a
+   * leased delivery before it has subscribed again.
    */
   #outOrLeased(id: string): Delivery | undefined {
     const { open } = this.#dispatcher;
@@ -360,7 +382,7 @@ export class Consumers {
     if (place === undefined || delivery === undefined) return undefined;
     if (delivery.member !== undefined) return undefined;
     if (delivery.startedAt === undefined) {
-      // No consumer has it: #recall() took it out of the queue.
+      // No consumer holds the event, so undo its removal from the queue.
       this.#dispatcher.giveBack(delivery);
       return undefined;
     }
@@ -375,7 +397,7 @@ export class Consumers {
     return this.#settler.settle(delivery, outcome);
   }
 
-  /** A member that only watches gets each event once, and is not waited for: see Dispatcher. */
+  /** Returns whether the id belongs to a watch-only member, whose events are settled when sent. */
   #isWatched(id: string): boolean {
     const place = this.#dispatcher.open.placeOf(id);
     const members = place && groupOf(this.#options, place)?.members.values();
@@ -406,7 +428,7 @@ export class Consumers {
       delivery.member?.subscriber.revoked?.(delivery, "Another consumer acknowledged the event");
       return offset;
     }
-    // It timed out so often that it became a dead letter, but the work is done.
+    // The event may have become a dead letter through timeouts, although its handler succeeded.
     const { shard, results } = this.#options;
     const isDead = await shard.execute((tx) => {
       if (!acknowledgeDeadLetter(tx, group, place)) return false;
@@ -414,14 +436,15 @@ export class Consumers {
       results.acknowledgedLate(tx, group, { ...at, result: outcome.result });
       return true;
     });
-    // A private subscription need not answer in time: see Dispatcher.
+    // A private subscription may respond late, after the dispatcher has settled its events for it.
     if (!isDead && !group.ephemeral) throw notFound({ isSettled: true });
     return group.partitions.get(partition)?.committedOffset ?? 0;
   }
 
   /**
-   * Where the event of an id is, and what has it: it is taken out of the queue if it waits there.
-   * Undefined when the id is no longer valid.
+   * Resolves a delivery id to its group, its location and the delivery that has the event now. If
+   * the event is queued, it is taken out of the queue. Returns undefined if the id is no longer
+   * valid.
    */
   #recall(id: string) {
     const { catalog, groups, shard } = this.#options;
@@ -439,7 +462,7 @@ export class Consumers {
     return { group, place, delivery: recall(parts, group, place) };
   }
 
-  /** A late rejection counts unless that attempt was given up already, when its time was over. */
+  /** Applies a late rejection, unless that attempt has already failed by timing out. */
   async #refuseLate(
     delivery: Delivery | undefined,
     attempt: number,
@@ -449,7 +472,7 @@ export class Consumers {
       if (delivery.member !== undefined) throw withAnother();
       return this.#settler.settle(delivery, outcome);
     }
-    // #recall() took it out of the queue, unless it is leased.
+    // Unless the event is leased, the lookup took it out of the queue, so put it back.
     if (delivery !== undefined && delivery.member === undefined) {
       if (delivery.startedAt === undefined) this.#dispatcher.giveBack(delivery);
     }
@@ -477,7 +500,7 @@ export class Consumers {
     return group;
   }
 
-  /** The group, if it has its place in every partition: a subscriber has nothing to write. */
+  /** Returns the group if it has a position in every partition, so that joining needs no write. */
   #completeGroup(ref: TopicRef, name: string): Group | undefined {
     const { catalog, groups } = this.#options;
     const topic = catalog.find(ref);
@@ -506,7 +529,8 @@ export class Consumers {
     const dispatcher = this.#dispatcher;
     let { heldIds } = request.moved ?? request;
     if (namesake !== undefined) {
-      // A rejection can overtake this list. Its id must not claim the retry, which no handler has.
+      // An id in this list may have been rejected since. It must not claim the retry, which no
+      // handler has.
       heldIds = heldIds?.filter((id) => dispatcher.open.find(id)?.isOut === true);
       const reason = `Subscription ${request.id} was opened again`;
       this.#remove(namesake, { kind: "gone", error: reason });
@@ -561,12 +585,12 @@ export class Consumers {
       }
       const isAtFault = brokeOn === undefined || delivery === brokeOn;
       const outcome = isAtFault ? ({ ok: false, error } as const) : notAtFault;
-      // When it cannot be stored the delivery times out once more.
+      // If the outcome cannot be stored, the delivery times out again.
       this.#settler.settle(delivery, outcome).catch(() => undefined);
     }
   }
 
-  /** Whether the group and its topic still exist. */
+  /** Returns whether the group and its topic still exist. */
   #isThere(group: Group): boolean {
     const { catalog, groups } = this.#options;
     const { topic, name } = group;
@@ -579,7 +603,7 @@ export class Consumers {
   }
 }
 
-/** Whether `attempt`, of a delivery id, is that of the delivery. */
+/** Returns whether the attempt number from a delivery id matches the delivery's attempt. */
 function isAttempt(delivery: Delivery, attempt: number): boolean {
   return Math.min(delivery.attempt, ATTEMPT_MAX) === attempt;
 }

@@ -23,11 +23,11 @@ async function killed(t: TestContext, answer?: typeof ack | typeof nack) {
   return { db, refuses };
 }
 
-test("an answer that is repeated learns that the first one was stored", async (t) => {
+test("a repeated response learns that the first response was stored", async (t) => {
   for (const answer of [ack, nack]) await (await killed(t, answer)).refuses(answer, isSettled);
 });
 
-test("an answer for an event that another consumer has is not taken for stored", async (t) => {
+test("a response for an event that another consumer holds is not reported as stored", async (t) => {
   const inBatch = await killed(t);
   assert.equal((await inBatch.db.subscribe({ batchSize: 2 })).deliveries[0]?.events.length, 2);
   await inBatch.refuses(ack, isNotStored);
@@ -37,7 +37,7 @@ test("an answer for an event that another consumer has is not taken for stored",
   await alone.refuses(nack, isNotStored);
 });
 
-test("an answer for a group that was moved is not taken for stored", async (t) => {
+test("a response that follows a seek of the group is not reported as stored", async (t) => {
   const { db, refuses } = await killed(t);
   await db.events.seekGroup("g", "t", { position: "earliest" });
   await refuses(ack, isNotStored);

@@ -1,6 +1,7 @@
 /**
- * Why an answer for a delivery is refused. All are NOT_FOUND. Only `isSettled` in the details means
- * that the end of this attempt is stored, which is what a client that repeats its answer asks.
+ * Creates the errors for refused responses to a delivery. All have the code NOT_FOUND. `isSettled`
+ * in the details means that an outcome of this attempt is already stored, which a client needs to
+ * know when it retries its response.
  */
 import { CronosError } from "../../../base/errors.ts";
 

@@ -8,7 +8,7 @@ import { diedError } from "./died-in-work.ts";
 const backoffMs = 1000;
 
 for (const concurrency of [1, 4]) {
-  test(`what ends the process dies after maxAttempts, concurrency ${concurrency}`, async (t) => {
+  test(`an event that crashes the process dies after maxAttempts, concurrency ${concurrency}`, async (t) => {
     const lives = await Lives.start(t);
     await lives.publish("poison", "a", "b", "c", "d", "e");
     const handler: Handler = ({ id }) => (id === "poison" ? lives.die() : undefined);
@@ -39,7 +39,7 @@ for (const concurrency of [1, 4]) {
   });
 }
 
-test("an event that had to wait for the limit of its key has attempts like others", async (t) => {
+test("an event that was parked uses up attempts like any other", async (t) => {
   const lives = await Lives.start(t);
   await lives.db.events.createGroup("g", "t");
   await lives.db.events.limitGroup("g", "t", { perKey: { tag: "k", concurrency: 1 } });
@@ -63,7 +63,7 @@ test("an event that had to wait for the limit of its key has attempts like other
   assert.equal((await lives.deadLetters()).length, 1);
 });
 
-test("what handlers were done with is done, though that was not stored", async (t) => {
+test("events that handlers had finished stay finished, although that was not in the log", async (t) => {
   for (const concurrency of [1, 4]) {
     const lives = await Lives.start(t);
     await lives.publish("a", "b", "poison", "c", "d");
@@ -76,7 +76,7 @@ test("what handlers were done with is done, though that was not stored", async (
   }
 });
 
-test("all that handlers have has failed, and comes again one after the other", async (t) => {
+test("all events in progress fail in a crash, and are retried one after another", async (t) => {
   const lives = await Lives.start(t);
   await lives.publish("a", "b", "c", "poison", "d");
   await lives.work(({ id }) => (id === "poison" ? lives.die() : never), { concurrency: 4 });
@@ -92,9 +92,9 @@ test("all that handlers have has failed, and comes again one after the other", a
   assert.deepEqual(later.toSorted(), ["a@2", "b@2", "c@2", "poison@2"]);
 });
 
-test("an acknowledgement is lost with what its handler wrote and did not wait for", async (t) => {
+test("an acknowledgement is lost together with its handler's unawaited writes", async (t) => {
   const lives = await Lives.start(t);
-  // The first one comes alone, the others together.
+  // The first event is delivered alone, and the others together.
   await lives.publish("first", "a", "b", "poison");
   const handler: Handler = ({ id }) => {
     if (id === "poison") return lives.die();
@@ -108,7 +108,7 @@ test("an acknowledgement is lost with what its handler wrote and did not wait fo
   assert.equal(lives.take(), "a@1 next@1");
 });
 
-test("the answer that a handler gave before the process ended counts", async (t) => {
+test("a handler's response from before the crash takes effect", async (t) => {
   const answers: readonly [string, (event: Parameters<Handler>[0]) => Promise<void>, string][] = [
     ["acknowledged", (event) => event.ack(), ""],
     ["postponed", (event) => event.postpone(0), "a@1"],
@@ -140,11 +140,11 @@ test("the answer that a handler gave before the process ended counts", async (t)
   }
 });
 
-test("a refusal that was lost with the process is a failed attempt", async (t) => {
+test("a rejection that was lost in a crash counts as a failed attempt", async (t) => {
   const lives = await Lives.start(t, 2);
   await lives.publish("a");
   const handler = (): never => {
-    // After the rejection, before it can be in the log.
+    // The process crashes after the rejection, but before the rejection reaches the log.
     void Promise.resolve().then(() => process.nextTick(() => lives.die()));
     throw new Error("no");
   };
@@ -158,7 +158,7 @@ test("a refusal that was lost with the process is a failed attempt", async (t) =
   assert.equal((await lives.deadLetters()).length, 1);
 });
 
-test("closing the database fails nothing, whatever handlers have", async (t) => {
+test("closing the database does not fail the events in progress", async (t) => {
   const lives = await Lives.start(t);
   await lives.publish("a", "b");
   await lives.work(untilTold, { concurrency: 2 });
@@ -169,7 +169,7 @@ test("closing the database fails nothing, whatever handlers have", async (t) => 
   assert.equal(lives.take(), "a@1 b@1");
 });
 
-test("old marks mean nothing if the event was settled, failed since, or moved", async (t) => {
+test("stale marks are ignored if the event was settled, has failed since, or was moved", async (t) => {
   const changes: readonly [string, (lives: Lives) => Promise<unknown>, string][] = [
     ["unchanged", async () => {}, "a@2"],
     ["acknowledged", (lives) => lives.work(() => undefined), ""],
@@ -196,7 +196,7 @@ test("old marks mean nothing if the event was settled, failed since, or moved", 
   }
 });
 
-test("an old mark of an attempt that has failed leaves the next one its backoff", async (t) => {
+test("a stale mark of a failed attempt does not change the backoff of the next attempt", async (t) => {
   const lives = await Lives.start(t);
   await lives.publish("a");
   await lives.work(() => never);
@@ -213,7 +213,7 @@ test("an old mark of an attempt that has failed leaves the next one its backoff"
   assert.equal(lives.take(), "a@2");
 });
 
-test("whatever is in the file of marks, the database opens", async (t) => {
+test("the database opens whatever the file of marks contains", async (t) => {
   const lives = await Lives.start(t);
   await lives.publish("a");
   await lives.work(() => never);

@@ -1,9 +1,10 @@
 /**
- * After a crash, settles the events that handlers in the crashed process had or had finished.
+ * After a crash, settles the events that handlers in the crashed process were running or had
+ * finished.
  *
- * Events that handlers had count as failed attempts. Otherwise an event that ends the process would
- * be delivered first after each start, as the first attempt, for ever. Events that they had
- * acknowledged are acknowledged now, if that was not stored yet.
+ * An event that was running counts as a failed attempt. Otherwise an event that crashes the process
+ * would be delivered as its first attempt after every restart, forever. An acknowledgement that had
+ * not reached the log is stored now.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Catalog } from "../topics/catalog.ts";
@@ -18,7 +19,7 @@ import { decodeFailed } from "../groups/retry.ts";
 import type { Settler } from "./settler.ts";
 import type { WorkMark } from "../groups/work-mark.ts";
 
-/** The last error of an event whose process died. */
+/** The error stored for an attempt that was interrupted by the end of the process. */
 export const diedError =
   "Process ended while a handler had the event: it exited, crashed or was killed";
 
@@ -29,7 +30,7 @@ export interface DiedInWorkParts {
   readonly settler: Settler;
 }
 
-/** Settles what the process before left. Nothing may have been delivered yet. */
+/** Settles the events that the previous process marked. Call this before any event is delivered. */
 export function settleDiedInWork(parts: DiedInWorkParts, left: LeftInWork, view: ReadView): void {
   const { settler } = parts;
   const stored: Promise<unknown>[] = [];
@@ -40,8 +41,8 @@ export function settleDiedInWork(parts: DiedInWorkParts, left: LeftInWork, view:
   const failed = left.failed.map((mark) => takeMarked(parts, mark, view));
   const deliveries = failed.filter((delivery) => delivery !== undefined);
   for (const [index, delivery] of deliveries.entries()) {
-    // Which of them ended the process is not known. They come again one after the other, so that
-    // the others need not be with it each time.
+    // It is unknown which event crashed the process. Stagger the retries, so that the innocent
+    // events do not fail together with it each time.
     const backoffFactor = 1 + index / deliveries.length;
     stored.push(settler.settle(delivery, { ok: false, error: diedError, backoffFactor }));
   }
@@ -49,7 +50,7 @@ export function settleDiedInWork(parts: DiedInWorkParts, left: LeftInWork, view:
   void Promise.allSettled(stored).then(left.forget);
 }
 
-/** Removes the event from the queue; undefined when the mark is no longer valid. */
+/** Takes the marked event out of the queue. Returns undefined if the mark is stale. */
 function takeMarked(parts: DiedInWorkParts, mark: WorkMark, view: ReadView): Delivery | undefined {
   const group = groupOf(parts, mark);
   const at = group?.partitions.get(mark.partition);
@@ -58,7 +59,7 @@ function takeMarked(parts: DiedInWorkParts, mark: WorkMark, view: ReadView): Del
   return taken && parts.dispatcher.unclaimed(group, taken);
 }
 
-/** Whether the next attempt of the event would be the one that the mark is about. */
+/** Returns whether the mark refers to the attempt that the event would make next. */
 function isStill(view: ReadView, at: GroupPartition, mark: WorkMark): boolean {
   for (const owner of [at.retries, at.parked]) {
     const key = owner.find(mark.offset);

@@ -7,7 +7,7 @@ import type { Delivery } from "../groups/group.ts";
 
 const gone = { kind: "gone", error: "Connection ended" } as const;
 
-test("a member is handed no more than its credits, in batches of its size", async (t) => {
+test("a member receives no more than its credits, in batches of its batch size", async (t) => {
   const { model, publish, ack } = await openEvents(t);
   const { inbox } = await subscribeInbox(model, { credits: 3, batchSize: 2 });
   await publish("abcdef");
@@ -28,7 +28,7 @@ test("members of a group take turns, and no event goes to two of them", async (t
   assert.equal(two.inbox.take(), "b@1 d@1");
 });
 
-test("a member whose socket is full is handed nothing until it has room", async (t) => {
+test("a member whose socket is full receives nothing until the socket drains", async (t) => {
   const { model, publish } = await openEvents(t);
   const { inbox, member } = await subscribeInbox(model);
   inbox.hasRoom = false;
@@ -49,7 +49,7 @@ test("a delivery of several events has at most 512 KiB; a larger event goes alon
   assert.equal(inbox.take(), "d@1 e@1");
 });
 
-test("a member that is gone has failed at what it worked on, and at nothing else", async (t) => {
+test("when a member disconnects, only its events in progress fail", async (t) => {
   const { model, publish, pass } = await openEvents(t, { retryBackoffMs: 100 });
   const { inbox, member } = await subscribeInbox(model, { batchSize: 2 });
   await publish("abc");
@@ -65,7 +65,7 @@ test("a member that is gone has failed at what it worked on, and at nothing else
   assert.equal(other.inbox.take(), "a@2 b@2");
 });
 
-test("a delivery that is not settled in time is out no more", async (t) => {
+test("a delivery that is not settled in time is closed", async (t) => {
   const { model, publish, pass } = await openEvents(t, { ackTimeoutMs: 500, retryBackoffMs: 100 });
   const { inbox } = await subscribeInbox(model);
   await publish("a");
@@ -82,7 +82,7 @@ test("the time to acknowledge starts when a handler gets the event", async (t) =
   const { model, publish, ack, pass } = await openEvents(t, { ackTimeoutMs: 500, maxAttempts: 3 });
   const { inbox } = await subscribeInbox(model, { credits: 100 });
   await publish("abcdefghijklmnopqrst");
-  // 20 events that take 400 ms each: the last one waits for 8 s.
+  // There are 20 events that take 400 ms each, so the last event waits for 8 s.
   for (let k = 0; k < 20; k++) {
     await pass(400);
     await ack(inbox.idOf(k));
@@ -91,7 +91,7 @@ test("the time to acknowledge starts when a handler gets the event", async (t) =
   assert.equal(model.dispatcher.inFlightEvents, 0);
 });
 
-test("what was sent before an event that is acknowledged was in work, too", async (t) => {
+test("events sent before an acknowledged event count as started", async (t) => {
   const settings = { ackTimeoutMs: 500, retryBackoffMs: 100 };
   const { model, publish, ack, pass } = await openEvents(t, settings);
   const { inbox } = await subscribeInbox(model);
@@ -107,7 +107,7 @@ test("what was sent before an event that is acknowledged was in work, too", asyn
   assert.equal(isOut(1), false);
 });
 
-test("a member that is stuck holds nobody up: what is in its buffer goes to others", async (t) => {
+test("the buffered events of a stuck member move to other members", async (t) => {
   const settings = { ackTimeoutMs: 500, retryBackoffMs: 100 };
   const { model, publish, ack, pass } = await openEvents(t, settings);
   const stuck = await subscribeInbox(model, { credits: 10 });
@@ -126,7 +126,7 @@ test("a member that is stuck holds nobody up: what is in its buffer goes to othe
   assert.equal(stuck.inbox.take(), "f@1");
 });
 
-test("a member that is stuck and alone keeps its buffer, until somebody else comes", async (t) => {
+test("a stuck member keeps its buffer until another member joins", async (t) => {
   const { model, publish, pass } = await openEvents(t, { ackTimeoutMs: 500, retryBackoffMs: 100 });
   const { inbox } = await subscribeInbox(model, { credits: 10 });
   await publish("abcd");
@@ -136,7 +136,7 @@ test("a member that is stuck and alone keeps its buffer, until somebody else com
   assert.equal(other.inbox.take(), "b@1 c@1 d@1", "The retry of a is in work");
 });
 
-test("what waits behind an event whose handler hangs does not fail with it", async (t) => {
+test("events buffered behind a hanging handler do not fail with its event", async (t) => {
   const { model, publish, pass, ack } = await openEvents(t, {
     ackTimeoutMs: 500,
     retryBackoffMs: 100,
@@ -146,7 +146,7 @@ test("what waits behind an event whose handler hangs does not fail with it", asy
   await publish("abc");
   await pass(1400);
   assert.equal(inbox.take(), "a@1 b@1 c@1 a@2", "A failed twice and is dead");
-  // The consumer had forgotten it and continues, with b as the dispatcher must assume.
+  // The dispatcher must now assume that the consumer dropped the first event and has started "b".
   await pass(1400);
   assert.equal(inbox.take(), "b@2");
   await ack(inbox.idOf(2));
@@ -154,7 +154,7 @@ test("what waits behind an event whose handler hangs does not fail with it", asy
   assert.equal(inbox.take(), "");
 });
 
-test("a private subscription that never answers only watches: nothing comes twice", async (t) => {
+test("a private subscription that never responds becomes watch-only and gets no event twice", async (t) => {
   const { model, publish, pass } = await openEvents(t, { ackTimeoutMs: 500, maxAttempts: 1 });
   const { inbox } = await subscribeInbox(model, { group: undefined, credits: 3 });
   await publish("ab");
@@ -165,7 +165,7 @@ test("a private subscription that never answers only watches: nothing comes twic
   assert.equal(model.dispatcher.inFlightEvents, 0);
 });
 
-test("a member that is stuck still gets what nobody else can take", async (t) => {
+test("a stuck member still gets the events that no other member can take", async (t) => {
   const { model, publish, pass } = await openEvents(t, {
     partitions: 2,
     ackTimeoutMs: 500,
@@ -188,14 +188,14 @@ test("a member that is stuck still gets what nobody else can take", async (t) =>
   assert.ok(inbox.take().length > 0);
 });
 
-test("a handler that is still at what was taken back has begun with nothing else", async (t) => {
+test("a handler that is busy with a revoked event is not assumed to start another", async (t) => {
   const settings = { ackTimeoutMs: 500, retryBackoffMs: 10_000 };
   const { model, publish, pass } = await openEvents(t, settings);
   const { inbox, member } = await subscribeInbox(model, { heldIds: [] });
   await publish("ab");
   await pass(500);
   assert.equal(inbox.revocations.length, 1);
-  // The consumer answers the revocation: its handler still works on "a".
+  // The consumer replies to the revocation that its handler is still working on "a".
   model.dispatcher.heardOf(inbox.deliveries[1] as Delivery);
   model.dispatcher.occupy(member, 1);
   await pass(5000);

@@ -1,11 +1,11 @@
 /**
- * Tracks the deliveries that pump.ts makes for the members of groups, and since when a handler has
- * had each of them.
+ * Tracks the deliveries that pump.ts creates for group members, and when a handler started each
+ * delivery.
  *
- * A consumer over the network buffers events, and does not report when its handler takes the next
- * one. Handlers take events in order, so this is inferred: the first deliveries, one for each
- * handler, are in work, and so is everything sent before a delivery that is acknowledged. A
- * consumer that takes an urgent event out of turn does report that: see overtaking.ts.
+ * A remote consumer buffers events, and does not report when a handler takes the next event.
+ * Handlers take events in order, so the dispatcher infers it: the first deliveries, one per
+ * handler, are in progress, and so is everything sent before an acknowledged delivery. A consumer
+ * that takes an urgent event out of order does report that; see overtaking.ts.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -30,19 +30,22 @@ import { isPaused, Pump } from "./pump.ts";
 import { readSent } from "./recall.ts";
 import { refundStart } from "./start-records.ts";
 
-/** Reports of the dispatcher. */
+/** Receives the dispatcher's notifications about deliveries. */
 export interface DispatchListener {
-  /** A handler got the delivery. */
+  /** Called when a handler has started the delivery, or is assumed to have. */
   started(delivery: Delivery): void;
-  /** That was wrongly assumed. */
+  /** Called when it turns out that no handler had started the delivery after all. */
   stopped(delivery: Delivery): void;
   delivered(events: number): void;
-  /** `count` events due at `due` are delivered for the first time. */
+  /** Called when `count` events that were due at `due` are delivered for the first time. */
   fired(due: number, count: number): void;
   timedOut(delivery: Delivery): void;
-  /** No acknowledgement is expected: the events are gone from the store, or were only watched. */
+  /**
+   * Called when no acknowledgement is expected, because the delivery's events no longer exist or
+   * its member is watch-only.
+   */
   done(delivery: Delivery): void;
-  /** The delivery is no longer in progress. */
+  /** Called when the delivery is closed, for any reason. */
   dropped(delivery: Delivery): void;
 }
 
@@ -51,7 +54,9 @@ export class Dispatcher {
   readonly cancelledWork: CancelledWork;
   readonly #shard: Shard;
   readonly #clock: Clock;
-  /** For deliveries: a clock step neither ends nor extends the time to acknowledge. */
+  /**
+   * The alarm for acknowledgement timeouts. It uses elapsed time, so clock steps do not affect it.
+   */
   readonly #timeouts: Alarm;
   readonly #listener: DispatchListener;
   readonly #hooks: DeliveryHooks;
@@ -80,12 +85,12 @@ export class Dispatcher {
     };
   }
 
-  /** Events delivered and not settled. */
+  /** The number of events that were delivered and are not settled yet. */
   get inFlightEvents(): number {
     return this.#inFlightEvents;
   }
 
-  /** A handler got the delivery: from now on it must be acknowledged in time. */
+  /** Marks the delivery as started by a handler, and starts its acknowledgement timeout. */
   start(delivery: Delivery): void {
     if (delivery.startedAt !== undefined || !delivery.isOut) return;
     delivery.startedAt = this.#clock.monotonic();
@@ -98,14 +103,14 @@ export class Dispatcher {
     this.#listener.started(delivery);
   }
 
-  /** The delivery must be acknowledged (or extended again) within so many ms from now. */
+  /** Sets the delivery's acknowledgement deadline to `ms` from now. */
   extend(delivery: Delivery, ms: number): void {
     delivery.endsAt = this.#clock.monotonic() + ms;
     if (ms === Number.POSITIVE_INFINITY) this.#timeouts.cancel(delivery);
     else this.#timeouts.setAfter(delivery, ms);
   }
 
-  /** So many handlers of the member still work on revoked events. */
+  /** Records how many of the member's handlers are still busy with revoked events. */
   occupy(member: Member, occupied: number): void {
     if (member.handlers === undefined || occupied === member.occupied) return;
     member.occupied = occupied;
@@ -115,14 +120,14 @@ export class Dispatcher {
     this.requestPump(member.group);
   }
 
-  /** What was assumed to be in work, but has no handler, waits in the member's buffer. */
+  /** Marks started deliveries as buffered again if the member has too few handlers to run them. */
   buffer(member: Member): void {
     const { handlers = Infinity, occupied } = member;
     const inWork = Array.from(member.deliveries).filter(({ startedAt }) => startedAt !== undefined);
     this.#stop(member, inWork.slice(Math.max(0, handlers - occupied)));
   }
 
-  /** No handler has these deliveries after all: they are the first in the member's buffer. */
+  /** Undoes start() for these deliveries, and puts them at the front of the member's buffer. */
   #stop(member: Member, deliveries: readonly Delivery[]): void {
     for (const delivery of deliveries) {
       delivery.startedAt = undefined;
@@ -135,14 +140,16 @@ export class Dispatcher {
   }
 
   /**
-   * A consumer that let a delivery time out is alive. Which one is unknown, so all get another
-   * chance.
+   * Handles a late response, which shows that a stuck consumer is alive. The sender is unknown, so
+   * every stuck member of the group gets another chance.
    */
   heardLate(group: Group): void {
     for (const member of group.members.values()) if (member.isStuck) this.#heard(member);
   }
 
-  /** The member that has the delivery said something about it. */
+  /**
+   * Records that a member responded to the delivery, and infers which deliveries it has started.
+   */
   heardOf(delivery: Delivery): void {
     const { member } = delivery;
     if (member === undefined) return;
@@ -162,7 +169,9 @@ export class Dispatcher {
     if (wrong.length > 0) this.#stop(member, wrong);
   }
 
-  /** A handler has the delivery, and its consumer is not back yet. */
+  /**
+   * Registers a delivery as in progress while it has no member, as before its consumer reconnects.
+   */
   lease(delivery: Delivery): void {
     delivery.startedAt ??= this.#clock.monotonic();
     this.open.add(delivery);
@@ -188,7 +197,7 @@ export class Dispatcher {
     this.start(delivery);
   }
 
-  /** Removes a delivery: its events are settled, or queued again by the caller. */
+  /** Closes a delivery. The caller must have settled or requeued its events. */
   drop(delivery: Delivery): void {
     if (!delivery.isOut) return;
     delivery.isOut = false;
@@ -209,8 +218,8 @@ export class Dispatcher {
   }
 
   /**
-   * Returns events that no handler had to the queue: they count as never delivered. What a
-   * transaction has settled stays until that is durable.
+   * Requeues the delivery's events without counting an attempt. A delivery that a transaction has
+   * settled is left open until the transaction is durable.
    */
   giveBack(delivery: Delivery): void {
     if (delivery.isStored) return;
@@ -220,7 +229,9 @@ export class Dispatcher {
     this.requestPump(delivery.group);
   }
 
-  /** The member is about to leave, and its handlers have these deliveries and no others. */
+  /**
+   * Marks the deliveries in `heldIds` as started and requeues the rest, before the member leaves.
+   */
   keepOnly(member: Member, heldIds: ReadonlySet<string>): void {
     for (const delivery of Array.from(member.deliveries)) {
       if (heldIds.has(delivery.deliveryId)) this.start(delivery);
@@ -228,7 +239,7 @@ export class Dispatcher {
     }
   }
 
-  /** The member is gone: returns the events that none of its handlers had to the queue. */
+  /** Requeues the deliveries that a departed member had only buffered. */
   left(member: Member): void {
     this.#timeouts.cancel(member.doubt);
     for (const delivery of Array.from(member.deliveries)) {
@@ -237,8 +248,8 @@ export class Dispatcher {
   }
 
   /**
-   * Revokes the events in the buffer of a stuck member that others can take. The rest stays,
-   * because it would only be sent to the same member again.
+   * Revokes those buffered events of a stuck member that other members can take. The rest stay,
+   * because they would only be sent to the same member again.
    */
   relieve(member: Member): void {
     const others = member.waiting.filter(({ spans, retries }) => {
@@ -247,13 +258,13 @@ export class Dispatcher {
     this.takeBack(member, others, "Its consumer did not answer in time");
   }
 
-  /** The group or its topic was paused or resumed. */
+  /** Stops or restarts deliveries after the group or its topic was paused or resumed. */
   pausedOrNot(group: Group): void {
     if (isPaused(group)) this.#recallBuffered(group);
     else this.requestPump(group);
   }
 
-  /** Requeues events from the buffers of members that support it. */
+  /** Requeues the buffered events of all members that support revocations. */
   #recallBuffered(group: Group): void {
     for (const member of group.members.values()) {
       if (member.handlers !== undefined && !member.isReturning) continue;
@@ -261,7 +272,7 @@ export class Dispatcher {
     }
   }
 
-  /** Requeues the events in the member's buffer. */
+  /** Revokes the given deliveries from the member's buffer and requeues their events. */
   takeBack(member: Member, deliveries: readonly Delivery[], reason: string): void {
     for (const delivery of deliveries.toReversed()) {
       this.giveBack(delivery);
@@ -270,7 +281,9 @@ export class Dispatcher {
     member.refill(Array.from(member.buffered));
   }
 
-  /** Requeues deliveries that never reached the consumer. It gets no more until it resumes. */
+  /**
+   * Requeues deliveries that never reached the consumer, and blocks the member until it resumes.
+   */
   turnDown(member: Member, ids: readonly string[]): void {
     const unseen = ids.flatMap((id) => this.open.find(id) ?? []);
     member.isBlocked = true;
@@ -278,7 +291,7 @@ export class Dispatcher {
     this.takeBack(member, own, "Its consumer had no room for it");
   }
 
-  /** Removes the events of one partition from the deliveries: the position was moved. */
+  /** Removes the events of one partition from the group's open deliveries, after a seek. */
   voidPartition(group: Group, at: GroupPartition, reason: string): void {
     const { number } = at.partition;
     for (const delivery of Array.from(this.open)) {
@@ -306,9 +319,9 @@ export class Dispatcher {
     delivery.member?.subscriber.revoked?.(delivery, reason);
   }
 
-  /** Takes an event that was cancelled from its consumer; its retry row is gone already. */
+  /** Revokes a cancelled event from its consumer. Any retry row has already been deleted. */
   cancelled(delivery: Delivery, reason: string): void {
-    // The transaction that cancelled it has settled it, too.
+    // The transaction that cancelled the event has also settled the delivery.
     if (delivery.isStored) return;
     for (const { at, span } of delivery.spans) at.giveBackCancelled(span);
     const isRunning = delivery.isOut && delivery.startedAt !== undefined && !delivery.isSettling;
@@ -317,8 +330,8 @@ export class Dispatcher {
   }
 
   /**
-   * The state behind the deliveries was rebuilt, and all of their events are in the queue again.
-   * What a handler has is taken out again; the rest is forgotten.
+   * Reconciles the open deliveries after a rollback, which has requeued all of their events. An
+   * event that a handler is running is taken out of the queue again; other deliveries are revoked.
    */
   rebuilt(view: ReadView): void {
     for (const delivery of Array.from(this.open)) {
@@ -344,10 +357,10 @@ export class Dispatcher {
     return delivery.spans.length + delivery.retries.length === 1;
   }
 
-  /** The transaction that settled it was lost. */
+  /** Returns a delivery to its consumer after the transaction that settled it was rolled back. */
   #isWithConsumerAgain(delivery: Delivery): void {
     delivery.stays();
-    // Its consumer may have forgotten it, and never settle it.
+    // Restart the timeout, because the consumer may never settle the delivery again.
     this.extend(delivery, delivery.ackTimeoutMs);
   }
 
@@ -360,7 +373,7 @@ export class Dispatcher {
     this.#pump.request(group);
   }
 
-  /** Holds the group to its limits, which changed or were read. */
+  /** Applies the group's limits after they were changed or loaded. */
   limit(group: Group): void {
     const parked = Array.from(group.partitions.values()).flatMap((at) => [...at.parked.keys]);
     const isNeeded = group.isLimited || parked.length > 0;
@@ -377,7 +390,7 @@ export class Dispatcher {
     this.requestPump(group);
   }
 
-  /** Counts what is out already for the limits of its group. */
+  /** Counts a delivery that is already open toward the limits of its group. */
   count(delivery: Delivery): void {
     const { limiter } = delivery.group;
     delivery.keys = limiter && delivery.events.map(({ bytes }) => limiter.adopt(bytes));
@@ -403,14 +416,14 @@ export class Dispatcher {
     });
   }
 
-  /** A delivery without a member, to settle its events: only events in progress can be settled. */
+  /** Creates a delivery without a member. Events can be settled only through a delivery. */
   unclaimed(group: Group, content: DeliveryContent): Delivery {
     const delivery = new Delivery({ group, member: undefined }, content, this.#hooks);
     delivery.sent();
     return delivery;
   }
 
-  /** A delivery that takes up the member's credits. The member learns of it in send(). */
+  /** Creates a delivery and charges it to the member's credits. send() passes it to the member. */
   assign(member: Member, content: DeliveryContent): Delivery {
     const delivery = new Delivery({ group: member.group, member }, content, this.#hooks);
     const { events } = delivery;
@@ -435,19 +448,19 @@ export class Dispatcher {
     for (const { offset } of events) if (offset >= member.offset) member.offset = offset + 1;
     this.#listener.delivered(events.length);
     if (member.handlers !== undefined) {
-      // An event that failed before may be why the member hangs.
+      // Start a retry's timeout immediately, because this event may be why the member hangs.
       if (member.doubt.isOpen && delivery.attempt > 1) this.start(delivery);
       else member.buffered.push(delivery);
       this.#startNext(member);
     }
     if (!member.subscriber.deliver(delivery)) member.isBlocked = true;
-    // Consumers in this process that request each event look at it later, when a handler takes it.
+    // An in-process consumer needs the event's bytes later, when a handler takes it, so keep them.
     if (member.handlers !== undefined) delivery.sent();
     if (member.isWatching) this.#listener.done(delivery);
     else if (member.credits <= 0) this.#letWatch(member);
   }
 
-  /** A private subscriber that was sent all it may hold and never answered only looks. */
+  /** Makes a private subscriber watch-only if it has never responded to a delivery. */
   #letWatch(member: Member): void {
     if (!member.group.ephemeral || member.hasAnswered) return;
     member.isWatching = true;
@@ -464,12 +477,12 @@ export class Dispatcher {
     this.requestPump(member.group);
   }
 
-  /** The handlers that are free take the next deliveries. */
+  /** Marks the next buffered deliveries as started, one for each free handler. */
   #startNext(member: Member): void {
     const { buffered, handlers = 0, group } = member;
     // The buffer of a member that left goes back to the queue.
     if (group.members.get(member.id) !== member) return;
-    // These members would have reported that they are alive: none of their handlers takes anything.
+    // Assume that the handlers of a stuck member start nothing, since it would have responded.
     if (member.isStuck && (member.isReturning || member.doubt.isOpen)) return;
     while (buffered.size > 0 && member.inWork + member.occupied < handlers) {
       this.start(buffered.shift() as Delivery);
@@ -477,13 +490,13 @@ export class Dispatcher {
   }
 
   /**
-   * Its member either is stuck or has forgotten the delivery. What waits in the buffer of one that
-   * is stuck goes back, for others.
+   * Handles an acknowledgement timeout. The member either is stuck or has lost the delivery. The
+   * buffered events of a stuck member are requeued for other members.
    */
   #timedOut(delivery: Delivery): void {
     const { member } = delivery;
     if (member === undefined && delivery.isUnconfirmed && !delivery.isSettling) {
-      // Only an event that a handler had can fail.
+      // The event may never have reached a handler, so this does not count as a failure.
       this.#listener.stopped(delivery);
       return this.giveBack(delivery);
     }
@@ -500,8 +513,8 @@ export class Dispatcher {
   }
 
   /**
-   * Its handler may hang, or have forgotten the event and continue with the next one. Nothing more
-   * fails for the first reason until the member was silent for longer and longer.
+   * Suspects for a while that the member's handler hangs, so that its buffered events do not time
+   * out too. The period doubles each time that the member stays silent.
    */
   #doubt(member: Member): void {
     const { doubt, group } = member;

@@ -71,7 +71,7 @@ async function handedOut(t: TestContext, count: number): Promise<readonly Delive
   return deliveries;
 }
 
-/** What InWork needs of a shard. */
+/** A stub with the shard members that InWork uses. */
 class Log {
   tipDurable = (): Promise<void> => Promise.resolve();
   lastIndex = logIndex(10);
@@ -84,7 +84,9 @@ function opened(marks: FileWriter | undefined, shard = new Log()): InWork {
   return inWork;
 }
 
-/** What the next process finds: offsets of events that have failed, and of those acknowledged. */
+/**
+ * Returns the offsets of the failed and the acknowledged events that the next process would find.
+ */
 function left(file: MarksFile, lastIndex = 10): readonly [number[], number[]] {
   const copy = new MarksFile();
   copy.bytes = Buffer.from(file.bytes);
@@ -98,7 +100,7 @@ function left(file: MarksFile, lastIndex = 10): readonly [number[], number[]] {
   return [offsets(failed), offsets(acknowledged)];
 }
 
-test("the marks say what handlers have, and what they have acknowledged", async (t) => {
+test("the marks record which events handlers have started and acknowledged", async (t) => {
   const [a, b, c] = (await handedOut(t, 3)) as [Delivery, Delivery, Delivery];
   const file = new MarksFile();
   const inWork = opened(file);
@@ -134,7 +136,7 @@ test("a handler goes from one event to the next with one write", async (t) => {
   assert.equal(file.writes - writes, 50);
 });
 
-test("a loop that takes many events in one turn tells the last one at its end", async (t) => {
+test("a loop that takes many events in one tick records the last one when the tick ends", async (t) => {
   const deliveries = await handedOut(t, 50);
   const file = new MarksFile();
   const inWork = opened(file);
@@ -151,7 +153,7 @@ test("a loop that takes many events in one turn tells the last one at its end", 
   assert.deepEqual(left(file)[0], []);
 });
 
-test("an acknowledgement does not outlive what was written before it", async (t) => {
+test("an acknowledgement is ignored if the writes before it were lost", async (t) => {
   const [a, b, c] = (await handedOut(t, 3)) as [Delivery, Delivery, Delivery];
   const file = new MarksFile();
   const log = new Log();
@@ -169,7 +171,7 @@ test("an acknowledgement does not outlive what was written before it", async (t)
   assert.deepEqual(left(file, 11), [[], [0, 1, 2]]);
 });
 
-test("marks stay until what became of their events is durable", async (t) => {
+test("marks stay until the outcome of their events is durable", async (t) => {
   const deliveries = await handedOut(t, 4);
   const [a, b, c, d] = deliveries as [Delivery, Delivery, Delivery, Delivery];
   const file = new MarksFile();
@@ -191,7 +193,7 @@ test("marks stay until what became of their events is durable", async (t) => {
     assert.deepEqual(left(file), [[1, 2, 3], [0]]);
     end();
     await quiet();
-    // What is settled may keep its mark: its row says so.
+    // A settled event may keep its mark, because the stored rows show that it is settled.
     assert.deepEqual(
       left(file)[0].filter((offset) => offset > 0),
       [3],
@@ -204,7 +206,7 @@ test("marks stay until what became of their events is durable", async (t) => {
   assert.equal(file.bytes.length, 64 + 4 * MARK_BYTES, "Places are used again");
 });
 
-test("marks of the process before stay until they are forgotten", async (t) => {
+test("the marks of the previous process stay until forget() is called", async (t) => {
   const [a, b, c] = (await handedOut(t, 3)) as [Delivery, Delivery, Delivery];
   const file = new MarksFile();
   const before = opened(file);
@@ -226,7 +228,7 @@ test("marks of the process before stay until they are forgotten", async (t) => {
   assert.deepEqual(left(file), [[2], []]);
 });
 
-test("a file that fails, and none at all, keep nobody from work", async (t) => {
+test("a failing or missing file does not stop handlers", async (t) => {
   const [a, b] = (await handedOut(t, 2)) as [Delivery, Delivery];
   const file = new MarksFile();
   file.isBroken = true;

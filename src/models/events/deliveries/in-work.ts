@@ -1,31 +1,34 @@
 /**
- * Records in a file which events the handlers in the process of the database have and have
- * finished, so that the next process knows it after a crash (died-in-work.ts). Consumers over the
- * network need no marks: their process survives and still has the event (leases.ts).
+ * Writes a *mark* to the file `in-work` for each event that a handler in the database's own process
+ * starts or finishes, so that the next process can settle these events after a crash
+ * (died-in-work.ts). Remote consumers need no marks, because their process survives and still has
+ * the event (leases.ts).
  *
- *   a handler gets the event ─▶ in work ─┬─▶ acknowledged
- *                                        ├─▶ postponed
- *                                        └─▶ refused, timed out, …: stays in work
+ *   a handler gets the event ─▶ in progress ─┬─▶ acknowledged
+ *                                            ├─▶ postponed
+ *                                            └─▶ rejected, timed out, …: stays in progress
  *
- * The file says so before any code of a handler runs that follows, and until what became of the
- * event is durable. So a process that dies leaves in work what handlers had, and what they had
- * rejected if that was not stored yet: these attempts have failed, and no others. What they had
- * acknowledged is done, though the acknowledgement was still on its way to the log.
+ * A mark is written before any further handler code runs, and is kept until the event's outcome is
+ * durable. After a crash, the events marked as in progress are therefore exactly the failed
+ * attempts: events that handlers were running, and events whose rejection was not stored yet. An
+ * event marked as acknowledged is finished, even if the acknowledgement had not reached the log.
  *
- * An acknowledgement must not outlive what its handler wrote before it: a write that the handler
- * did not wait for may be lost with the process, and the event must come again then. So if anything
- * was written since the handler got the event, the mark names the record of the log that was the
- * last one then. Where that is missing, the acknowledgement does not count.
+ * An acknowledgement must not outlive the handler's earlier writes: a write that the handler did
+ * not await may be lost in the crash, and the event must then be redelivered. So if anything was
+ * written since the handler started, the mark stores the index of the latest log record. If that
+ * record is missing after the restart, the acknowledgement is ignored.
  *
- * Marks are never synced: they are for the death of the process. After a power loss they may be old
- * ones, which mean nothing if the event was settled, or had another attempt since.
+ * Marks are never synced, because they only protect against the death of the process. After a power
+ * loss they may be stale. A stale mark is ignored if its event was settled or had another attempt
+ * since.
  *
- * A write takes a few µs, much for an event that is handled at once. So when a handler goes from
- * one event to the next, the mark of the next one says that the one before is acknowledged: one
- * write for each event. A loop acknowledges in its own code, which continues afterwards, and needs
- * another write for that; but when it takes many events in one turn of the event loop, what it
- * acknowledges is said by the next mark, too, or at the end of the turn. Only there an event can
- * have failed that was acknowledged: the last one, if its loop ends the process in the same breath.
+ * A write takes a few µs, which is significant for a fast handler. So when a handler goes from one
+ * event to the next, the next event's mark also records the previous acknowledgement, which makes
+ * one write per event. A consumer loop acknowledges explicitly and keeps running afterwards, so it
+ * needs a second write. If the loop takes many events in one tick of the event loop, however, each
+ * acknowledgement is deferred to the next mark or to the end of the tick. This is the only case in
+ * which an acknowledged event can count as failed: the loop's last event, if the loop ends the
+ * process in the same tick.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { FileWriter } from "../../../ports/disk.ts";
@@ -36,37 +39,41 @@ import { MARK_BYTES, decodeMark, encodeMark, workFate } from "../groups/work-mar
 import type { PlacedMark, WorkMark } from "../groups/work-mark.ts";
 
 const HEAD_BYTES = 64;
-/** The start of the file: its kind and version. Zeros follow. */
+/** The file header: the kind of file and its version, padded with zeros. */
 const head = Buffer.alloc(HEAD_BYTES);
 head.write("cronosdb events in work, version 1\n");
-/** Events that can be marked at the same time. More come again as if they had never been out. */
+/**
+ * The maximum number of marks. A crash does not count as an attempt for events beyond this limit.
+ */
 const MARKS_MAX = 65_536;
-/** So many events in one turn are few: each acknowledgement is written at once. */
+/** Up to this many events per tick, each acknowledgement is written immediately. */
 const FEW = 16;
 const noMark = Buffer.alloc(MARK_BYTES);
 
-/** What the previous process left. */
+/** The marks that the previous process left in the file. */
 export interface LeftInWork {
   readonly failed: readonly WorkMark[];
   readonly acknowledged: readonly WorkMark[];
-  /** To be called when that is settled: until then the marks stay, as this process may die, too. */
+  /**
+   * Erases the marks. Call it only after their events are settled, as this process may crash too.
+   */
   readonly forget: () => void;
 }
 
 export class InWork {
   readonly #shard: Pick<Shard, "tipDurable" | "lastIndex" | "written">;
   readonly #clock: Pick<Clock, "afterPromises">;
-  /** Undefined: the database is in memory, or closed. */
+  /** The file of marks, or undefined if the database is in memory or closed. */
   #file: FileWriter | undefined;
-  /** Places for marks that were ever used, and which of them are free. */
+  /** The number of mark slots in the file. `#free` lists the slots that can be reused. */
   #places = 0;
   readonly #free: number[] = [];
   #serial = 0;
-  /** Events that handlers got in this turn of the event loop. */
+  /** The number of events that handlers started in this tick of the event loop. */
   #startedNow = 0;
-  /** Acknowledged, which the file does not say yet. */
+  /** The mark whose acknowledgement is not written to the file yet. */
   #untold: PlacedMark | undefined;
-  /** Marks whose events were settled by what becomes durable next, and the promise of that. */
+  /** The marks of settled events, which can be freed when `#durable` resolves. */
   #settled: PlacedMark[] = [];
   #durable: Promise<void> | undefined;
 
@@ -80,10 +87,13 @@ export class InWork {
     this.#file = options.marks;
   }
 
-  /** Reads what the process before left. Nothing may have been written to the shard yet. */
+  /** Reads the marks of the previous process. Call this before anything is written to the shard. */
   load(): LeftInWork {
     const marks = this.#read();
-    /** Acknowledgements recorded in other marks, by serial number, and what they need. */
+    /**
+     * A mark may record the previous event's acknowledgement. Map that event's serial number to the
+     * log record that the acknowledgement depends on.
+     */
     const told = new Map(marks.map((mark) => [mark?.before, mark?.beforeNeeds]));
     const left: { failed: WorkMark[]; acknowledged: WorkMark[] } = { failed: [], acknowledged: [] };
     const used: number[] = [];
@@ -103,9 +113,12 @@ export class InWork {
     return { ...left, forget: () => used.forEach((place) => this.#remove(place)) };
   }
 
-  /** A handler gets the delivery; it has just finished `before`, which answered() gets next. */
+  /**
+   * Marks the delivery as in progress. `before` is the delivery that the same handler has just
+   * finished; the caller must pass it to answered() next.
+   */
   started(delivery: Delivery, before?: Delivery): void {
-    // A private group ends with the process.
+    // An ephemeral group needs no marks, because it ends with the process.
     if (this.#file === undefined || delivery.group.ephemeral) return;
     const done = before?.mark ?? this.#untold;
     const mark = this.#markOf(delivery, done);
@@ -117,7 +130,7 @@ export class InWork {
     if (this.#startedNow++ === 0) this.#clock.afterPromises(() => this.#turnEnds());
   }
 
-  /** The delivery is acknowledged, or postponed. */
+  /** Marks the delivery as acknowledged or postponed. */
   answered(delivery: Delivery, fate: "acknowledged" | "postponed"): void {
     const { mark } = delivery;
     if (mark === undefined) return;
@@ -129,7 +142,7 @@ export class InWork {
     else this.#untold = mark;
   }
 
-  /** The delivery is no longer in progress: what became of it is on its way to the log. */
+  /** Frees the mark of a closed delivery as soon as the delivery's outcome is durable. */
   dropped(delivery: Delivery): void {
     const { mark } = delivery;
     if (mark === undefined) return;
@@ -139,7 +152,7 @@ export class InWork {
     this.#settled.push(mark);
   }
 
-  /** The database is closing: that is no failure of what is in work. */
+  /** Erases all marks, because a clean shutdown must not fail the events in progress. */
   close(): void {
     this.#writeBytes(Buffer.alloc(this.#places * MARK_BYTES), 0);
     this.#file = undefined;
@@ -151,13 +164,14 @@ export class InWork {
     this.#untold = undefined;
   }
 
-  /** Frees the places of what is settled from now on when `durable` resolves. */
+  /** Starts a new list of settled marks, whose slots are freed when `durable` settles. */
   #await(durable: Promise<void>): void {
     const settled: PlacedMark[] = [];
     const free = (isLost: boolean): void => {
       if (this.#durable === durable) this.#durable = undefined;
       for (const { place, fate } of settled) {
-        // A mark of what was acknowledged may stay: it says nothing about an event that is settled.
+        // The mark of an acknowledged event need not be erased, because marks of settled events are
+        // ignored.
         if (fate === workFate.acknowledged && !isLost) this.#free.push(place);
         else this.#remove(place);
       }
@@ -196,7 +210,9 @@ export class InWork {
     };
   }
 
-  /** Index of the record without which its acknowledgement does not count; 0: none. */
+  /**
+   * Returns the index of the log record that the acknowledgement depends on, or 0 if there is none.
+   */
   #needs({ fate, needs, written }: PlacedMark): number {
     if (fate !== workFate.inWork) return needs;
     return written === this.#shard.written ? 0 : this.#shard.lastIndex;
@@ -215,11 +231,14 @@ export class InWork {
     try {
       this.#file?.write(bytes, HEAD_BYTES + place * MARK_BYTES);
     } catch {
-      // A full or broken disk. Without its mark the event comes again as the same attempt.
+      // The disk is full or broken. Without a mark, a crash only repeats the same attempt.
     }
   }
 
-  /** What is in each place of the file. It is made new unless it is one of this version. */
+  /**
+   * Returns the mark in each slot of the file. Resets the file if its header is not of this
+   * version.
+   */
   #read(): readonly (WorkMark | undefined)[] {
     const file = this.#file;
     if (file === undefined) return [];
@@ -235,7 +254,7 @@ export class InWork {
         return decodeMark(bytes.subarray(HEAD_BYTES + place * MARK_BYTES));
       });
     } catch {
-      // New marks must not get between old ones: these could not be read then.
+      // Stop using the file, so that new marks are not mixed with old marks that could not be read.
       this.#file = undefined;
       return [];
     }

@@ -1,9 +1,10 @@
 /**
- * The row of a lease; see leases.ts. Its key has the group, the partition and the offset.
+ * Encodes and decodes lease rows (see leases.ts). The key holds the group, partition and offset.
+ * The value is:
  *
- *   0   6   sequence in the fired log; the largest number there is: a retry (little-endian)
+ *   0   6   sequence number in the fired log, or NO_SEQUENCE for a retry (little-endian)
  *   6   1   absent: a handler has the event; 1: it was about to be sent; 2: it was cancelled
- *   7   …   if cancelled: JSON { id, key? }, the id of the delivery and its key under the limits
+ *   7   …   if cancelled: JSON { id, key? }, the delivery id and the key for the per-key limits
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import { NO_SEQUENCE } from "../groups/delivery-id.ts";

@@ -5,7 +5,7 @@ import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 const returning = { subscriptionId: "me", handlers: 1, heldIds: [] };
 
 for (const end of ["kill", "restart"] as const) {
-  test(`an event in work waits for its consumer after a ${end}`, async (t) => {
+  test(`an event in progress waits for its consumer after a ${end}`, async (t) => {
     const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 60_000 } });
     const before = await db.subscribe(returning);
     await db.publishRange(0, 3);
@@ -28,7 +28,7 @@ for (const end of ["kill", "restart"] as const) {
   });
 }
 
-test("a handler may extend its event before its consumer is back", async (t) => {
+test("a handler may extend its lease before its consumer has resubscribed", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 60_000 } });
   const before = await db.subscribe(returning);
   await db.publishRange(0, 2);
@@ -46,7 +46,7 @@ test("a handler may extend its event before its consumer is back", async (t) => 
   assert.ok(!other.ids.includes("e0"));
 });
 
-test("a consumer that is not back in time has failed at its event", async (t) => {
+test("an event fails if its consumer does not reconnect in time", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 60_000 } });
   await db.subscribe(returning);
   await db.publish("a");
@@ -59,7 +59,7 @@ test("a consumer that is not back in time has failed at its event", async (t) =>
   assert.deepEqual([other.ids, other.attempts], [["a"], [2]]);
 });
 
-test("a group that is moved has no leases", async (t) => {
+test("a seek removes the group's leases", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 60_000 } });
   await db.subscribe(returning);
   await db.publish("a");

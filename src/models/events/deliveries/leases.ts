@@ -1,14 +1,14 @@
 /**
- * Leases: which events the handlers of other processes have, so that a server that starts again
- * does not deliver them to another consumer while they are in work.
+ * Stores leases, which record the events that handlers in other processes are running, so that a
+ * restarted server does not deliver these events to another consumer.
  *
- * A lease is a row, written for a consumer that says that it comes back, once a handler has had its
- * event for LEASE_AFTER_MS; most handlers are quicker, and cost nothing. The row goes with the
- * operation that settles the event. After a start the leased events belong to no connected consumer
- * until theirs is back and names them, or RETURN_MS have passed.
+ * A lease is a row. It is written only for a consumer that can reconnect, and only after a handler
+ * has had the event for LEASE_AFTER_MS; most handlers finish sooner and cause no write. The
+ * operation that settles the event deletes the row. After a restart, a leased event is reserved
+ * until its consumer reconnects and claims it, or until RETURN_MS have passed.
  *
- * In a group with a concurrency limit the lease is written before the event is sent: see
- * start-records.ts. lease-row.ts has the format.
+ * In a group with a concurrency limit, the lease is written before the event is sent (see
+ * start-records.ts). lease-row.ts describes the format.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
@@ -21,14 +21,14 @@ import { takeWaiting } from "./recall.ts";
 import { leasesPrefix, prefixEnd, readLeaseKey } from "../topics/rows.ts";
 
 const LEASE_AFTER_MS = 100;
-/** How long a consumer whose connection broke has to come back. */
+/** The time that a disconnected consumer has to reconnect before its events fail. */
 export const RETURN_MS = 10_000;
 
 export class Leases {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #dispatcher: Dispatcher;
-  /** Deliveries in work without a lease, in the order in which their work began. */
+  /** The started deliveries that have no lease yet, oldest first. */
   #young: Delivery[] = [];
   #timer: Timer | undefined;
 
@@ -42,14 +42,17 @@ export class Leases {
     this.#dispatcher = options.dispatcher;
   }
 
-  /** A handler got the delivery. */
+  /** Schedules a lease for a delivery that a handler has started. */
   started(delivery: Delivery): void {
     if (delivery.member?.isReturning !== true || !isSingle(delivery)) return;
     this.#young.push(delivery);
     this.#timer ??= this.#clock.after(LEASE_AFTER_MS, () => this.#store());
   }
 
-  /** No handler has the delivery after all, so it must not fail if its consumer stays away. */
+  /**
+   * Deletes the lease of a delivery that no handler has after all, so that the delivery does not
+   * fail if its consumer never reconnects.
+   */
   stopped(delivery: Delivery): void {
     const key = delivery.leaseKey;
     if (key === undefined) return;
@@ -57,17 +60,17 @@ export class Leases {
       this.#shard.run((tx) => tx.delete(key));
       delivery.leaseKey = undefined;
     } catch {
-      // A shard that takes no writes now: the row goes when the event is settled.
+      // The shard is rejecting writes. The row will be deleted when the event is settled.
     }
   }
 
-  /** Writes a lease for everything that is in work: the database is closing. */
+  /** Writes all outstanding leases immediately, because the database is closing. */
   storeAll(): void {
     this.#timer?.cancel();
     this.#write(this.#young.splice(0));
   }
 
-  /** Removes the leased events of the group from the queue. */
+  /** Loads the group's leases, and takes the leased events out of the queue. */
   load(view: ReadView, group: Group): void {
     const prefix = leasesPrefix(group.topic.id, group.id);
     const stale: Key[] = [];
@@ -79,7 +82,8 @@ export class Leases {
         const delivery = this.#dispatcher.unclaimed(group, content);
         delivery.knownId = lease.id;
         delivery.leaseKey = key;
-        // Its consumer does not name it when it is back, but extends it as before.
+        // A reconnecting consumer does not claim a cancelled delivery, but it keeps extending the
+        // lease.
         this.#dispatcher.cancelledWork.keep(delivery, RETURN_MS + delivery.ackTimeoutMs);
         continue;
       }
@@ -115,7 +119,7 @@ export class Leases {
     try {
       this.#shard.run((tx) => inWork.forEach((delivery) => putLease(tx, delivery)));
     } catch {
-      // A shard that takes no writes now: the events would come again after a restart, no more.
+      // The shard is rejecting writes. At worst, the events are redelivered after a restart.
     }
   }
 }

@@ -4,7 +4,7 @@ import { quiet } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 
-test("ids differ for each hand-out, name their event, and are found while it is out", async (t) => {
+test("each delivery has a different id, which identifies its event and finds the open delivery", async (t) => {
   const events = await EventsShard.open({ partitions: 1 });
   t.after(() => events.close());
   const { model, clock } = events;

@@ -1,6 +1,6 @@
 /**
- * The deliveries in progress, and their ids. An id is created on demand: consumers in the process
- * of the database do not need one.
+ * Keeps the open deliveries (assigned to a consumer and not yet settled or requeued) and their ids.
+ * An id is created on demand, because consumers in the database's own process do not need one.
  */
 import type { Random } from "../../../ports/random.ts";
 import {
@@ -15,7 +15,7 @@ import type { Delivery } from "../groups/group.ts";
 import type { Partition } from "../topics/partition.ts";
 
 export class OpenDeliveries {
-  /** Key of the ids; set when the model starts. */
+  /** The secret key that signs delivery ids. It is set when the model starts. */
   key: Buffer = Buffer.alloc(16);
   readonly #random: Random;
   readonly #all = new Set<Delivery>();
@@ -44,12 +44,12 @@ export class OpenDeliveries {
     return this.#byId.get(id);
   }
 
-  /** What an id of this database is about, whether its delivery is out or not. */
+  /** Verifies and decodes a delivery id, whether or not its delivery is still open. */
   placeOf(id: string): DeliveryPlace | undefined {
     return decodeDeliveryId(this.key, id);
   }
 
-  /** A consumer knows the delivery under this id from before. */
+  /** Gives the delivery the id under which its consumer already knows the event. */
   rename(delivery: Delivery, id: string): void {
     if (delivery.knownId !== undefined) this.#byId.delete(delivery.knownId);
     delivery.knownId = id;
@@ -62,7 +62,9 @@ export class OpenDeliveries {
     return id;
   }
 
-  /** An id for each event of a delivery. Unlike the id of a batch, these outlast the process. */
+  /**
+   * Returns an id for each event of a delivery. Unlike a batch's id, these ids survive a restart.
+   */
   singleIds({ group, spans, retries, attempt }: Delivery): string[] {
     const same = { topicId: group.topic.id, groupId: group.id, moves: group.moves, attempt };
     const idOf = ({ number }: Partition, sequence: number, offset: number): string => {

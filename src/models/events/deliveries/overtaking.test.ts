@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 
-test("urgent events exceed a window by one window, and never the credits asked for", async (t) => {
+test("urgent events may double an adaptive window, but never exceed requested credits", async (t) => {
   const paced = { topic: "t", group: "g", batchSize: 1, handlers: 2, heldIds: [] };
   for (const [options, urgent] of [
     [{ takesByPriority: true }, 6],

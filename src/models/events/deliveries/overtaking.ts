@@ -1,31 +1,38 @@
 /**
- * How urgent events get ahead of events that a member has prefetched.
+ * Lets urgent events overtake the events that a member has prefetched.
  *
  * A member in this process returns its prefetched events to the queue. That is not safe over the
  * network, where a handler may have started one of them before the revocation arrives. A member
- * that `takesByPriority` keeps them, is sent the urgent events beyond its window, and orders its
- * buffer itself. It holds at most a window of events of each priority.
+ * with `takesByPriority` keeps them instead, receives the urgent events in addition to its window,
+ * and sorts its buffer itself. It holds at most one window of events of each priority.
  *
  * The dispatcher still assumes that handlers take deliveries in the order in which they were sent,
- * because it cannot know whether an urgent one arrived in time. So the member extends a delivery
- * when it takes it out of turn. That message follows the acknowledgement that freed the handler.
+ * because it cannot know whether an urgent delivery arrived in time. So the member extends a
+ * delivery's lease when it takes the delivery out of order. That message follows the
+ * acknowledgement that freed the handler.
  */
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, Group, Member } from "../groups/group.ts";
 
-/** What a member may be sent beyond its window. */
+/** How many urgent events a member may receive beyond its window, and from which partitions. */
 export interface UrgentRoom {
   readonly member: Member;
   readonly partitions: readonly GroupPartition[];
   events: number;
 }
 
-/** In groups with limits nothing is prefetched, unless a member asks for a number of credits. */
+/**
+ * Returns whether urgent events may overtake prefetched events in this group. A group with limits
+ * is excluded because it prefetches nothing, unless a member requests a number of credits.
+ */
 export function allowsOvertaking(group: Group): boolean {
   return group.topic.priorities.length > 0 && !group.ephemeral && !group.isLimited;
 }
 
-/** What a member in this process has prefetched, if more urgent events wait. */
+/**
+ * Returns the prefetched deliveries of an in-process member that are less urgent than a queued
+ * event.
+ */
 export function overtakenOf(member: Member, now: number): readonly Delivery[] {
   if (member.handlers !== undefined || member.isBrief) return [];
   const priority = urgentPriority(member, now);
@@ -34,13 +41,18 @@ export function overtakenOf(member: Member, now: number): readonly Delivery[] {
   return member.waiting.filter((delivery) => delivery.priority < priority);
 }
 
-/** For the members that have less urgent events in their buffers; the most active one first. */
+/**
+ * Returns the extra capacity of each member whose buffered events are less urgent than a queued
+ * event. The most recently active member comes first.
+ */
 export function urgentRooms(group: Group, now: number): UrgentRoom[] {
   const rooms = Array.from(group.members.values()).flatMap((member) => roomOf(member, now) ?? []);
   return rooms.sort((a, b) => Math.sign(b.member.doneStartedAt - a.member.doneStartedAt) || 0);
 }
 
-/** Deliveries that were assumed to be in work, although the free handler has taken `urgent`. */
+/**
+ * Returns the deliveries that were assumed to be started, although the free handler took `urgent`.
+ */
 export function wronglyStarted(member: Member, urgent: Delivery): readonly Delivery[] {
   const inWork = Array.from(member.deliveries).filter(({ startedAt, isSettling }) => {
     return startedAt !== undefined && !isSettling;
@@ -52,7 +64,7 @@ export function wronglyStarted(member: Member, urgent: Delivery): readonly Deliv
 }
 
 function roomOf(member: Member, now: number): UrgentRoom | undefined {
-  // Credits that a consumer has asked for are a limit that it relies on.
+  // Never exceed credits that a consumer requested explicitly, because it relies on that limit.
   if (!member.takesByPriority || !member.isPaced) return undefined;
   if (member.isStuck || member.isBlocked || member.buffered.size === 0) return undefined;
   const priority = urgentPriority(member, now);
@@ -69,7 +81,7 @@ function roomOf(member: Member, now: number): UrgentRoom | undefined {
   return { member, partitions, events };
 }
 
-/** The highest priority of the waiting events, if the member may hold less urgent ones. */
+/** Returns the highest priority of the queued events, if the member may hold less urgent events. */
 function urgentPriority(member: Member, now: number): number | undefined {
   for (const at of member.partitions) {
     const { priority } = at.partition;
@@ -79,7 +91,10 @@ function urgentPriority(member: Member, now: number): number | undefined {
   return undefined;
 }
 
-/** So that the deliveries are not searched again while all of them have one priority. */
+/**
+ * Recomputes `lowestPriority`, so that the member's deliveries are not searched again while they
+ * all have the same priority.
+ */
 function correctLowest(member: Member): void {
   member.lowestPriority = Number.POSITIVE_INFINITY;
   for (const { priority } of member.deliveries) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 
-test("the pump goes on in later turns, and serves the highest priority first", async (t) => {
+test("the pump continues in later ticks, and serves the highest priority first", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 200);
   await db.publish("urgent", db.now, { priority: 9 });

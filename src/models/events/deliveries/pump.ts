@@ -1,9 +1,9 @@
 /**
- * Moves the waiting events of a group to its members, as far as their credits and sockets and the
- * limits of the group allow.
+ * Delivers a group's queued events to its members, as far as their credits, their sockets and the
+ * group's limits allow.
  *
- * It runs at most once per turn of the event loop and group, however many reasons there are:
- * something fired, a retry is due, credits came back, a socket drained, a member joined.
+ * The pump runs at most once per group and tick of the event loop, however often it is triggered.
+ * The triggers are a fired event, a due retry, freed credits, a drained socket and a new member.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -20,14 +20,17 @@ import { allowsOvertaking, overtakenOf, urgentRooms } from "./overtaking.ts";
 import { holdBack, storeStarts } from "./start-records.ts";
 import type { HeldDeliveries } from "./start-records.ts";
 
-/** Pause before a group is looked at again that could not be written to, or handed events. */
+/**
+ * The delay before the pump retries a group after a failed write, or while the shard is not
+ * current.
+ */
 const WRITE_AGAIN_MS = 1000;
-/** Deliveries of one run before the event loop gets its turn. */
+/** The maximum number of deliveries that one run makes before it yields to the event loop. */
 const DELIVERIES_PER_RUN = 64;
-/** Pause before an ordered group checks again whether overdue events have fired. */
+/** The delay before an ordered group checks again whether overdue events have fired. */
 const FIRING_WAIT_MS = 10;
 
-/** See Dispatcher. */
+/** The methods of `Dispatcher` that the pump uses. */
 export interface Deliveries extends HeldDeliveries {
   assign(member: Member, content: DeliveryContent): Delivery;
   takeBack(member: Member, deliveries: readonly Delivery[], reason: string): void;
@@ -37,7 +40,7 @@ export interface Deliveries extends HeldDeliveries {
 export interface PumpParts {
   readonly shard: Shard;
   readonly clock: Clock;
-  /** For retries, which wait for a time of the wall clock. */
+  /** The wall-clock alarm that wakes a group when a retry is due. */
   readonly alarm: Alarm;
 }
 
@@ -80,14 +83,14 @@ export class Pump {
     const mayOvertake = allowsOvertaking(group);
     if (mayOvertake) this.#recallOvertaken(group, now);
     this.#serveAvailable(group, now);
-    // Members with credits come first: they have less to do.
+    // Exceed windows only after the members with free credits, which are less busy, were served.
     if (mayOvertake && !group.pumpScheduled) this.#serveUrgent(group, now);
     if (group.heldBack.length > 0) void this.#storeStarts(group);
   }
 
   async #storeStarts(group: Group): Promise<void> {
     if (await storeStarts(this.#shard, group, this.#deliveries)) return this.request(group);
-    // The deliveries that went back to the queue request the next run at once.
+    // The requeued deliveries request another run immediately, so block runs until the retry.
     group.isWriteFailing = true;
     return this.#later(group);
   }
@@ -100,13 +103,14 @@ export class Pump {
       const groupRoom = group.limiter?.room() ?? Number.POSITIVE_INFINITY;
       if (groupRoom <= 0) return;
       const room = Math.min(member.credits, groupRoom);
-      // One that is stuck is tried all the same where there is no other.
+      // A stuck member gets events only from partitions that no other member serves.
       const partitions = member.isStuck
         ? member.partitions.filter((at) => !group.isServed(at))
         : member.partitions;
       const draft = this.#compose(member, partitions, { now, room });
       if (draft.hasParked && !this.#park(group, draft)) {
-        // The other events have left their queues, and nothing else would return them.
+        // Parking failed, but the selected events have left their queues and must still be
+        // delivered.
         if (!draft.isEmpty) this.#handOut(member, draft);
         return;
       }
@@ -117,7 +121,7 @@ export class Pump {
         continue;
       }
       hasMore ||= draft.hasParked || partitions.some((at) => at.isBehind);
-      // Other members cannot find anything where one with all partitions found nothing.
+      // If a member that reads all partitions found nothing, no other member will find anything.
       if (partitions.length === group.partitions.size) break;
     }
     if (hasMore && group.available.size > 0) this.request(group);
@@ -132,7 +136,7 @@ export class Pump {
     }
   }
 
-  /** Sends urgent events beyond the windows of the members, to each in turn. */
+  /** Sends urgent events beyond the members' windows, round-robin. */
   #serveUrgent(group: Group, now: number): void {
     const rooms = urgentRooms(group, now);
     if (rooms.length === 0) return;
@@ -146,7 +150,7 @@ export class Pump {
       next.events -= draft.events.length;
       if (next.events > 0 && !member.isBlocked) rooms.push(next);
     }
-    // The next priority may be more urgent than the buffers, too.
+    // Run again, because the next lower priority may also be more urgent than the buffered events.
     this.request(group);
   }
 
@@ -156,8 +160,8 @@ export class Pump {
   }
 
   /**
-   * Takes the events that can be delivered to the member now, and parks those whose key is at its
-   * limit.
+   * Selects the events to deliver to the member now, and the events to park because their key is at
+   * its limit.
    */
   #compose(
     member: Member,
@@ -170,7 +174,7 @@ export class Pump {
     if (order !== undefined) return this.#composeOrdered(group, { order, own: partitions, now });
     distributeReadyKeys(group);
     const draft = new Draft(this.#shard, Math.min(member.pace.batch, room), member.group.limiter);
-    // Of partitions with the same priority each is looked at first in turn.
+    // Among partitions of the same priority, rotate which partition is read first.
     const { turns } = member;
     for (let first = 0, next = 0; first < partitions.length && draft.hasRoom; first = next) {
       const { priority } = (partitions[first] as GroupPartition).partition;
@@ -184,7 +188,7 @@ export class Pump {
     return draft;
   }
 
-  /** Takes what the places have for the draft: first what has waited already, then the earliest. */
+  /** Fills the draft from the partitions: retries and parked events first, then by due time. */
   #fill(draft: Draft, places: readonly GroupPartition[], now: number): void {
     for (const place of places) {
       this.#readRetries(place, now);
@@ -206,7 +210,7 @@ export class Pump {
     draft.fill();
     const { awaited } = draft;
     if (awaited?.isBehind === true) this.request(group);
-    // Firing wakes the group, unless the overdue events turn out to be cancelled.
+    // Firing normally wakes the group. The alarm is needed if the overdue events were cancelled.
     else if (awaited !== undefined) this.#alarm.setAfter(awaited, FIRING_WAIT_MS);
     return draft;
   }
@@ -219,7 +223,7 @@ export class Pump {
     }
   }
 
-  /** False when nothing can be written now: the group is looked at again later. */
+  /** Parks the selected events. If the write fails, schedules a later run and returns false. */
   #park(group: Group, { parked }: Selection): boolean {
     try {
       park(this.#shard, group, parked);
@@ -239,7 +243,10 @@ export class Pump {
   }
 }
 
-/** With a list of its own, a partition does not search through the keys of the others. */
+/**
+ * Passes the keys that have capacity again to each partition's own list, so that a partition does
+ * not search through the keys of the other partitions.
+ */
 function distributeReadyKeys({ limiter, partitions }: Group): void {
   if (limiter === undefined || limiter.ready.size === 0) return;
   for (const { parked } of partitions.values()) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../../test/support/spread-topics.ts";
 
-test("the id of a cancelled event means no event at its offset in another partition", async (t) => {
+test("the id of a cancelled event does not match the same offset in another partition", async (t) => {
   const world = await TopicShards.start(t, { count: 1 });
   const { events } = world;
   await world.done(events.configureTopic("t", { partitions: 2 }));

@@ -1,7 +1,8 @@
 /**
- * Finds the event of a delivery id when that delivery is no longer in progress: the acknowledgement
- * came after its time, over another connection, or after a restart of the server. The work is done,
- * so it counts, unless the event was settled meanwhile or its group was moved.
+ * Finds the event of a delivery id whose delivery is no longer open. This happens when an
+ * acknowledgement arrives after its timeout, over another connection, or after a restart of the
+ * server. The work was done, so the acknowledgement is accepted, unless the event has been settled
+ * or the group was moved by a seek.
  */
 import { must } from "../../../base/assert.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -19,14 +20,17 @@ const noBytes = new Uint8Array(0);
 export interface RecallParts {
   readonly catalog: Catalog;
   readonly groups: Groups;
-  /** Deliveries that are out. */
+  /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   readonly views: { readonly tip: ReadView; readonly durable: ReadView };
   /** Creates a delivery without a member. */
   unclaimed(group: Group, content: DeliveryContent): Delivery;
 }
 
-/** The group that the place is of; undefined when it is gone, or was moved since. */
+/**
+ * Returns the group that a delivery id or mark refers to, or undefined if the group has been
+ * deleted or moved by a seek.
+ */
 export function groupOf(
   { catalog, groups }: Pick<RecallParts, "catalog" | "groups">,
   place: Pick<DeliveryPlace, "topicId" | "groupId" | "moves">,
@@ -41,7 +45,10 @@ export function groupOf(
   return undefined;
 }
 
-/** The delivery that has the event now: another one, or a new one without a member. */
+/**
+ * Returns a delivery through which the event can be settled: a new delivery without a member if the
+ * event is queued, or else the single-event delivery that currently has it.
+ */
 export function recall(
   parts: RecallParts,
   group: Group,
@@ -55,7 +62,9 @@ export function recall(
   return holder?.events.length === 1 ? holder : undefined;
 }
 
-/** Removes the event from what waits in the partition: the fired log, or the retries. */
+/**
+ * Takes the event out of the partition's queue, retries or parked events, if it is waiting there.
+ */
 export function takeWaiting(
   { tip, durable }: RecallParts["views"],
   at: GroupPartition,
@@ -77,9 +86,7 @@ export function takeWaiting(
   return { attempt: failures + 1, events, spans: [], retries: [{ at, retry }] };
 }
 
-/**
- * The bytes of an event of the delivery, as they are stored; empty when they are no longer stored.
- */
+/** Reads the stored bytes of a delivered event. Returns an empty array if the event was removed. */
 export function readSent(
   view: ReadView,
   { group, retries }: Pick<Delivery, "group" | "retries">,
@@ -94,13 +101,13 @@ export function readSent(
   return block === undefined || block.isGone(position) ? noBytes : block.event(position);
 }
 
-/** The delivery that has this event, alone or with others. */
+/** Returns the group's open delivery that contains this event, alone or in a batch. */
 export function holderOf(
   open: Iterable<Delivery>,
   group: Group,
   place: Pick<DeliveryPlace, "partition" | "offset">,
 ): Delivery | undefined {
-  // Not by its spans: those of cancelled events may be of another partition.
+  // Compare events, not spans: a span of cancelled events may belong to another partition.
   const isIt = ({ partition, offset }: Pick<EventSource, "partition" | "offset">): boolean => {
     return offset === place.offset && partition === place.partition;
   };

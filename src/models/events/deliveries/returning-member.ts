@@ -1,14 +1,16 @@
-/** A consumer that subscribes again under its name keeps the events that its handlers have. */
+/** Lets a consumer that resubscribes with the same subscription id keep its events in progress. */
 import type { Delivery, Member } from "../groups/group.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 interface Parts {
   readonly dispatcher: Dispatcher;
-  /** Takes the event of an id out of the queue, or finds the delivery that has it now. */
+  /** Takes the event of a delivery id out of the queue, or finds the delivery that has it now. */
   readonly recall: (id: string) => Delivery | undefined;
 }
 
-/** Gives a member what its handlers have from before; the rest of what it had goes back. */
+/**
+ * Reassigns the deliveries in `heldIds` to a reconnected member, and requeues its other deliveries.
+ */
 export function comeBack(
   member: Member,
   heldIds: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * Settles a delivery for a transaction that another shard has committed, and so cannot refuse. The
- * delivery was valid when the transaction was prepared, but may have timed out since, or been lost
- * in a restart. It then counts like a late answer.
+ * Settles a delivery as part of a cross-shard transaction that is already committed, so this step
+ * cannot be refused. The delivery was valid when the transaction was prepared, but it may have
+ * timed out since, or been lost in a restart. It is then treated like a late response.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -16,7 +16,9 @@ interface Model extends Pick<ConsumersOptions, "catalog" | "groups" | "dispatche
   readonly consumers: Consumers;
 }
 
-/** Throws UNAVAILABLE if it must be repeated. */
+/**
+ * Settles the delivery. Throws UNAVAILABLE if another outcome is being stored; the caller retries.
+ */
 export function settleDecided(
   tx: Transaction,
   { model, views }: { readonly model: Model; readonly views: RecallParts["views"] },
@@ -44,7 +46,8 @@ export function settleDecided(
   }
   if (delivery.isSettling) throw beingSettled();
   if (delivery.member === undefined && delivery.startedAt === undefined) {
-    // It was taken out of the queue, and must return there if this operation is undone.
+    // The event was taken out of the queue. Lease it, so that it returns if this operation is
+    // undone.
     dispatcher.lease(delivery);
     dispatcher.extend(delivery, RETURN_MS);
   }

@@ -8,7 +8,7 @@ import { hasCode } from "../../../../test/support/test-shard.ts";
 import { readDeadLetters } from "../groups/dead-letters.ts";
 import type { TopicSettings } from "../topics/topic.ts";
 
-/** A topic with these events handed to one member, one by one. */
+/** Creates a topic with these events and delivers them one by one to a single member. */
 async function handedOut(t: TestContext, ids: string, settings: Partial<TopicSettings> = {}) {
   const events = await EventsShard.open({ partitions: 1, ...settings });
   t.after(() => events.close());
@@ -26,14 +26,14 @@ async function handedOut(t: TestContext, ids: string, settings: Partial<TopicSet
 const ok = { ok: true } as const;
 const failed = { ok: false, error: "hurt" } as const;
 
-test("settle() resolves with the offset before which all is settled", async (t) => {
+test("settle() resolves with the offset before which all events are settled", async (t) => {
   const { model, inbox } = await handedOut(t, "abc");
   assert.equal(await model.consumers.settle(inbox.idOf(1), ok), 0);
   assert.equal(await model.consumers.settle(inbox.idOf(0), ok), 2);
   assert.equal(await model.consumers.settle(inbox.idOf(2), ok), 3);
 });
 
-test("settle() takes a delivery once, and only while it is out", async (t) => {
+test("settle() accepts a delivery once, and only while it is open", async (t) => {
   const { model, inbox } = await handedOut(t, "a");
   const first = model.consumers.settle(inbox.idOf(0), ok);
   await assert.rejects(model.consumers.settle(inbox.idOf(0), ok), hasCode("NOT_FOUND"));
@@ -42,7 +42,7 @@ test("settle() takes a delivery once, and only while it is out", async (t) => {
   await assert.rejects(model.consumers.settle("unknown", ok), hasCode("NOT_FOUND"));
 });
 
-test("outcomes of one turn are one record of the log", async (t) => {
+test("the outcomes of one tick are stored in one log record", async (t) => {
   const { model, inbox, log } = await handedOut(t, "abcdefgh");
   const before = log.head;
   const settled = inbox.deliveries.map(({ deliveryId }) => model.consumers.settle(deliveryId, ok));
@@ -53,7 +53,7 @@ test("outcomes of one turn are one record of the log", async (t) => {
   assert.equal(log.head - before, 1);
 });
 
-test("a failed event comes again after the backoff, which doubles, then it is dead", async (t) => {
+test("a failed event is retried with a doubling backoff, and then becomes a dead letter", async (t) => {
   const { model, shard, inbox, group, pass } = await handedOut(t, "ab", {
     maxAttempts: 3,
     retryBackoffMs: 100,

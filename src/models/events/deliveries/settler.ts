@@ -1,8 +1,8 @@
 /**
  * Stores the outcome of deliveries: acknowledged, failed (a retry row, or a dead letter when the
- * attempts are used up), or postponed. Outcomes that arrive in one turn of the event loop are one
- * operation, and a group's position is written once for all of them. Those that belong to a
- * transaction are stored by it.
+ * attempts are used up), or postponed. Outcomes that arrive in the same tick of the event loop are
+ * stored by one operation, which writes each group position once. An outcome that is part of a
+ * transaction is stored by that transaction.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -27,14 +27,15 @@ import { noteFinished } from "../dedup/finish-times.ts";
 import type { EventHistory } from "../history/event-history.ts";
 import type { AttemptNote } from "../topics/note.ts";
 
-/** An operation takes no further failed deliveries once they have this many bytes. */
+/** An operation accepts no more outcomes once their failed events and results reach this size. */
 const OPERATION_BYTES = 4 * 1024 * 1024;
-/** More than the rows of a group's limits take. */
+/** An upper bound of the size of the rate limit rows that are written with a position. */
 const LIMIT_BYTES = 1024;
 
 /**
- * Acknowledged, or failed with the consumer's words. `also` is done by the same operation: it must
- * not throw, since other deliveries are settled by that operation, too.
+ * A consumer's response to a delivery: success, or failure with an error message. The `also`
+ * callback runs in the same operation. It must not throw, because that operation settles other
+ * deliveries too.
  */
 export type Outcome = Succeeded | Failed;
 
@@ -47,17 +48,19 @@ export interface Succeeded {
 export interface Failed {
   readonly ok: false;
   readonly error: string;
-  /** Stored only with a dead letter: retries may be many, and are written again and again. */
+  /**
+   * The stack trace. Only dead letters store it, because retries are many and are rewritten often.
+   */
   readonly stack?: string | undefined;
-  /** Wait before the next attempt; absent: the topic's backoff. */
+  /** The delay before the next attempt. The default comes from the retry policy. */
   readonly delayMs?: number;
-  /** It was no failure: the event comes again as the same attempt. Needs delayMs. */
+  /** If true, the event is redelivered without using up an attempt. Requires `delayMs`. */
   readonly isPostponed?: boolean;
-  /** No other event of its key starts before the delay is over. Needs a perKey limit. */
+  /** If true, no event with the same key starts during the delay. Requires a perKey limit. */
   readonly postponesKey?: boolean;
-  /** The event becomes a dead letter, however many attempts are left. */
+  /** If true, the event becomes a dead letter, however many attempts are left. */
   readonly isFinal?: boolean | undefined;
-  /** Lengthens the backoff. */
+  /** A multiplier for the delay before the next attempt. */
   readonly backoffFactor?: number;
 }
 
@@ -68,25 +71,25 @@ interface Settlement {
 
 interface Pending extends Settlement {
   readonly at: GroupPartition | undefined;
-  /** Of the request, in a trace. */
+  /** The trace span of the request, if it is being traced. */
   readonly traced: ReturnType<typeof recordingSpan>;
   readonly resolve: (committedOffset: number) => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** Reports of the settler. */
+/** Receives the numbers of settled events, for the metrics. */
 export interface SettleListener {
   acknowledged(events: number): void;
   failed(events: number): void;
   died(events: number): void;
 }
 
-/** One event that was not acknowledged, wherever it is. */
+/** An event whose attempt failed, read either from its block or from its retry row. */
 interface Failure {
   readonly offset: number;
   readonly due: number;
   readonly createdAt: number;
-  /** Before this one. */
+  /** The number of earlier failed attempts. */
   readonly failures: number;
   readonly event: Uint8Array;
 }
@@ -113,7 +116,7 @@ export class Settler {
     readonly history: EventHistory;
     readonly results: EventResults;
     readonly random: Random;
-    /** Positions of groups moved. */
+    /** Called after outcomes were stored, which may have advanced group positions. */
     readonly onSettled: () => void;
   }) {
     this.#shard = options.shard;
@@ -128,19 +131,20 @@ export class Settler {
   }
 
   /**
-   * Settles a delivery. Resolves when that is durable, with the committed offset of the partition
-   * of its first event. NOT_FOUND when it is not out, or being settled already.
+   * Settles a delivery. When the outcome is durable, resolves with the committed offset of the
+   * first event's partition. Rejects with NOT_FOUND if the delivery is closed or is already being
+   * settled.
    */
   settle(delivery: Delivery, outcome: Outcome): Promise<number> {
     if (!delivery.isOut || delivery.isSettling) return Promise.reject(notOut());
     const invalid = outcomeError(delivery, outcome);
-    // A late answer takes its event out of the queue.
+    // Such a delivery was taken out of the queue for a late response.
     const isRecalled = delivery.member === undefined && delivery.startedAt === undefined;
     if (invalid !== undefined) {
       if (isRecalled) this.#dispatcher.giveBack(delivery);
       return Promise.reject(invalid);
     }
-    // Its key must stay occupied until the outcome is stored.
+    // In an ordered group, the event's key must stay occupied until the outcome is stored.
     if (isRecalled && delivery.group.order !== undefined) this.#dispatcher.lease(delivery);
     delivery.isSettling = true;
     delivery.isAcknowledged = outcome.ok;
@@ -154,9 +158,9 @@ export class Settler {
   }
 
   /**
-   * Settles a delivery in a running operation, together with what that writes. The delivery stays
-   * with its consumer until the record is durable: if that is lost, it was never answered.
-   * NOT_FOUND when it is not out, or being settled already.
+   * Settles a delivery atomically with the other writes of a running operation. The delivery stays
+   * with its consumer until the log record is durable, so that a lost record leaves it unsettled.
+   * Throws NOT_FOUND if the delivery is closed or is already being settled.
    */
   settleIn(tx: Transaction, delivery: Delivery, outcome: Outcome): void {
     if (!delivery.isOut || delivery.isSettling) throw notOut();
@@ -168,7 +172,7 @@ export class Settler {
     const touched = new Set<GroupPartition>();
     this.#store(tx, [{ delivery, outcome }], touched);
     tx.onApplied(() => {
-      // advance() lets spans grow over their neighbours.
+      // Copy the spans, because advance() merges neighbouring spans in place.
       delivery.spans = delivery.spans.map(({ at, span }) => ({ at, span: { ...span } }));
       for (const at of touched) at.advance();
       this.#dispatcher.extend(delivery, Number.POSITIVE_INFINITY);
@@ -180,7 +184,7 @@ export class Settler {
     });
   }
 
-  /** Stores what is pending now. */
+  /** Stores all pending outcomes immediately. */
   flush(): void {
     this.#scheduled = false;
     const pending = this.#pending;
@@ -227,7 +231,7 @@ export class Settler {
   #notStored(delivery: Delivery): void {
     delivery.stays();
     if (delivery.member === undefined) this.#dispatcher.giveBack(delivery);
-    // Its time may have run out meanwhile, and nothing else would end it.
+    // Restart the timeout. It may have expired in the meantime, and nothing else ends the delivery.
     else if (delivery.startedAt !== undefined) {
       this.#dispatcher.extend(delivery, delivery.ackTimeoutMs);
     }
@@ -266,7 +270,7 @@ export class Settler {
     }
     for (const { at, retry } of delivery.retries) {
       const before = readRetry(tx, retry);
-      // It was cancelled, perhaps by this very transaction.
+      // The event was cancelled, perhaps by this same transaction.
       if (before === undefined) continue;
       tx.delete(retry.key);
       tx.onApplied(() => retry.owner.settled(retry));
@@ -293,7 +297,7 @@ export class Settler {
     });
   }
 
-  /** What a private group does with an event is no part of the event's life. */
+  /** Adds the attempt's outcome to the event's history, unless the group is ephemeral. */
   #note(
     tx: Transaction,
     { delivery, event }: { readonly delivery: Delivery; readonly event: Uint8Array },
@@ -312,7 +316,7 @@ export class Settler {
     const { at, span, delivery, outcome } = failed;
     const { isStored } = delivery;
     for (let offset = span.offset; offset < span.offset + span.count; offset++) {
-      // A transaction may have cancelled the event before.
+      // Read through the transaction, because it may already have cancelled the event.
       const own = isStored ? findBlock(tx, at.partition, offset) : undefined;
       const block = own ?? at.block(this.#shard.tip, offset);
       if (block === undefined || at.isPassedOver(block, offset)) continue;
@@ -343,7 +347,7 @@ export class Settler {
       this.#results.died(tx, group, { partition: at.partition, offset, failed: dead });
       tx.onApplied(() => {
         group.totals.died++;
-        // A private group ends with its subscription: its dead letters could not be read.
+        // Do not report the dead letters of an ephemeral group, because nobody can read them.
         if (!group.ephemeral) this.#listener.died(1);
       });
       return;
@@ -351,7 +355,7 @@ export class Settler {
     const policy = { ...topic.jobs.retry, ...own };
     const defaultMs = topic.settings.retryBackoffMs;
     const { delayMs = backoffOf(policy, { failures, defaultMs }, this.#random) } = outcome;
-    // By the wall clock: shard time may be ahead of it after a clock step.
+    // Use the wall clock, because shard time may be ahead of it after a clock step.
     const retryAt = this.#clock.now() + Math.floor(delayMs * backoffFactor);
     const postponed = outcome.postponesKey ? group.limiter?.keyOf(failure.event) : undefined;
     if (postponed !== undefined) {
@@ -367,20 +371,24 @@ export class Settler {
   }
 }
 
-/** Whether the delivery is still in progress; if not it was voided, and settles nothing. */
+/** Returns whether the delivery is still open, and rejects the pending request if it is not. */
 function isOut({ delivery, reject }: Pending): boolean {
   if (!delivery.isOut) reject(notOut());
   return delivery.isOut;
 }
 
-/** End of the batch that starts at `from`: failed events are written again, which may be much. */
+/**
+ * Returns the end of the batch that starts at `from`. Batches are limited in bytes, because each
+ * failed event is copied into a new row.
+ */
 function batchEnd(pending: readonly Pending[], from: number): number {
   let bytes = 0;
   let end = from;
   while (end < pending.length && bytes < OPERATION_BYTES) {
     const { delivery, outcome } = pending[end++] as Pending;
     if (outcome.ok) {
-      // JSON takes up to six bytes for a character, and a batch stores a copy.
+      // JSON takes up to six bytes per character, and a job batch stores a second copy of the
+      // result.
       bytes += 12 * (outcome.result?.length ?? 0);
       continue;
     }
@@ -390,12 +398,12 @@ function batchEnd(pending: readonly Pending[], from: number): number {
   return end;
 }
 
-/** Results take space, and so do failed events, which are stored again. */
+/** Returns whether the outcome needs no extra disk space, unlike a result or a failed event. */
 function freesSpace({ outcome }: Settlement): boolean {
   return outcome.ok && outcome.result === undefined;
 }
 
-/** Why the delivery cannot have this outcome; undefined if it can. */
+/** Returns an error if the outcome is invalid for this delivery, and undefined otherwise. */
 export function outcomeError(delivery: Delivery, outcome: Outcome): CronosError | undefined {
   const { events, group } = delivery;
   if (!outcome.ok && outcome.postponesKey === true && group.limits.perKey === undefined) {

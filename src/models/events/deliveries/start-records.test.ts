@@ -10,7 +10,7 @@ const day = 86_400_000;
 const twoPerDay = { events: 2, perMs: day };
 const meta = { k: "ann", partition_key: "ann" };
 const onePerKey = { perKey: { tag: "k", concurrency: 1 } };
-/** A consumer that comes back after a restart. */
+/** Subscribes a consumer that reconnects after a restart. */
 const returning = { subscriptionId: "s", heldIds: [] };
 
 async function limited(t: TestContext, limits: GroupLimits) {
@@ -23,7 +23,7 @@ async function limited(t: TestContext, limits: GroupLimits) {
 for (const perMs of [500, 5000, day]) {
   const rate = { events: 3, perMs };
   for (const limits of [{ rate }, { perKey: { tag: "k", rate } }]) {
-    test(`unanswered starts count after a kill: ${JSON.stringify(limits)}`, async (t) => {
+    test(`unsettled starts count after a kill: ${JSON.stringify(limits)}`, async (t) => {
       const db = await limited(t, limits);
       assert.equal((await db.subscribe()).received.length, 3);
       await db.kill();
@@ -45,7 +45,7 @@ test("the starts under a short rate count for a longer one after a kill", async 
   assert.ok(inbox.received.length <= 1, inbox.ids.join());
 });
 
-/** A consumer whose first two deliveries wait for the log. */
+/** Sets up a consumer whose first two deliveries are waiting for the log. */
 async function heldBack(t: TestContext, limits: GroupLimits = { rate: twoPerDay }) {
   const db = await limited(t, limits);
   await db.events.pauseGroup("g", "t", true);
@@ -95,7 +95,7 @@ for (const limits of [{ rate: twoPerDay }, { perKey: { tag: "k", rate: twoPerDay
     await db.restart();
     const { ids, attempts } = await db.subscribe();
     assert.deepEqual([inbox.ids, ids, attempts], [[], ["a", "b"], [1, 1]]);
-    // These two were sent.
+    // These two events were actually sent.
     await db.restart();
     assert.deepEqual((await db.subscribe()).ids, []);
   });
@@ -128,7 +128,7 @@ test("a take that does not wait gets the events that a rate allows", async (t) =
 });
 
 for (const limits of [onePerKey, { concurrency: 1 }]) {
-  test(`a handler keeps its slot from its first moment: ${JSON.stringify(limits)}`, async (t) => {
+  test(`a handler holds its slot from the moment it starts: ${JSON.stringify(limits)}`, async (t) => {
     const db = await limited(t, limits);
     const { deliveryId } = must((await db.subscribe(returning)).received[0]);
     await db.kill();

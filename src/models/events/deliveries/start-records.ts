@@ -1,14 +1,15 @@
 /**
- * Stores the starts of a group's events before their consumers get them, so that the limits of the
- * group hold after a crash. A rate needs the count of the starts. A concurrency needs a lease, if
- * the handler is in another process and its consumer comes back.
+ * Stores the start of each event before its consumer receives it, so that a group's limits still
+ * hold after a crash. A rate limit needs the number of starts. A concurrency limit needs a lease if
+ * the handler is in another process and its consumer can reconnect.
  *
  *   assigned ──▶ held back ──the record is durable──▶ sent
- *                    └──it cannot be written, or is dropped meanwhile──▶ its start is refunded
+ *                    └──the write fails, or the delivery is dropped──▶ its start is refunded
  *
- * One record serves all deliveries of a run of the pump. The next run waits for it, which bounds
- * what is held back. A refund is stored with the next start or answer, or when the database closes.
- * A crash before that loses it, which errs on the safe side of the limit.
+ * One log record covers all deliveries of a run of the pump. The next run waits for that record,
+ * which bounds the number of held-back deliveries. A refund is stored with the next start or
+ * outcome, or when the database closes. A crash before that loses the refund, which errs on the
+ * safe side of the limit.
  */
 import type { Shard } from "../../../shard/shard.ts";
 import { limitsPerKey } from "../groups/group-limits.ts";
@@ -16,18 +17,22 @@ import type { Delivery, Group, Member } from "../groups/group.ts";
 import { ratesPrefix } from "../topics/rows.ts";
 import { isSingle, putLease } from "./lease-row.ts";
 
-/** See Dispatcher. */
+/** The methods of `Dispatcher` that storeStarts() uses. */
 export interface HeldDeliveries {
   send(delivery: Delivery, member: Member): void;
   start(delivery: Delivery): void;
   giveBack(delivery: Delivery): void;
 }
 
-/** Keeps the delivery for storeStarts() if its start must be stored. False: it can be sent now. */
+/**
+ * Holds the delivery back for storeStarts() if its start must be stored first. Returns false if the
+ * delivery can be sent immediately.
+ */
 export function holdBack(delivery: Delivery, member: Member): boolean {
   const { group, events } = delivery;
   if (group.limiter === undefined || events.length === 0) return false;
-  // The end of the key's previous event must be durable, or a crash would repeat it after this one.
+  // The outcome of the key's previous event must be durable, or a crash would repeat it out of
+  // order.
   const isOrdered = group.order !== undefined;
   if (!isOrdered && !group.limiter.storesStarts && !needsLease(delivery)) return false;
   delivery.heldBackEvents = events.length;
@@ -36,7 +41,10 @@ export function holdBack(delivery: Delivery, member: Member): boolean {
   return true;
 }
 
-/** Sends what is held back once its starts are durable. False: they could not be stored. */
+/**
+ * Stores the starts of the group's held-back deliveries, and sends them once that is durable. If
+ * the write fails, requeues them and returns false.
+ */
 export async function storeStarts(
   shard: Shard,
   group: Group,
@@ -45,7 +53,7 @@ export async function storeStarts(
   let isStored = true;
   try {
     shard.run((tx) => {
-      // Deliveries continue when the disk is full: what is done can be removed.
+      // Deliveries must continue on a full disk, because finishing events is what frees space.
       tx.useReserve();
       group.limiter?.store(tx, ratesPrefix(group.topic.id, group.id));
       for (const each of group.heldBack) if (needsLease(each)) putLease(tx, each, "sent");
@@ -59,7 +67,8 @@ export async function storeStarts(
     const { member, isOut, isSettling } = delivery;
     if (member === undefined || !isOut) continue;
     if (isSettling) {
-      // A late answer to an earlier attempt settles it. If that fails, it has to time out.
+      // A late response to an earlier attempt is settling the delivery. Start the timeout in case
+      // that fails.
       refundStart(delivery);
       deliveries.start(delivery);
     } else if (isStored) {
@@ -70,13 +79,13 @@ export async function storeStarts(
   return isStored;
 }
 
-/** The delivery was held back and will not be sent, so it must not use up the rate. */
+/** Refunds the rate limit for a held-back delivery that will not be sent. */
 export function refundStart(delivery: Delivery): void {
   delivery.member?.releaseHeldBack(delivery, { isSent: false });
   for (const key of delivery.keys ?? []) delivery.group.limiter?.refund(key);
 }
 
-/** Stores the refunds that no later record has stored: the database is closing. */
+/** Stores all outstanding refunds, because the database is closing. */
 export function storeRefunds(shard: Shard, groups: Iterable<Group>): void {
   for (const { limiter, topic, id } of groups) {
     if (limiter?.storesStarts !== true) continue;
@@ -86,12 +95,14 @@ export function storeRefunds(shard: Shard, groups: Iterable<Group>): void {
         limiter.store(tx, ratesPrefix(topic.id, id));
       });
     } catch {
-      // A shard that takes no writes now: the starts stay used up, as after a crash.
+      // The shard is rejecting writes. The refunds are lost, as they would be in a crash.
     }
   }
 }
 
-/** Whether the delivery takes a slot of a concurrency, and its handler would outlive a crash. */
+/**
+ * Returns whether the delivery occupies a concurrency slot and its handler would survive a crash.
+ */
 export function needsLease(delivery: Delivery): boolean {
   const { limits } = delivery.group;
   const hasSlot = (limits.concurrency ?? limitsPerKey(limits).concurrency) !== undefined;

@@ -1,6 +1,6 @@
 /**
- * Marks the dead letters that block their keys. The mark is a row of its own, because a seek or a
- * change of the limits releases the key but keeps the dead letter.
+ * Marks the dead letters that block their keys in an ordered group. The mark is a separate row,
+ * because a seek or a change of the limits releases the key but keeps the dead letter.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";

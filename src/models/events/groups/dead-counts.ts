@@ -1,27 +1,29 @@
-/** The dead letters of a group, counted by the patterns of their errors and by their due times. */
+/** Counts a group's dead letters by error pattern and by due time. */
 import { TimeCounts } from "../topics/time-counts.ts";
 import { errorPattern } from "./error-pattern.ts";
 
 const PATTERNS_MAX = 1000;
-/** Of the errors for which there was no room. */
+/** The catch-all pattern for errors that exceed the limit on distinct patterns. */
 export const OTHER_ERRORS = "*";
 
-/** A dead letter as the index by time has it. */
+/** An entry of the index that orders dead letters by time of death. */
 export interface DeadEntry {
   readonly deadAt: number;
   readonly partition: number;
   readonly offset: number;
   readonly due: number;
-  /** Its beginning. */
+  /** The beginning of the error message. */
   readonly error: string;
 }
 
 export interface ErrorCount {
   count: number;
-  /** Of all that died since there was none: some may be gone. */
+  /**
+   * The earliest time of death since the count was last 0. That dead letter may have been deleted.
+   */
   firstAt: number;
   lastAt: number;
-  /** The error of the last one. */
+  /** The error message of the most recent dead letter. */
   example: string;
 }
 
@@ -29,11 +31,13 @@ export class DeadCounts {
   readonly byDueTime = new TimeCounts();
   readonly byPattern = new Map<string, ErrorCount>();
   /**
-   * Letters under OTHER_ERRORS for want of room. No pattern is added while there are some, so that
-   * each letter is taken from where it was counted.
+   * The number of dead letters that overflowed into OTHER_ERRORS. No pattern is added while it is
+   * positive, so that each dead letter is subtracted from the pattern under which it was counted.
    */
   #overflow = 0;
-  /** Neighbours mostly have the same error. */
+  /**
+   * The last computed pattern, cached because consecutive dead letters mostly have the same error.
+   */
   #last = { error: "", pattern: "" };
 
   count({ deadAt, due, error }: DeadEntry, sign: 1 | -1): void {
@@ -56,7 +60,7 @@ export class DeadCounts {
     known.example = error;
   }
 
-  /** The pattern under which the error counts. */
+  /** Returns the pattern under which the error is counted. */
   patternOf(error: string): string {
     if (error !== this.#last.error) this.#last = { error, pattern: errorPattern(error) };
     const { pattern } = this.#last;

@@ -42,7 +42,7 @@ test("the index has each dead letter once, at the time of its last death", async
   );
 });
 
-test("indexDeadLetters() adds the letters of a group of an earlier version", async () => {
+test("indexDeadLetters() indexes the dead letters that an earlier version stored", async () => {
   const { shard, model, clock, group, prefix, entries } = await withGroup();
   await shard.execute((tx) => {
     for (let offset = 0; offset < 1200; offset++) putDeadLetter(tx, group, letter(offset, 5));

@@ -1,11 +1,12 @@
 /**
- * The dead letters of a group in the order in which they died: a small row for each, beside the row
- * that holds the event. Its key has time, partition and offset; its value:
+ * Indexes a group's dead letters by time of death. Each dead letter has a small index row in
+ * addition to the row that holds the event. The key has the time, partition and offset. The value
+ * is:
  *
  *   0   6   due time, little-endian
  *   6   …   the beginning of the last error, UTF-8
  *
- * Groups of earlier versions have letters without such rows until dead-indexer.ts has added them.
+ * Dead letters from earlier versions have no index rows until dead-indexer.ts adds them.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU16, keyU48, readKeyU16, readKeyU48 } from "../../../base/key.ts";
@@ -20,7 +21,7 @@ import { decodeFailed, encodeFailed } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";
 
 const ERROR_AT = 6;
-/** Kind, topic and group. */
+/** The length of the key prefix, which holds the row kind, the topic id and the group id. */
 const PREFIX_LENGTH = 10;
 
 export interface DeadLetterAt {
@@ -29,7 +30,7 @@ export interface DeadLetterAt {
   readonly failed: FailedEvent;
 }
 
-/** Stores a dead letter. There may be one already: a group that is moved back gets events again. */
+/** Stores a dead letter. It may replace an earlier one, because a seek can redeliver an event. */
 export function putDeadLetter(tx: Transaction, group: Group, letter: DeadLetterAt): void {
   const key = deadLetterKey(group.topic.id, group.id, letter);
   const before = tx.get(key);
@@ -48,7 +49,7 @@ export function deleteDeadLetter(tx: Transaction, group: Group, letter: DeadLett
   tx.onApplied(() => group.deadLetters--);
 }
 
-/** Adds the letter's row to the index, unless it is there. */
+/** Adds the dead letter to the index, unless it is already indexed. */
 export function putEntry(tx: Transaction, group: Group, letter: DeadLetterAt): void {
   const key = entryKey(group, letter);
   if (!group.isIndexed && tx.get(key) !== undefined) return;

@@ -1,4 +1,4 @@
-/** Adds the dead letters that earlier versions have left to the index by time (dead-index.ts). */
+/** Adds dead letters stored by earlier versions to the index by time of death (dead-index.ts). */
 import { isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -11,7 +11,7 @@ import type { Group } from "./group.ts";
 import type { Groups } from "./groups.ts";
 
 const OPERATION_LETTERS = 500;
-/** Wait after an operation that the shard did not take. */
+/** The delay before retrying an operation that the shard rejected. */
 const RETRY_MS = 10_000;
 
 export interface DeadIndexerParts {
@@ -43,7 +43,7 @@ export async function indexDeadLetters(
   }
 }
 
-/** Returns where to go on. */
+/** Indexes one batch of dead letters. Returns the key to continue after, or undefined when done. */
 function indexPart(
   tx: Transaction,
   { catalog, groups }: DeadIndexerParts,

@@ -28,7 +28,9 @@ const history = { note: () => {} };
 const results = { purged: () => {} };
 const times = { due: 10, createdAt: 5, deadAt: 20 };
 
-/** So many letters of each group; the event at offset n has id "en". */
+/**
+ * Stores the given number of dead letters for each group. The event at offset n has the id "en".
+ */
 function withLetters(counts: Readonly<Record<number, number>>) {
   const store = new RowStore();
   const woken: number[] = [];
@@ -58,7 +60,7 @@ function withLetters(counts: Readonly<Record<number, number>>) {
 const shown = ({ letters }: DeadLetterPart): string =>
   letters.map(({ groupId, offset }) => `${groupId}:${offset}`).join(" ");
 
-test("readDeadLetters() goes on behind the last letter of a page", () => {
+test("readDeadLetters() continues after the last dead letter of a page", () => {
   const { store } = withLetters({ 1: 3, 2: 2 });
   const pages: string[] = [];
   let after: Key | undefined;
@@ -70,7 +72,7 @@ test("readDeadLetters() goes on behind the last letter of a page", () => {
   assert.deepEqual(pages, ["1:0 1:1", "1:2 2:0", "2:1"]);
 });
 
-test("readDeadLetters() and countDeadLetters() keep to the group and the ids", () => {
+test("readDeadLetters() and countDeadLetters() filter by group and ids", () => {
   const { store, counted } = withLetters({ 1: 3, 2: 2 });
   const read = (filter: Partial<DeadLetterFilter>): string =>
     shown(readDeadLetters(store, { ...all, ...filter }, { after: undefined, limit: 99 }));
@@ -82,7 +84,7 @@ test("readDeadLetters() and countDeadLetters() keep to the group and the ids", (
   assert.deepEqual(counted(), [3, 2]);
 });
 
-test("changeDeadLetters() makes retries of the first attempt, in the group they died in", () => {
+test("changeDeadLetters() redrives dead letters as first attempts in their own group", () => {
   const { store, groups, woken, counted } = withLetters({ 1: 2, 2: 2 });
   const filter = { ...all, groupId: 2 };
   const work = { filter, after: undefined, groups, history, results };
@@ -104,7 +106,7 @@ test("changeDeadLetters() makes retries of the first attempt, in the group they 
   }
 });
 
-test("changeDeadLetters() takes a bounded part in one operation", () => {
+test("changeDeadLetters() changes a bounded batch in one operation", () => {
   const { store, groups, counted } = withLetters({ 1: 1500 });
   const purge = (after: Key | undefined) => {
     const work = { filter: all, after, groups, history, results };

@@ -1,8 +1,9 @@
 /**
- * Dead letters: listing them, delivering them again, forgetting them.
+ * Lists, redrives and purges dead letters.
  *
- * Letters are read in parts of a bounded size, so that a million of them neither block the event
- * loop nor make a record too large. To read all of them, continue after the last key of each part.
+ * Dead letters are read in batches of bounded size, so that a million of them neither block the
+ * event loop nor make a log record too large. To read all of them, continue after the last key of
+ * each batch.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -19,10 +20,10 @@ import type { Topic } from "../topics/topic.ts";
 import { deleteDeadLetter } from "./dead-index.ts";
 import type { DeadLetterAt } from "./dead-index.ts";
 
-/** Most letters of a part that an operation changes, and rows it looks at to find them. */
+/** The limits on the dead letters that one operation changes, and on the rows that it examines. */
 const OPERATION_LETTERS = 1000;
 const OPERATION_ROWS = 10_000;
-/** A part takes no further letter once it has so many bytes. */
+/** A batch accepts no more dead letters once it has this many bytes. */
 const PART_BYTES = 4 * 1024 * 1024;
 
 export interface StoredDeadLetter {
@@ -33,7 +34,7 @@ export interface StoredDeadLetter {
   readonly failed: FailedEvent;
 }
 
-/** Which dead letters; ids undefined: all. */
+/** Selects dead letters of a topic. An undefined `groupId` or `ids` matches everything. */
 export interface DeadLetterFilter {
   readonly topic: Topic;
   readonly groupId: number | undefined;
@@ -42,11 +43,11 @@ export interface DeadLetterFilter {
 
 export interface DeadLetterPart {
   readonly letters: readonly StoredDeadLetter[];
-  /** Where to continue; undefined at the end. */
+  /** The key to continue after, or undefined if this is the last batch. */
   readonly next: Key | undefined;
 }
 
-/** Dead letters after the key `after`, in order of group, partition and offset. */
+/** Reads a batch of dead letters after the key `after`, ordered by group, partition and offset. */
 export function readDeadLetters(
   view: ReadView,
   filter: DeadLetterFilter,
@@ -73,7 +74,6 @@ export function readDeadLetters(
   return { letters, next: undefined };
 }
 
-/** Counts the dead letters of a group. */
 export function countDeadLetters(view: ReadView, topic: Topic, groupId: number): number {
   const prefix = deadLettersPrefix(topic.id, groupId);
   let count = 0;
@@ -81,7 +81,10 @@ export function countDeadLetters(view: ReadView, topic: Topic, groupId: number):
   return count;
 }
 
-/** Those of a partition that is being copied to this shard do not count yet. */
+/**
+ * Returns whether this shard owns the dead letter's partition, which may still be being copied
+ * here.
+ */
 function isHeld(topic: Topic, key: Key): boolean {
   return !topic.isDivided || topic.partitionAt(readDeadLetterKey(key).partition) !== undefined;
 }
@@ -91,7 +94,7 @@ export interface LetterHooks {
   readonly results: { purged(tx: Transaction, group: Group, place: Place): void };
 }
 
-/** One operation on dead letters. */
+/** The parameters of one operation that changes a batch of dead letters. */
 export interface DeadLetterWork extends LetterHooks {
   readonly filter: DeadLetterFilter;
   readonly after: Key | undefined;
@@ -99,12 +102,14 @@ export interface DeadLetterWork extends LetterHooks {
   readonly groups: readonly Group[];
 }
 
-/** What becomes of a dead letter: a retry that is due at `at`, from attempt 1, or nothing. */
+/**
+ * A change of a dead letter: a redrive, which is due at `at` and starts at attempt 1, or a purge.
+ */
 export type LetterChange =
   | { readonly kind: "redriven"; readonly at: number }
   | { readonly kind: "purged" };
 
-/** Changes a part of the letters. */
+/** Redrives or purges one batch of dead letters, and returns that batch. */
 export function changeDeadLetters(
   tx: Transaction,
   { filter, after, groups, ...hooks }: DeadLetterWork,
@@ -143,8 +148,8 @@ export function changeDeadLetter(
 }
 
 /**
- * The work on a dead letter was done after all, too late for its last attempt. False when there is
- * none at this place, or when its consumer rejected it.
+ * Deletes a dead letter whose last attempt timed out but was then acknowledged. Returns false if
+ * there is no such dead letter, or if its consumer had rejected the event.
  */
 export function acknowledgeDeadLetter(
   tx: Transaction,

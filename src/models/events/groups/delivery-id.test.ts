@@ -15,14 +15,14 @@ const place = {
   serial: 6,
 };
 
-test("an id says which event it is about, to who has the key", () => {
+test("a delivery id can be decoded only with the key that signed it", () => {
   const id = encodeDeliveryId(key, place);
   assert.match(id, /^[\w-]{48}$/);
   assert.deepEqual(decodeDeliveryId(key, id), place);
   assert.equal(decodeDeliveryId(Buffer.alloc(16), id), undefined);
 });
 
-test("no change of an id gives another one", () => {
+test("a modified delivery id is never valid", () => {
   const id = encodeDeliveryId(key, place);
   for (let at = 0; at < id.length; at++) {
     for (const letter of ["A", "B", "_", "9"]) {
@@ -34,7 +34,7 @@ test("no change of an id gives another one", () => {
   assert.equal(decodeDeliveryId(key, `${id}=`), undefined);
 });
 
-test("what is no id is none, whatever it is", () => {
+test("arbitrary text is not accepted as a delivery id", () => {
   const random = new SeededRandom(5);
   for (let round = 0; round < 1000; round++) {
     const text = Buffer.from(random.bytes(random.below(60))).toString("latin1");

@@ -1,21 +1,21 @@
 /**
- * Ids of deliveries. A client that has one can acknowledge, over any connection and after a restart
- * of the server, too: the id says which event it is about, and ends in a hash that only this
- * database can make. So ids cannot be guessed, or changed into that of another event.
+ * Encodes and verifies delivery ids. An id identifies its event, so a client can acknowledge over
+ * any connection, even after a restart of the server. The id ends in a keyed hash that only this
+ * database can compute, so it cannot be guessed or changed into the id of another event.
  *
  *   0   4   topic id
  *   4   4   group id
- *   8   2   moves of the group, modulo 65536: a seek voids what was handed out before
+ *   8   2   number of seeks of the group, modulo 65536; a seek invalidates earlier ids
  *   10  2   partition
- *   12  6   sequence in the fired log; the largest number there is: a retry
+ *   12  6   sequence number in the fired log, or NO_SEQUENCE for a retry
  *   18  6   offset
  *   24  2   attempt, 65535 at most
- *   26  2   serial number: two hand-outs of an event have different ids
- *   28  8   SipHash of all that, with the key of the database
+ *   26  2   serial number, so that two deliveries of an event have different ids
+ *   28  8   SipHash of the preceding bytes, with the database's key
  *
- * Little-endian, as base64url. A delivery of several events has no such place, and is known only
- * to the process that made it. Its id has the topic id, 6 bytes that were drawn, the partition of
- * one of its events, 4 more drawn bytes, and the hash.
+ * Numbers are little-endian, and the id is encoded as base64url. A delivery of several events has
+ * no single location, and is known only to the process that made it. Its id consists of the topic
+ * id, 6 random bytes, the partition of one of its events, 4 more random bytes, and the hash.
  */
 import { SIP_HASH_BYTES, writeSipHash } from "../../../base/sip-hash.ts";
 
@@ -24,16 +24,16 @@ const ID_BYTES = PLACE_BYTES + SIP_HASH_BYTES;
 export const DRAWN_BYTES = 12;
 const DRAWN_END = 4 + DRAWN_BYTES;
 export const NO_SEQUENCE = 0xffffffffffff;
-/** Higher attempts are reported as this one. */
+/** The highest attempt number that fits in a delivery id. Higher attempts are capped. */
 export const ATTEMPT_MAX = 0xffff;
 
-/** The contents of the id of a delivery of one event. */
+/** The fields encoded in the id of a single-event delivery. */
 export interface DeliveryPlace {
   readonly topicId: number;
   readonly groupId: number;
   readonly moves: number;
   readonly partition: number;
-  /** NO_SEQUENCE for a retry. */
+  /** The sequence number in the fired log, or NO_SEQUENCE for a retry. */
   readonly sequence: number;
   readonly offset: number;
   readonly attempt: number;
@@ -42,7 +42,7 @@ export interface DeliveryPlace {
 
 export type DeliveryOrigin = Pick<DeliveryPlace, "topicId" | "partition">;
 
-/** Used by one call at a time. */
+/** A scratch buffer shared by the synchronous functions of this file. */
 const bytes = Buffer.alloc(ID_BYTES);
 
 export function encodeDeliveryId(key: Buffer, place: DeliveryPlace): string {
@@ -58,7 +58,7 @@ export function encodeDeliveryId(key: Buffer, place: DeliveryPlace): string {
   return bytes.toString("base64url");
 }
 
-/** The place that the id was made for; undefined unless it was made with this key. */
+/** Decodes the id of a single-event delivery. Returns undefined unless it was signed with `key`. */
 export function decodeDeliveryId(key: Buffer, id: string): DeliveryPlace | undefined {
   const given = signedBytes(key, id, PLACE_BYTES);
   if (given === undefined) return undefined;
@@ -82,18 +82,21 @@ export function encodeBatchId(key: Buffer, of: DeliveryOrigin, drawn: Uint8Array
   return bytes.toString("base64url", 0, DRAWN_END + SIP_HASH_BYTES);
 }
 
-/** Of an id of either kind; undefined unless it was made with this key. */
+/** Returns the topic id in a single-event or batch id, or undefined unless `key` signed it. */
 export function topicIdOf(key: Buffer, id: string): number | undefined {
   return (signedBytes(key, id, PLACE_BYTES) ?? signedBytes(key, id, DRAWN_END))?.readUInt32LE(0);
 }
 
-/** What an id of either kind says, to find its shard. Only that can tell whether it is real. */
+/**
+ * Reads the topic and partition from a delivery id without verifying it, in order to route a
+ * request. Only the owning shard can verify the id.
+ */
 export function claimedOrigin(id: string): DeliveryOrigin | undefined {
   if (typeof id !== "string" || bytes.write(id.slice(0, 16), "base64url") !== 12) return undefined;
   return { topicId: bytes.readUInt32LE(0), partition: bytes.readUInt16LE(10) };
 }
 
-/** `end`: where the hash begins. */
+/** Returns the id's bytes if its signature, which starts at byte `end`, is valid. */
 function signedBytes(key: Buffer, id: string, end: number): Buffer | undefined {
   const length = end + SIP_HASH_BYTES;
   if (id.length !== Math.ceil((length * 4) / 3)) return undefined;

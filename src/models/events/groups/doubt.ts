@@ -1,7 +1,8 @@
 /**
- * A consumer that let a delivery time out is in doubt: its handler may hang, or may have forgotten
- * the event and continue with the next one. While the doubt lasts, no further events fail for the
- * first reason. Each time in a row it lasts twice as long.
+ * Tracks the period in which a consumer is suspected of hanging. After a delivery times out, its
+ * handler may hang, or may have dropped the event and started the next one. During the period the
+ * handler is assumed to hang, so buffered events do not time out. Each consecutive period is twice
+ * as long.
  */
 import type { Sleeper } from "../timing/alarm.ts";
 
@@ -15,19 +16,19 @@ export class Doubt implements Sleeper {
     return this.#onOver !== undefined;
   }
 
-  /** Returns after how many ms it is over. */
+  /** Starts a period of suspicion and returns its length in ms. */
   begin(firstMs: number, onOver: () => void): number {
     this.#onOver = onOver;
     return firstMs * 2 ** Math.min(this.#times++, DOUBLINGS_MAX);
   }
 
-  /** The consumer sent something. */
+  /** Ends the suspicion and resets the doubling, because the consumer has responded. */
   end(): void {
     this.#times = 0;
     this.#onOver = undefined;
   }
 
-  /** The time is over: the handler is assumed to have continued. */
+  /** Called when the period expires. The handler is then assumed to have started its next event. */
   wake(): void {
     const onOver = this.#onOver;
     this.#onOver = undefined;

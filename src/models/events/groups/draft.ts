@@ -1,11 +1,11 @@
 /**
- * A delivery being put together, out of what waits in the partitions of a group.
+ * Assembles a delivery from the events that wait in a group's partitions.
  *
- * A retry goes alone: in a larger delivery one event that always fails would fail the others with
- * it, again and again. So does an event that waited for the limit of its key.
+ * A retry is delivered alone, because in a batch an event that always fails would repeatedly fail
+ * the other events too. An event that was parked is also delivered alone.
  *
- * Events whose key is at its limit are parked: they get rows of their own, and those after them
- * are looked at.
+ * An event whose key is at its limit is parked: it moves to a separate row, so that the events
+ * after it can be delivered.
  */
 import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -20,7 +20,7 @@ import type { EventSource } from "../messages/stored-event.ts";
 
 /** A delivery of several events has at most this many bytes. */
 const DELIVERY_BYTES = 512 * 1024;
-/** What is parked at once: written anew by one operation. */
+/** The limits on the events that are parked together, since one operation copies them all. */
 export const PARKED_EVENTS = 1000;
 export const PARKED_BYTES = 4 * 1024 * 1024;
 
@@ -88,7 +88,8 @@ export class Draft implements Selection {
       if (retry === undefined) return;
       if (this.#followsQueued(at, retry)) {
         at.parked.giveBack(retry);
-        // Only this one: the events after it in the queue are later than the parked one.
+        // Take only this event, because the following queued events are later than the parked
+        // event.
         const span = must(at.take(1));
         if (this.#addEvents(at, span)) this.spans.push({ at, span });
         this.#isFull = true;
@@ -98,7 +99,7 @@ export class Draft implements Selection {
     }
   }
 
-  /** Takes queued events in the order of their due times; at equal times in that of `places`. */
+  /** Takes queued events in due-time order. On a tie, the partition that is listed first wins. */
   addSpans(places: readonly GroupPartition[]): void {
     while (this.hasRoom && this.#canPark) {
       const at = earliestOf(places);
@@ -115,7 +116,10 @@ export class Draft implements Selection {
     return spans.length + retries.length < PARKED_EVENTS && this.#parkedBytes < PARKED_BYTES;
   }
 
-  /** Whether an earlier event is queued: it was delivered, and came back without an attempt. */
+  /**
+   * Returns whether an event earlier than the parked event is queued, which happens after a
+   * requeue.
+   */
   #followsQueued(at: GroupPartition, parked: Retry): boolean {
     if (at.nextOffset > parked.offset) return false;
     return at.nextDue <= (readRetry(this.#shard.tip, parked)?.due ?? Number.NEGATIVE_INFINITY);
@@ -124,7 +128,7 @@ export class Draft implements Selection {
   #addAlone(at: GroupPartition, retry: Retry): void {
     const failed = readRetry(this.#shard.tip, retry);
     if (failed === undefined) {
-      // Its row is gone: there is nothing to deliver.
+      // The retry row was deleted, so there is nothing to deliver.
       retry.owner.settled(retry);
       return;
     }
@@ -140,21 +144,25 @@ export class Draft implements Selection {
     this.#isFull = true;
   }
 
-  /** Adds the span's events; what does not fit goes back to the queue. False: nothing did. */
+  /**
+   * Adds the span's events and requeues any that do not fit. Returns false if no part of the span
+   * belongs to the delivery.
+   */
   #addEvents(at: GroupPartition, span: GroupSpan): boolean {
     for (let k = 0; k < span.count; k++) {
       const offset = span.offset + k;
-      // The tip's: what is being cancelled is not delivered.
+      // Read the newest state, so that an event is not delivered while its cancellation is being
+      // stored.
       const block = at.block(this.#shard.tip, offset);
-      // An event that no longer exists counts as delivered: it could not be acknowledged.
+      // Skip an event that no longer exists. It is settled together with the rest of its span.
       if (block === undefined || at.isPassedOver(block, offset)) {
         at.passOver();
         continue;
       }
       const bytes = block.event(offset - block.firstOffset);
       const isTooLarge = this.events.length > 0 && this.#bytes + bytes.length > DELIVERY_BYTES;
-      // With the spans of cancelled events it would be a batch, which has no lease and whose id
-      // does not outlive the process.
+      // Together with spans of cancelled events, this event would form a batch. A batch has no
+      // lease, and its id does not survive a restart.
       const followsCancelled = this.#countMax === 1 && this.spans.length > 0;
       if (isTooLarge || followsCancelled) {
         this.#isFull = true;

@@ -12,11 +12,11 @@ const patterns: readonly (readonly [error: string, pattern: string])[] = [
   ["", ""],
 ];
 
-test("errorPattern() replaces what differs from event to event, but for status codes", () => {
+test("errorPattern() replaces the variable parts of an error, except for status codes", () => {
   for (const [error, pattern] of patterns) assert.equal(errorPattern(error), pattern);
 });
 
-test("DeadCounts has a bounded number of patterns, and takes each letter from where it was", () => {
+test("DeadCounts limits its patterns, and subtracts each dead letter where it was counted", () => {
   const counts = new DeadCounts();
   const letters = Array.from({ length: 1200 }, (_, at) => {
     const error = String.fromCodePoint(0x4e00 + at);

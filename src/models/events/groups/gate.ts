@@ -1,4 +1,6 @@
-/** Lets a limited number of events through: those of a group, or of one key in it. */
+/**
+ * Enforces a concurrency limit and a rate limit, either for a whole group or for one of its keys.
+ */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Sleeper } from "../timing/alarm.ts";
@@ -7,12 +9,12 @@ import { RateWindow } from "./rate-window.ts";
 import type { Times } from "./rate-window.ts";
 
 /**
- * Starts within a rate's period up to this are not stored, which would cost a sync before each
- * delivery. The group waits for one period after a restart instead.
+ * For a rate whose period is at most this long, starts are not stored, which saves a sync before
+ * each delivery. Instead, the group waits for one period after a restart.
  */
 const UNSTORED_MS_MAX = 1000;
 
-/** Whether the starts that count for this rate are stored. */
+/** Returns whether the starts that count toward this rate are stored on disk. */
 export function isStoredRate(rate: RateLimit | undefined): boolean {
   return rate !== undefined && rate.perMs > UNSTORED_MS_MAX;
 }
@@ -24,14 +26,14 @@ export class Gate implements Sleeper {
   readonly #onOpen: () => void;
   #isChanged = false;
 
-  /** `onOpen` is called when it may have room again. */
+  /** `onOpen` is called when the gate may have capacity again. */
   constructor({ concurrency, rate }: Limits, onOpen: () => void) {
     this.#concurrency = concurrency ?? Number.POSITIVE_INFINITY;
     this.#window = rate === undefined ? undefined : new RateWindow(rate);
     this.#onOpen = onOpen;
   }
 
-  /** What began lately counts for the new rate, too. */
+  /** Changes the limits. Recent starts also count toward the new rate. */
   change({ concurrency, rate }: Limits, now: number): void {
     this.#concurrency = concurrency ?? Number.POSITIVE_INFINITY;
     if (rate === undefined) this.#window = undefined;
@@ -39,19 +41,19 @@ export class Gate implements Sleeper {
     else this.#window.change(rate, now);
   }
 
-  /** Events that may begin now, monotonic ms. */
+  /** Returns the number of events that may start at the monotonic time `now`. */
   room(now: number): number {
     const free = this.#concurrency - this.inWork;
     return this.#window === undefined ? free : Math.min(free, this.#window.room(now));
   }
 
-  /** When time alone gives it room again; Infinity: an event in work must end first. */
+  /** Returns when the next event may start, or Infinity if a running event must finish first. */
   opensAt(now: number): number {
     if (this.inWork >= this.#concurrency) return Number.POSITIVE_INFINITY;
     return this.rateOpensAt(now);
   }
 
-  /** When its rate allows the next start, whatever is in work. */
+  /** Returns when the rate allows the next start, ignoring the concurrency limit. */
   rateOpensAt(now: number): number {
     return this.#window?.opensAt(now) ?? now;
   }
@@ -62,7 +64,7 @@ export class Gate implements Sleeper {
     this.#isChanged = true;
   }
 
-  /** The event that was counted last has not started after all. */
+  /** Removes the most recent start from the rate, because its event did not start after all. */
   refund(): void {
     this.#window?.refund();
     this.#isChanged = true;
@@ -73,7 +75,7 @@ export class Gate implements Sleeper {
     this.#onOpen();
   }
 
-  /** Nothing has to be remembered of it. */
+  /** Returns whether the gate can be discarded: it has no running events and no recent starts. */
   isIdle(now: number): boolean {
     return this.inWork === 0 && (this.#window === undefined || this.#window.isEmpty(now));
   }
@@ -82,7 +84,9 @@ export class Gate implements Sleeper {
     this.#onOpen();
   }
 
-  /** Stores the recent starts, if its rate needs that. */
+  /**
+   * Stores the recent starts if they have changed and the rate's period is long enough to need it.
+   */
   store(tx: Transaction, row: Key, time: Times): void {
     const window = this.#window;
     if (!this.#isChanged || window === undefined || !isStoredRate(window.limit)) return;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { checkLimits } from "./group-limits.ts";
 
-test("checkLimits() takes what can be kept to", () => {
+test("checkLimits() accepts valid limits", () => {
   for (const limits of [
     {},
     { concurrency: 1 },

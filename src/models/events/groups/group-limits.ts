@@ -1,5 +1,6 @@
 /**
- * How quickly a group may work; see GroupLimits in engine/events/events-api.ts.
+ * Defines and validates a group's concurrency and rate limits. See GroupLimits in
+ * engine/events/events-api.ts.
  */
 import { CronosError } from "../../../base/errors.ts";
 
@@ -23,22 +24,24 @@ export interface KeyLimits extends Limits {
   readonly onDead?: "block" | "continue";
 }
 
-/** The tag whose values are blocked by dead letters; undefined if dead letters block nothing. */
+/** Returns the per-key tag if dead letters block their keys, and undefined otherwise. */
 export function blockingTag({ perKey }: GroupLimits): string | undefined {
   return perKey?.ordered === true && perKey.onDead !== "continue" ? perKey.tag : undefined;
 }
 
-/** The limits of each key, with the concurrency that `ordered` implies. */
+/** Returns the limits of each key, including the concurrency of 1 that `ordered` implies. */
 export function limitsPerKey({ perKey }: GroupLimits): Limits {
   return perKey?.ordered === true ? { ...perKey, concurrency: 1 } : (perKey ?? {});
 }
 
 const EVENTS_MAX = 1_000_000_000;
-/** 366 days. */
+/** The longest period of a rate limit: 366 days. */
 const PER_MS_MAX = 366 * 24 * 3_600_000;
 const TAG_CHARACTERS_MAX = 255;
 
-/** Throws INVALID_ARGUMENT naming what is wrong. Of any type: callers may be JavaScript. */
+/**
+ * Throws INVALID_ARGUMENT if the limits are invalid. It also checks types, for JavaScript callers.
+ */
 export function checkLimits(limits: unknown): asserts limits is GroupLimits {
   const { perKey, ...whole } = fieldsOf("limits", limits, ["concurrency", "rate", "perKey"]);
   checkPart("limits", whole);

@@ -1,6 +1,7 @@
 /**
- * A group's place in a partition against a list of flags: whatever fires, is delivered, given back
- * and settled, the stored position leads a fresh place to exactly what is not settled.
+ * Compares a GroupPartition with a simple list of flags. After any sequence of firing, delivering,
+ * requeuing and settling, a new instance loaded from the stored position must have exactly the
+ * unsettled events.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -40,7 +41,7 @@ function runs(): fc.Arbitrary<{ count: number; due: number }[]> {
   return fc.array(run, { minLength: 1, maxLength: 4 });
 }
 
-test("GroupPartition: a stored position leads to what is not settled, and to nothing else", () => {
+test("GroupPartition: a stored position restores exactly the unsettled events", () => {
   const start = fc.record({ offsetMin: fc.nat(12), dueMin: fc.nat(4) });
   fc.assert(
     fc.property(start, fc.array(step, { maxLength: 60, size: "max" }), (from, steps) => {

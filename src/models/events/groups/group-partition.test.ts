@@ -5,12 +5,12 @@ import { decodePosition } from "../topics/position.ts";
 
 const fromStart = { offsetMin: 0, dueMin: 0 };
 
-/** Many rows of the fired log, 100 events each. */
+/** Writes many rows to the fired log, with 100 events each. */
 function firedRows(group: GroupFixture, rows: number): void {
   for (let row = 0; row < rows; row++) group.fire([{ count: 100, due: 1 }]);
 }
 
-test("GroupPartition.moveTo() reads a gap of any size whole", () => {
+test("GroupPartition.moveTo() reads a whole gap of any size", () => {
   const group = new GroupFixture(fromStart);
   firedRows(group, 100);
   group.fill();
@@ -35,7 +35,7 @@ test("GroupPartition.position() changes nothing, so that an operation can be und
   assert.deepEqual(group.drainFresh(), [0]);
 });
 
-test("GroupPartition.fill() passes what the group leaves out in steps", () => {
+test("GroupPartition.fill() skips excluded events in bounded steps", () => {
   const group = new GroupFixture({ offsetMin: 99_999, dueMin: 0 });
   group.at.moveTo({ sequence: 1, offset: 0, offsetMin: 99_999, dueMin: 0, gaps: [] }, group.store);
   firedRows(group, 1000);
@@ -50,7 +50,7 @@ test("GroupPartition.fill() passes what the group leaves out in steps", () => {
   assert.deepEqual(group.drain(), [99_999]);
 });
 
-test("GroupPartition.committedOffset is behind the settled events in fired order", () => {
+test("GroupPartition.committedOffset follows the last settled event in firing order", () => {
   const group = new GroupFixture(fromStart);
   group.fire([{ count: 2, due: 1 }]);
   group.take(1, 1);
@@ -61,7 +61,7 @@ test("GroupPartition.committedOffset is behind the settled events in fired order
   assert.equal(group.at.committedOffset, 2);
 });
 
-test("GroupPartition.pick() takes one event out of the middle, read or not", () => {
+test("GroupPartition.pick() takes an event from the middle, even if it was not read yet", () => {
   const group = new GroupFixture(fromStart);
   firedRows(group, 100);
   for (const sequence of [9_950, 250, 0]) {

@@ -1,8 +1,8 @@
 /**
- * A group's position in one partition: which fired events wait, are in progress, or are settled.
+ * Tracks a group's progress in one partition: which fired events are queued, delivered or settled.
  *
  * Fired events are read ahead into a list of spans (span-list.ts). A failed event's span is settled
- * when its retry is written: retries come from rows of their own (retry-queue.ts).
+ * when its retry is written, because retries are delivered from separate rows (retry-queue.ts).
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -26,13 +26,16 @@ import { SpanList } from "./span-list.ts";
 import type { GroupSpan } from "./span-list.ts";
 import type { Watched } from "./row-watcher.ts";
 
-/** Events read ahead of the deliveries; more stay in the store. */
+/** The maximum number of fired events that are read ahead into the in-memory queue. */
 export const QUEUED_EVENTS_MAX = 4096;
-/** Reads of the fired log in one fill(), a few ms each: most may be of events that are left out. */
+/**
+ * The maximum number of fired log reads (a few ms each) in one fill(). A limit is needed because
+ * the group may skip most of the events that are read.
+ */
 const READS_PER_FILL = 4;
 
 export interface GroupPartitionHooks {
-  /** There may be something to deliver. */
+  /** Called when there may be events to deliver. */
   readonly onWork: () => void;
   readonly blocks: HeldBlocks;
 }
@@ -49,14 +52,14 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
   readonly #spans = new SpanList();
   #offsetMin = 0;
   #dueMin = 0;
-  /** Events from this offset on are wanted whenever they are due. */
+  /** The offset from which `#dueMin` no longer applies: later events are delivered whenever due. */
   #dueMinEnd = Number.POSITIVE_INFINITY;
-  /** Queued events that were cancelled: they are passed over when their turn comes. */
+  /** The number of queued events that were cancelled, and will be skipped when they are reached. */
   #cancelled = 0;
-  /** The sequence after the last event that was settled or got a row. */
+  /** The sequence number after the last event that was settled, moved to a retry row or parked. */
   #settledEnd = 0;
   #block: Block | undefined;
-  /** The partition's `rewrites` when it was read. */
+  /** The value of the partition's `rewrites` when `#block` was read, to detect a stale block. */
   #blockRewrites = 0;
   readonly #onWork: () => void;
   readonly #blocks: HeldBlocks;
@@ -80,12 +83,12 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.#leftOut = new LeftOut(topicId, group.id, partition.number);
   }
 
-  /** The next retry is due. */
+  /** Called by the alarm when the next retry is due. */
   wake(): void {
     this.#onWork();
   }
 
-  /** Moves to a stored position and forgets everything that was read. */
+  /** Resets the in-memory state to a stored position. */
   moveTo(position: Position, view: ReadView): void {
     const { gaps } = position;
     const spans = this.#spans;
@@ -106,17 +109,20 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.#dropBlock();
   }
 
-  /** Sequence before which everything is settled: what retention may remove. */
+  /** The sequence number before which all events are settled, so that retention may remove them. */
   get settledSequence(): number {
     return this.#spans.sequence;
   }
 
-  /** Offset after the last event, in fired order, up to which all are settled. */
+  /** The offset that follows the last event of the fully settled prefix of the fired log. */
   get committedOffset(): number {
     return this.#spans.offset;
   }
 
-  /** Events that fired and wait to be delivered (again). Left-out ones count until passed. */
+  /**
+   * The number of fired events that wait for a delivery or a retry. Events that the group skips are
+   * included until it reaches them.
+   */
   get waiting(): number {
     const { sequence, settledEvents, outEvents } = this.#spans;
     const unsettled = this.partition.nextSequence - sequence - settledEvents;
@@ -124,12 +130,14 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     return queued + this.retries.waiting + this.parked.waiting;
   }
 
-  /** Events that are due and neither acknowledged nor dead. */
+  /** The number of events that are due and neither acknowledged nor dead. */
   get lag(): number {
     return this.waiting + this.#spans.outEvents + this.retries.out + this.parked.out;
   }
 
-  /** What is not settled of the fired log, in order. Includes what was cancelled or is left out. */
+  /**
+   * Yields the unsettled ranges of the fired log in order, including cancelled and skipped events.
+   */
   *unsettled(): Generator<{ readonly sequence: number; readonly count: number }> {
     for (const span of this.#spans) if (span.state !== "settled") yield span;
     const { read } = this.#spans;
@@ -137,17 +145,17 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     if (count > 0) yield { sequence: read, count };
   }
 
-  /** Something waits to be delivered now. */
+  /** Whether an event may be ready for delivery now. */
   get hasWork(): boolean {
     return this.#spans.queuedEvents > 0 || this.isBehind || this.retries.hasWork;
   }
 
-  /** Nothing is queued, but not all that fired was read: fill() is to be called again. */
+  /** Whether the queue is empty although the fired log has unread events, so fill() is needed. */
   get isBehind(): boolean {
     return this.#spans.queuedEvents === 0 && this.#spans.read < this.partition.durableSequence;
   }
 
-  /** Reads on in the fired log if little is queued; see isBehind. */
+  /** Reads more of the fired log if the queue is at most half full. See `isBehind`. */
   fill(view: ReadView): void {
     const to = this.partition.durableSequence;
     for (let reads = 0; reads < READS_PER_FILL && this.#spans.read < to; reads++) {
@@ -167,41 +175,44 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.#onWork();
   }
 
-  /** Due time of the event that take() would begin with; Infinity when none is queued. */
+  /** The due time of the first queued event, or Infinity if the queue is empty. */
   get nextDue(): number {
     return this.#spans.firstQueued()?.due ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Offset of that event; Infinity when none is queued. */
+  /** The offset of the first queued event, or Infinity if the queue is empty. */
   get nextOffset(): number {
     return this.#spans.firstQueued()?.offset ?? Number.POSITIVE_INFINITY;
   }
 
-  /** An event is back in the queue, and one that fired after it is settled or has a row. */
+  /** Whether a requeued event precedes an event that is already settled, retrying or parked. */
   get hasQueuedGap(): boolean {
     return (this.#spans.firstQueued()?.sequence ?? Number.POSITIVE_INFINITY) < this.#settledEnd;
   }
 
-  /** The queue is empty, but events due by `due` may yet have to fire, be stored or be read. */
+  /**
+   * Returns whether the queue is empty but may still receive events that are due by `due`, because
+   * they have yet to fire, become durable or be read.
+   */
   mayStillQueue(due: number): boolean {
     const { queuedEvents, read } = this.#spans;
     const { nextSequence, nextDue } = this.partition;
     return queuedEvents === 0 && (read < nextSequence || nextDue <= due);
   }
 
-  /** The next queued events, at most `countMax`, as one span that is now out. */
+  /** Takes up to `countMax` events from the front of the queue, as one span marked as delivered. */
   take(countMax: number): GroupSpan | undefined {
     return this.#spans.take(countMax);
   }
 
-  /** Removes the event at `sequence` from the queue, wherever it is in it. */
+  /** Takes the event at `sequence` out of the queue, even if it is not at the front. */
   pick(view: ReadView, sequence: number): GroupSpan | undefined {
     const to = Math.min(sequence + 1, this.partition.durableSequence);
     while (this.#spans.read < to) this.#readTo(view, to);
     return this.#spans.pick(sequence);
   }
 
-  /** Returns a span in progress to the waiting ones. */
+  /** Returns a delivered span to the queue. */
   giveBack(span: GroupSpan): void {
     this.#spans.giveBack(span);
   }
@@ -243,7 +254,10 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     if (!this.#isBeforeStart(event)) this.#leftOut.add(tx, offset);
   }
 
-  /** The event no longer exists, or the group is done with it. */
+  /**
+   * Returns whether to skip the event: it was removed, or the group finished it before a
+   * reschedule.
+   */
   isPassedOver(block: Block, offset: number): boolean {
     return block.isGone(offset - block.firstOffset) || this.#leftOut.has(offset);
   }
@@ -271,18 +285,21 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     return value === undefined ? undefined : decodeFailed(value).event;
   }
 
-  /** Removes the event from the rows where it waits; undefined when it does not. */
+  /**
+   * Takes the event from the retries or the parked events, or returns undefined if it is in
+   * neither.
+   */
   pickRow(view: ReadView, offset: number): Retry | undefined {
     return this.retries.pick(view, offset) ?? this.parked.pick(view, offset);
   }
 
-  /** Puts the span of a cancelled event back, to be passed over. */
+  /** Requeues the span of a cancelled event, which the next delivery will skip and settle. */
   giveBackCancelled(span: GroupSpan): void {
     this.#spans.giveBack(span);
     this.#cancelled += span.count;
   }
 
-  /** A queued event that no longer exists was left out of a delivery. */
+  /** Records that a delivery skipped a queued event that no longer exists. */
   passOver(): void {
     if (this.#cancelled > 0) this.#cancelled--;
   }
@@ -294,26 +311,31 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.#leftOut.remove(tx, span.offset, span.count);
   }
 
-  /** The position with everything that is marked settled. Changes nothing: it may be undone. */
+  /**
+   * Computes the position to store, including all spans marked as settled. It changes no state,
+   * because the operation may be undone.
+   */
   position(): Position {
     const dueMinEnd = Number.isFinite(this.#dueMinEnd) ? { dueMinEnd: this.#dueMinEnd } : {};
     const start = { offsetMin: this.#offsetMin, dueMin: this.#dueMin, ...dueMinEnd };
     return { ...this.#spans.position(), ...start };
   }
 
-  /** Events that are still to be published would be left out. */
+  /**
+   * Whether the position lies beyond the partition's end, so that future events would be skipped.
+   */
   get isAhead(): boolean {
     const end = this.partition.nextOffset;
     return this.#offsetMin > end || (this.#dueMin > 0 && this.#dueMinEnd > end);
   }
 
-  /** Moves on over what is settled; the position was stored. */
+  /** Advances over the settled spans, after the position was stored. */
   advance(): void {
     this.#spans.advance();
     this.#dropIdleBlock();
   }
 
-  /** The block that holds `offset`; the one of the last call is kept. */
+  /** Returns the block that contains `offset`, and caches it for the next call. */
   block(view: ReadView, offset: number): Block | undefined {
     const last = this.#block;
     const { rewrites } = this.partition;
@@ -326,12 +348,12 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     return this.#block;
   }
 
-  /** Others need the room. */
+  /** Called by the block cache to evict this partition's block. */
   forgetBlock(): void {
     this.#block = undefined;
   }
 
-  /** The group is gone, or is nowhere any more. */
+  /** Releases the cached block when the group or its position in this partition is removed. */
   close(): void {
     this.#dropBlock();
   }
@@ -347,7 +369,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     return offset < (dueSpan === undefined ? this.#offsetMin : this.#startOf(dueSpan.due));
   }
 
-  /** Of events due then, those of smaller offsets are left out. */
+  /** Returns the lowest offset that the group consumes among events with this due time. */
   #startOf(due: number): number {
     return due < this.#dueMin ? Math.max(this.#offsetMin, this.#dueMinEnd) : this.#offsetMin;
   }
@@ -357,7 +379,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.#dropIdleBlock();
   }
 
-  /** The block is not needed soon, and may have megabytes. */
+  /** Releases the cached block, which may be megabytes large, if no events are outstanding. */
   #dropIdleBlock(): void {
     if (this.#spans.isEmpty) this.#dropBlock();
   }
@@ -373,11 +395,11 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     const eventsMax = Math.max(1, QUEUED_EVENTS_MAX - queuedEvents);
     const dueSpans = readFired(view, this.partition, { from: read, to, eventsMax });
     for (const dueSpan of dueSpans) this.#append(dueSpan);
-    // What retention removed was settled, or is older than the group.
+    // Retention removes only events that were settled or are older than the group.
     if (dueSpans.length === 0) this.#appendSettled(view, to);
   }
 
-  /** Appends a span as spans: settled as far as the group leaves its events out. */
+  /** Queues a fired span. Its events before the group's start position are added as settled. */
   #append(dueSpan: FiredSpan): void {
     this.#spans.appendSettled(dueSpan.sequence, dueSpan.offset);
     const { count } = dueSpan;

@@ -30,14 +30,14 @@ function newGroup(credits: Readonly<Record<string, number>>) {
   return { group, members, line: () => Array.from(group.available, ({ id }) => id).join(" ") };
 }
 
-test("who was handed something goes to the end of the line", () => {
+test("a member that receives a delivery moves to the end of the available members", () => {
   const { members, line } = newGroup({ a: 2, b: 2, c: 2 });
   assert.equal(line(), "a b c");
   members[0]?.hold(1);
   assert.equal(line(), "b c a");
 });
 
-test("a member without credits leaves the line until they come back", () => {
+test("a member without credits is unavailable until it has credits again", () => {
   const { members, line } = newGroup({ a: 1, b: 1 });
   members[0]?.hold(1);
   assert.equal(line(), "b");
@@ -46,7 +46,7 @@ test("a member without credits leaves the line until they come back", () => {
   assert.equal(members[0]?.credits, 1);
 });
 
-test("a blocked member leaves the line, whatever its credits do", () => {
+test("a blocked member is unavailable regardless of its credits", () => {
   const { members, line } = newGroup({ a: 1, b: 1 });
   const [first] = members;
   assert.ok(first);
@@ -57,7 +57,7 @@ test("a blocked member leaves the line, whatever its credits do", () => {
   assert.equal(line(), "b a");
 });
 
-test("a member that left does not come back with its credits", () => {
+test("a member that left does not become available when its credits are freed", () => {
   const { group, members, line } = newGroup({ a: 1, b: 1 });
   members[0]?.leave();
   members[0]?.hold(-1);

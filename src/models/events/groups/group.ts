@@ -1,16 +1,17 @@
 /**
- * A consumer group of a topic, its members, and what was delivered to them.
+ * Defines the in-memory state of a consumer group, its members and their deliveries.
  *
  * The group's row (JSON) is { id, createdAt, ephemeral, … }. An ephemeral group belongs to one
- * subscription and ends with it; its rows are removed when a database is opened.
+ * private subscription and ends with it; leftover rows are removed when the database opens.
  *
- * A delivery is one or more events delivered to a member together:
+ * A delivery is one or more events sent to a member together:
  *
- *   buffered ──a handler gets it──▶ in work ──ack──▶ settled
- *      │                              ├──nack, time-out, consumer gone──▶ failed: a retry, or dead
- *      └──consumer gone, or stuck──▶ back in the queue, as if it had never been out
+ *   buffered ──a handler starts──▶ in progress ──ack──▶ settled
+ *      │                              └──nack, timeout, disconnect──▶ a retry or a dead letter
+ *      └──the consumer disconnects or is stuck──▶ requeued, as if it had never been sent
  *
- * The time to acknowledge runs while it is in work. What was only buffered was no attempt.
+ * The acknowledgement timeout runs only while the delivery is in progress. A delivery that was only
+ * buffered does not count as an attempt.
  */
 import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
@@ -38,27 +39,30 @@ export interface GroupRow {
   readonly id: number;
   readonly createdAt: number;
   readonly ephemeral: boolean;
-  /** How often it was moved by a seek; absent: never. */
+  /** The number of seeks of the group. The default is 0. */
   readonly moves?: number;
-  /** Absent: false. */
+  /** Whether deliveries are paused. The default is false. */
   readonly paused?: boolean;
-  /** Absent: none. */
+  /** The concurrency and rate limits, if the group has any. */
   readonly limits?: GroupLimits;
-  /** All its dead letters are in the index by time. Absent in rows of earlier versions. */
+  /**
+   * Whether all dead letters are indexed by time of death. Rows of earlier versions lack this
+   * field.
+   */
   readonly indexed?: boolean;
 }
 
-/** Where a consumer in another process is. */
+/** The protocol and network address of a remote consumer. */
 export interface Origin {
   readonly protocol: string;
-  /** host:port */
+  /** The address in the form host:port. */
   readonly address: string;
 }
 
-/** What a member was when its topic moved to another shard. */
+/** The state that a member takes along when its topic moves to another shard. */
 export interface MovedMember {
   readonly group: string;
-  /** All of its deliveries, in order. */
+  /** The ids of the member's deliveries, in the order in which they were sent. */
   readonly heldIds: readonly string[];
   readonly hasAnswered: boolean;
 }
@@ -68,41 +72,47 @@ export interface Subscriber {
   readonly origin?: Origin | undefined;
   deliver(delivery: Delivery): boolean;
   ended(reason: string): void;
-  /** The delivery is no longer this member's, and the member did not settle it. */
+  /** Called when the delivery is taken from the member before the member has settled it. */
   revoked?(delivery: Delivery, reason: string): void;
   /**
-   * Its topic is closed here, and it is no member any more: see SubscribeRequest.moved. A topic
-   * with a subscriber that lacks this stays where it is.
+   * Called when the topic leaves this shard, which ends the membership; see SubscribeRequest.moved.
+   * A topic cannot move while it has a subscriber without this method.
    */
   moved?(member: MovedMember): void;
-  /** The member does not hold the delivery any more, for whichever reason. */
+  /** Called when the member no longer holds the delivery, for any reason. */
   dropped?(delivery: Delivery): void;
-  /** The delivery was settled without an answer: in a transaction, or because it only looks. */
+  /**
+   * Called when the delivery was settled by a transaction, or automatically for a watch-only
+   * member.
+   */
   settled?(delivery: Delivery): void;
 }
 
 export interface MemberOptions {
   readonly id: string;
   readonly group: Group;
-  /** It takes the keys of this partition only; undefined: all. */
+  /** The partition whose keys the member consumes, or undefined for all partitions. */
   readonly partition: number | undefined;
   readonly subscriber: Subscriber;
-  /** Most events of one delivery; undefined: as many as it is quick enough for. */
+  /** The maximum number of events in a delivery. If undefined, it adapts to the member's speed. */
   readonly batchSize: number | undefined;
-  /** Events it may hold; undefined: as many as it is quick enough for, at most `creditsMax`. */
+  /**
+   * The number of events that the member may hold. If undefined, it adapts to the member's speed,
+   * up to `creditsMax`.
+   */
   readonly credits: number | undefined;
   readonly creditsMax: number;
   /**
-   * So many handlers take deliveries, in their order: when one begins is concluded from that.
-   * Undefined: the subscriber asks for events (want()) and says when a handler has one
-   * (Dispatcher.start()).
+   * The number of handlers that take deliveries in order, from which the dispatcher infers when
+   * each delivery starts. If undefined, the subscriber requests events with want() and reports each
+   * start with Dispatcher.start().
    */
   readonly handlers: number | undefined;
-  /** It comes back when its connection breaks, and its handlers continue meanwhile. */
+  /** Whether the consumer reconnects after a broken connection, while its handlers keep running. */
   readonly isReturning: boolean;
-  /** Its handlers take the most urgent delivery first; see deliveries/overtaking.ts. */
+  /** Whether the handlers take the most urgent delivery first. See deliveries/overtaking.ts. */
   readonly takesByPriority?: boolean;
-  /** It is there while it waits for events, and leaves with them. */
+  /** Whether the member is a single poll, which leaves the group as soon as it has its events. */
   readonly isBrief?: boolean;
 }
 
@@ -116,46 +126,58 @@ export class Member {
   readonly takesByPriority: boolean;
   readonly isBrief: boolean;
   readonly pace: Pace;
-  /** In the order in which they were delivered. */
+  /** The member's open deliveries, in the order in which they were sent. */
   readonly deliveries = new Set<Delivery>();
-  /** Of them, those that wait in its buffer, if it does not say itself when one begins. */
+  /**
+   * The deliveries assumed to wait in the member's buffer. Unused if the member reports its starts.
+   */
   readonly buffered = new Fifo<Delivery>();
-  /** Deliveries that its handlers have. */
+  /** The number of deliveries that the member's handlers are running. */
   inWork = 0;
-  /** Handlers that still work on revoked events. */
+  /** The number of handlers that are still busy with revoked events, as reported by the member. */
   occupied = 0;
-  /** Of them, those with cancelled events. Known before the member reports them. */
+  /**
+   * The number of handlers that are busy with cancelled events, known before the member reports it.
+   */
   cancelledWork = 0;
-  /** Events that it is sent when their starts are stored; see deliveries/start-records.ts. */
+  /** The number of assigned events that wait for their starts to be stored (start-records.ts). */
   heldBackEvents = 0;
-  /** It let a delivery time out and has said nothing since: others go first. */
+  /**
+   * Whether the member let a delivery time out and has been silent since. Others are served first.
+   */
   isStuck = false;
   readonly doubt = new Doubt();
-  /** When it last said something about a delivery, monotonic ms. */
+  /** The monotonic time of the member's last response to a delivery. */
   heardAt = Number.NEGATIVE_INFINITY;
-  /** When it last acknowledged something, shard time. */
+  /** The shard time of the member's last acknowledgement. */
   acknowledgedAt: number | undefined;
-  /** Of the delivery that it acknowledged last: when a handler got it, and its priority. */
+  /** The start time and the priority of the delivery that the member acknowledged last. */
   doneStartedAt = Number.NEGATIVE_INFINITY;
   donePriority = 0;
-  /** None of its deliveries has a lower priority. May be too low: overtaking.ts corrects it. */
+  /** A lower bound of the priorities of the member's deliveries. overtaking.ts recomputes it. */
   lowestPriority = Number.POSITIVE_INFINITY;
-  /** Since when it may be allowed more although it is silent; see Balancer. */
+  /** The time from which `Balancer` measures the member's silence before it enlarges the window. */
   allowedAt: number | undefined;
-  /** It acknowledged something, or rejected or extended it. */
+  /** Whether the member has ever acknowledged, rejected or extended a delivery. */
   hasAnswered = false;
   /**
-   * It is alone in its group and never answers: events count as acknowledged when they are sent.
+   * Whether the member is watch-only: it is a private subscriber that never responds, so its events
+   * count as acknowledged when they are sent.
    */
   isWatching = false;
-  /** By priority: which of its partitions is looked at first next time. */
+  /**
+   * For each priority, the round-robin index of the partition to read first for the next delivery.
+   */
   readonly turns: Map<number, number>;
-  /** One past the highest offset delivered to it. */
+  /** One past the highest offset delivered to the member. */
   offset = 0;
   #partitions: readonly GroupPartition[] = [];
   #seenChanges = -1;
   #heldEvents = 0;
-  /** Events it requested and has not received yet; without requests it gets all there are. */
+  /**
+   * The number of events requested but not yet received, or Infinity if the member does not
+   * request.
+   */
   #wanted: number;
   readonly #limit: number | undefined;
   #isBlocked = false;
@@ -174,13 +196,13 @@ export class Member {
     this.#wanted = options.handlers === undefined ? 0 : Number.POSITIVE_INFINITY;
     const { ackTimeoutMs } = options.group.topic.settings;
     const { creditsMax: windowMax, batchSize: batch } = options;
-    // Such a consumer reports when it wants more and what it has, so its pace need not be
-    // estimated.
+    // A reconnecting consumer asks for more credits itself, so its window starts at its handler
+    // count.
     const first = options.isReturning ? { first: options.handlers ?? 1 } : {};
     this.pace = new Pace({ windowMax, batch, ackTimeoutMs, credits: options.credits, ...first });
   }
 
-  /** Where it takes events, those with the highest priority first. */
+  /** The partitions that the member consumes, highest priority first. */
   get partitions(): readonly GroupPartition[] {
     const { group, partition } = this;
     if (this.#seenChanges === group.positionChanges) return this.#partitions;
@@ -196,17 +218,20 @@ export class Member {
     return this.#partitions;
   }
 
-  /** A subscription to a divided topic has a member on each shard, and counts on one. */
+  /**
+   * Whether statistics count this member. A subscription to a divided topic has a member on each
+   * shard, and only one of them is counted.
+   */
   get isCounted(): boolean {
     return this.partition !== undefined || this.group.topic.partitionAt(0) !== undefined;
   }
 
-  /** Events delivered to it that are neither settled nor returned. */
+  /** The number of events delivered to the member that are neither settled nor requeued. */
   get heldEvents(): number {
     return this.#heldEvents;
   }
 
-  /** Events that may still be delivered to it. */
+  /** The number of additional events that may be delivered to the member. */
   get credits(): number {
     return Math.min(this.#limitNow - this.#heldEvents, this.#wanted);
   }
@@ -215,22 +240,23 @@ export class Member {
     const { handlers, group } = this;
     if (this.#limit !== undefined) return this.#limit;
     if (!group.isLimited || handlers === undefined) return this.pace.window;
-    // Events in its buffer would count as in work, and start later than the rate has counted them.
+    // A group with limits must not prefetch. Buffered events would count as running, and would
+    // start later than the rate limit assumed.
     return handlers - Math.max(this.occupied, this.cancelledWork);
   }
 
-  /** It requested no number: how many it may hold follows from its pace. */
+  /** Whether the member's window adapts to its speed, because it requested no fixed credits. */
   get isPaced(): boolean {
     return this.#limit === undefined;
   }
 
-  /** A handler requested more time. */
+  /** Whether a handler has extended the lease of one of the member's deliveries. */
   get isBusy(): boolean {
     for (const { isExtended } of this.deliveries) if (isExtended) return true;
     return false;
   }
 
-  /** Deliveries in its buffer. */
+  /** The member's deliveries that no handler has started yet. */
   get waiting(): readonly Delivery[] {
     return Array.from(this.deliveries).filter((delivery) => {
       return delivery.startedAt === undefined && !delivery.isSettling;
@@ -242,20 +268,20 @@ export class Member {
     for (const delivery of deliveries) if (delivery.isOut) this.buffered.push(delivery);
   }
 
-  /** Someone waits for an event there. */
+  /** Whether the member could start another event immediately. */
   get isIdle(): boolean {
     const { handlers, inWork, occupied, buffered } = this;
     if (this.credits <= 0 || this.isStuck || this.#isBlocked) return false;
     return handlers === undefined || (inWork + occupied < handlers && buffered.size === 0);
   }
 
-  /** It takes so many events from now on. */
+  /** Sets the number of events that the member requests, replacing any earlier request. */
   want(events: number): void {
     this.#wanted = events - this.heldBackEvents;
     this.queueUp();
   }
 
-  /** The delivery is no longer held back. If it is not sent, others are wanted in its place. */
+  /** Stops counting a delivery as held back. If it is not sent, its events are requested again. */
   releaseHeldBack(delivery: Delivery, { isSent }: { readonly isSent: boolean }): void {
     const events = delivery.heldBackEvents;
     delivery.heldBackEvents = 0;
@@ -269,24 +295,27 @@ export class Member {
     return this.#isBlocked;
   }
 
-  /** Its socket is full, or accepts data again. */
+  /** Sets whether the member's socket is full, which suspends its deliveries. */
   set isBlocked(isBlocked: boolean) {
     this.#isBlocked = isBlocked;
     this.queueUp();
   }
 
-  /** It holds so many events more, or fewer. */
+  /** Adds to the number of events that the member holds. `events` may be negative. */
   hold(events: number): void {
     this.#heldEvents += events;
     if (events > 0) this.#wanted -= events;
     this.queueUp();
   }
 
-  /** Moves to the end of the line of members that can receive events, or leaves it. */
+  /**
+   * Moves the member to the end of the group's `available` set, or removes it from the set if it
+   * cannot receive events.
+   */
   queueUp(): void {
     const { available } = this.group;
     available.delete(this);
-    // A member that left still returns the events that it held.
+    // A member that has left still releases its events, but must not become available again.
     if (this.group.members.get(this.id) !== this) return;
     if (this.credits > 0 && !this.#isBlocked) available.add(this);
   }
@@ -308,43 +337,48 @@ export class Group {
   readonly id: number;
   readonly createdAt: number;
   readonly ephemeral: boolean;
-  /** By partition number; a partition without subscribers is absent. */
+  /** The group's state by partition number. A partition that was never subscribed to is absent. */
   readonly partitions = new Map<number, GroupPartition>();
-  /** How often a partition was added or removed. */
+  /**
+   * Counts the changes of `partitions`, so that members know when to refresh their cached lists.
+   */
   positionChanges = 0;
   readonly members = new Map<string, Member>();
   /** Members that can receive events; each delivery moves its member to the end. */
   readonly available = new Set<Member>();
-  /** The `turns` of members that are brief: each would begin with the same partition. */
+  /**
+   * The round-robin state that all polling members share. Otherwise every poll would begin with the
+   * same partition.
+   */
   readonly briefTurns = new Map<number, number>();
   lastRebalanceAt: number;
-  /** Events that were given up and are kept as rows. */
+  /** The number of stored dead letters. */
   deadLetters = 0;
-  /** See GroupRow. */
+  /** Whether all dead letters are indexed by time of death. */
   isIndexed: boolean;
-  /** Counts the dead letters, once somebody has asked for their errors or times. */
+  /** The dead letter counts by error and due time. They are built when they are first requested. */
   deadTally: RowTally<DeadEntry, DeadCounts> | undefined;
-  /** Events by the ends of their attempts, since the database was opened. */
+  /** The number of attempts with each outcome since the database was opened. */
   readonly totals = { acknowledged: 0, failed: 0, died: 0 };
-  /** When a member last acknowledged something, shard time. */
+  /** The shard time of the last acknowledgement by any member. */
   acknowledgedAt: number | undefined;
-  /** How often it was moved: what was delivered before is void. */
+  /** The number of seeks. Each seek invalidates the ids of earlier deliveries. */
   moves: number;
-  /** Nothing is delivered to it. */
+  /** Whether deliveries to the group are paused. */
   isPaused: boolean;
   limits: GroupLimits;
-  /** Keeps it to the limits; undefined when it has none and nothing is parked. */
+  /** Enforces the limits. It is undefined if the group has no limits and no parked events. */
   limiter: Limiter | undefined;
-  /** Undefined unless its limits have `perKey.ordered`. */
+  /** Keeps the events of each key in order. It exists only if `perKey.ordered` is set. */
   order: KeyOrder | undefined;
   readonly postponedKeys: PostponedKeys;
-  /** A pump of this group is scheduled. */
+  /** Whether a run of the pump is scheduled for this group. */
   pumpScheduled = false;
   /** Deliveries that wait until their starts are stored. */
   readonly heldBack: Delivery[] = [];
-  /** Starts could not be stored: nothing is delivered until the next try. */
+  /** Whether storing the starts has failed, which suspends deliveries until the next try. */
   isWriteFailing = false;
-  /** When it is looked at next; see Balancer. */
+  /** The timer for the next check of this group by `Balancer`. */
   look: Timer | undefined;
 
   constructor(name: string, topic: Topic, row: GroupRow) {
@@ -365,7 +399,7 @@ export class Group {
     return Object.keys(this.limits).length > 0;
   }
 
-  /** A member that answers takes events of the partition. */
+  /** Returns whether a member that is not stuck consumes the partition. */
   isServed(at: GroupPartition): boolean {
     for (const member of this.members.values()) {
       if (!member.isStuck && member.partitions.includes(at)) return true;
@@ -390,55 +424,61 @@ export interface DeliveryContent {
   readonly events: readonly EventSource[];
   readonly spans: readonly TakenSpan[];
   readonly retries: readonly TakenRetry[];
-  /** What each event counts under; undefined when the group has no limits. */
+  /** Each event's key for the per-key limits, or undefined if the group has no limits. */
   readonly keys?: readonly (string | undefined)[] | undefined;
 }
 
-/** What a delivery needs from the dispatcher. */
+/** The callbacks from a delivery to the dispatcher. */
 export interface DeliveryHooks {
-  /** Sets the id by which it is found. */
+  /** Creates and registers the delivery's id. */
   nameOf(delivery: Delivery): string;
-  /** The bytes of an event of it that was sent. */
+  /** Reads the bytes of a sent event from the store again. */
   read(delivery: Delivery, event: EventSource): Uint8Array;
   timedOut(delivery: Delivery): void;
 }
 
 export class Delivery implements Sleeper {
   readonly group: Group;
-  /** Undefined when no member has it: see recall.ts and leases.ts. */
+  /** The member that holds the delivery. Some deliveries have none; see recall.ts and leases.ts. */
   member: Member | undefined;
   readonly attempt: number;
-  /** Of its first event. */
+  /** The priority of the delivery's first event. */
   readonly priority: number;
-  /** What of a partition is void is taken out of these three when the group is moved there. */
+  /**
+   * A seek in a partition removes that partition's entries from `events`, `spans` and `retries`.
+   */
   events: readonly EventSource[];
   spans: readonly TakenSpan[];
   retries: readonly TakenRetry[];
-  /** Under these its events are counted by the group's limiter. */
+  /** The keys under which the group's limiter counts the events. */
   keys: readonly (string | undefined)[] | undefined;
-  /** Neither settled nor returned to the queue. */
+  /** Whether the delivery is open: neither settled nor returned to the queue. */
   isOut = true;
-  /** Its events while it is held back, then 0; see deliveries/start-records.ts. */
+  /**
+   * The number of events while the delivery is held back (see start-records.ts), and 0 otherwise.
+   */
   heldBackEvents = 0;
-  /** After a restart: it has a lease, but may never have reached its consumer. */
+  /** Whether the delivery was restored from a lease but may never have reached its consumer. */
   isUnconfirmed = false;
-  /** Its handler requested more time. */
+  /** Whether the handler has extended the lease. */
   isExtended = false;
-  /** Its outcome is being stored. */
+  /** Whether the delivery's outcome is being stored. */
   isSettling = false;
-  /** It was acknowledged, if that can be stored. */
+  /** Whether the outcome that is being stored is an acknowledgement. */
   isAcknowledged = false;
-  /** A transaction settles it, or has: it is out until the record of that is durable. */
+  /** Whether a transaction has settled the delivery, which stays open until that is durable. */
   isStored = false;
-  /** Monotonic ms. */
+  /** The monotonic time at which the delivery was assigned to its member. */
   sentAt = 0;
-  /** When a handler got it; undefined while it is buffered. */
+  /**
+   * The monotonic time at which a handler started the delivery, or undefined while it is buffered.
+   */
   startedAt: number | undefined;
-  /** Row that says that a handler has it; see leases.ts. */
+  /** The key of the delivery's lease row, if it has one. See leases.ts. */
   leaseKey: Key | undefined;
-  /** Monotonic ms: when its time to acknowledge is over. */
+  /** The monotonic time at which the acknowledgement timeout expires. */
   endsAt = 0;
-  /** Records in a file that a handler in this process has it; see in-work.ts. */
+  /** The delivery's crash mark, if a handler in this process is running it. See in-work.ts. */
   mark: PlacedMark | undefined;
   readonly #hooks: DeliveryHooks;
   #id: string | undefined;
@@ -459,7 +499,7 @@ export class Delivery implements Sleeper {
     this.#hooks = hooks;
   }
 
-  /** Created on demand: consumers in this process need none. */
+  /** The delivery's id. It is created on demand, because in-process consumers need none. */
   get deliveryId(): string {
     return (this.#id ??= this.#hooks.nameOf(this));
   }
@@ -469,7 +509,7 @@ export class Delivery implements Sleeper {
     return this.#id;
   }
 
-  /** A consumer knows it under this id from before. */
+  /** Adopts the id under which a consumer already knows the event. */
   set knownId(id: string) {
     this.#id = id;
   }
@@ -478,31 +518,31 @@ export class Delivery implements Sleeper {
     return this.group.topic.settings.ackTimeoutMs;
   }
 
-  /** If it fails, its events become dead letters. */
+  /** Whether the events become dead letters if this delivery fails. */
   get isLastAttempt(): boolean {
     const [only, other] = this.events;
     const own = only !== undefined && other === undefined ? retryOfEvent(only.bytes) : undefined;
     return this.attempt >= this.group.topic.attemptsFor(own);
   }
 
-  /** Whether its member is still there. */
+  /** Whether the delivery has a member that is still in the group. */
   get isWithMember(): boolean {
     const { member, group } = this;
     return member !== undefined && group.members.get(member.id) === member;
   }
 
-  /** Its events were sent: their bytes are read again when needed. */
+  /** Releases the bytes of the events after they were sent. They are read again if needed. */
   sent(): void {
     const read = (event: EventSource): Uint8Array => this.#hooks.read(this, event);
     this.events = this.events.map((event) => new SentEvent(event, read));
   }
 
-  /** What should have settled it could not be stored. */
+  /** Marks the delivery as unsettled again, because its outcome could not be stored. */
   stays(): void {
     this.isSettling = this.isAcknowledged = this.isStored = false;
   }
 
-  /** Its time to be acknowledged is over. */
+  /** Called by the alarm when the acknowledgement timeout expires. */
   wake(): void {
     this.#hooks.timedOut(this);
   }

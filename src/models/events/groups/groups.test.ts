@@ -45,7 +45,7 @@ function newGroups() {
   return { store, catalog, groups, topic, partition, ensure };
 }
 
-test("ensure() creates a group once; get() refuses what is not there", () => {
+test("ensure() creates a group once; get() throws for an unknown group", () => {
   const { groups, topic, ensure } = newGroups();
   const group = ensure("g");
   assert.equal(ensure("g"), group);
@@ -58,23 +58,23 @@ test("ensure() creates a group once; get() refuses what is not there", () => {
   checkGroupName("g".repeat(255));
 });
 
-test("ensurePosition() starts where it is told, and only once", () => {
+test("ensurePosition() creates a position at the target, and only once", () => {
   const start = { sequence: 0, offset: 0, offsetMin: 0, dueMin: 0, gaps: [] };
   const sent = (sequence: number, offsetMin = 0, number = 0) => {
     return { resume: new Map([[number, { sequence, offsetMin }]]) };
   };
   const cases: readonly (readonly [SeekTarget, object, readonly number[]])[] = [
     ["earliest", {}, [5, 6, 7, 0, 1, 2, 3, 4]],
-    // Behind the event that fired last.
+    // The position follows the event that fired last.
     ["latest", { sequence: 8, offset: 5 }, []],
     [{ offset: 4 }, { offset: 4, offsetMin: 4 }, [5, 6, 7, 4]],
-    // Offsets that no event has yet are those of the next ones.
+    // An offset beyond the end starts at the next event to be published.
     [{ offset: 50 }, { offset: 8, offsetMin: 8 }, []],
     [{ time: 15 }, { dueMin: 15, dueMinEnd: 8 }, [5, 6, 7]],
     [sent(2), { sequence: 2, offset: 7 }, [7, 0, 1, 2, 3, 4]],
     [sent(4, 3), { sequence: 4, offset: 1, offsetMin: 3 }, [3, 4]],
     [sent(99), { sequence: 8, offset: 5 }, []],
-    // The partition is newer than what was sent.
+    // The resume position does not list this partition, which was created later.
     [sent(4, 3, 1), {}, [5, 6, 7, 0, 1, 2, 3, 4]],
   ];
   for (const [target, position, offsets] of cases) {
@@ -92,7 +92,7 @@ test("ensurePosition() starts where it is told, and only once", () => {
   }
 });
 
-test("checkReached() wants an offset that one of the partitions has reached", () => {
+test("checkReached() requires an offset that one of the partitions has reached", () => {
   const { topic, partition } = newGroups();
   const other = topic.partition(1);
   other.nextOffset = 3;
@@ -104,7 +104,7 @@ test("checkReached() wants an offset that one of the partitions has reached", ()
   assert.throws(() => checkReached({ offset: 9 }, topic.partitions), hasCode("OUT_OF_RANGE"));
 });
 
-test("bringBack() ends a position behind the end there, and touches no other", () => {
+test("bringBack() clamps a position beyond the end, and leaves other positions unchanged", () => {
   const start = { sequence: 0, offset: 0, offsetMin: 0, dueMin: 0, gaps: [] };
   const cases: readonly (readonly [Position, Position])[] = [
     [
@@ -133,7 +133,7 @@ test("bringBack() ends a position behind the end there, and touches no other", (
     store.run((tx) => groups.bringBack(tx, topic));
     assert.deepEqual(decodePosition(store.get(at.key) as Uint8Array), expected);
     assert.equal(at.isAhead, false);
-    // What is published now is wanted, whenever it is due.
+    // Events published from now on are delivered, whatever their due time.
     store.run((tx) => appendFired(tx, partition, { spans: [{ due: 12, offset: 8, count: 1 }] }));
     partition.durableSequence = partition.nextSequence;
     at.fill(store);
@@ -143,7 +143,7 @@ test("bringBack() ends a position behind the end there, and touches no other", (
   }
 });
 
-test("seek() forgets the retries of the place that it moves", () => {
+test("seek() deletes the retries of the partition that it moves", () => {
   const { store, groups, partition, ensure } = newGroups();
   const group = ensure("g", "earliest");
   const at = group.partitions.get(0);
@@ -156,7 +156,7 @@ test("seek() forgets the retries of the place that it moves", () => {
   assert.deepEqual([at.settledSequence, at.waiting], [partition.nextSequence, 0]);
 });
 
-test("remove() removes the group's rows; undone, it is there as before", () => {
+test("remove() deletes the group's rows, and an undo restores the group", () => {
   const { store, groups, topic, partition, ensure } = newGroups();
   const group = ensure("g", "earliest");
   const other = ensure("h", "earliest");
@@ -178,7 +178,7 @@ test("remove() removes the group's rows; undone, it is there as before", () => {
   assert.deepEqual([...partition.positions], [other.partitions.get(0)]);
 });
 
-test("load() keeps what is durable and returns the groups that are gone", () => {
+test("load() keeps the durable groups and returns the lost groups", () => {
   const { store, groups, topic, partition, ensure } = newGroups();
   const kept = ensure("kept", { offset: 4 });
   store.sync();

@@ -1,6 +1,4 @@
-/**
- * The consumer groups of a database: creating, finding, moving and removing them.
- */
+/** Creates, finds, repositions and removes the consumer groups of a shard. */
 import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -41,7 +39,7 @@ import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 import { movedAway } from "../topics/topic.ts";
 
-/** Longest group name, in characters. */
+/** The maximum length of a group name, in characters. */
 export const GROUP_CHARACTERS_MAX = 255;
 
 /** The start or new position of a group; see engine/events/events-api.ts. */
@@ -50,7 +48,10 @@ export type SeekTarget =
   | "latest"
   | { readonly offset: number }
   | { readonly time: number }
-  /** Behind what was sent, by partition number; all of a partition that is not named. */
+  /**
+   * Resumes after the last sent event of each partition. Unlisted partitions start at the
+   * beginning.
+   */
   | { readonly resume: ReadonlyMap<number, SentPlace> };
 
 interface PartitionEnd extends Pick<Partition, "number" | "nextOffset"> {
@@ -71,11 +72,13 @@ export function checkReached(target: SeekTarget, partitions: readonly PartitionE
   );
 }
 
-/** What a new group, and a new position, write at most, the count of groups included. */
+/**
+ * Upper bounds of the bytes written for a new group (with the id counter) and for a new position.
+ */
 const GROUP_BYTES = 2048;
 const POSITION_BYTES = 128;
 
-/** Throws INVALID_ARGUMENT unless `name` can be a group's. */
+/** Throws INVALID_ARGUMENT unless `name` is a valid group name. */
 export function checkGroupName(name: string): void {
   if (typeof name === "string" && name.length >= 1 && name.length <= GROUP_CHARACTERS_MAX) return;
   throw new CronosError(
@@ -87,7 +90,7 @@ export function checkGroupName(name: string): void {
 
 export class Groups {
   readonly #catalog: Catalog;
-  /** Removed with the topics. */
+  /** The groups of each topic by name. The map is weak, so entries disappear with their topics. */
   readonly #byTopic = new WeakMap<Topic, Map<string, Group>>();
   readonly #onWork: (group: Group) => void;
   readonly #blocks = new HeldBlocks();
@@ -97,21 +100,24 @@ export class Groups {
     this.#onWork = onWork;
   }
 
-  /** The topic's groups by name. */
+  /** Returns the topic's groups by name. */
   of(topic: Topic): Map<string, Group> {
     let groups = this.#byTopic.get(topic);
     if (groups === undefined) this.#byTopic.set(topic, (groups = new Map()));
     return groups;
   }
 
-  /** The group, or NOT_FOUND. */
+  /** Returns the group, or throws NOT_FOUND. */
   get(topic: Topic, name: string): Group {
     const group = this.of(topic).get(name);
     if (group !== undefined) return group;
     throw new CronosError("NOT_FOUND", `Group ${name} does not exist in topic ${topic.name}`);
   }
 
-  /** The group, created if it is new. In a divided topic it must have the same `id` everywhere. */
+  /**
+   * Returns the group, creating it if needed. In a divided topic, all shards must use the same
+   * `id`.
+   */
   ensure(
     tx: Transaction,
     topic: Topic,
@@ -125,7 +131,7 @@ export class Groups {
     const id = options.id ?? this.#catalog.nextGroupId(tx);
     const row: GroupRow = { id, createdAt: tx.now, ephemeral, indexed: true };
     tx.put(groupKey(topic.id, name), jsonValue(row));
-    // Deliveries continue when the disk is full, to new groups, too: what is done can be removed.
+    // New groups must be possible on a full disk, because finishing events is what frees space.
     tx.useReserve(GROUP_BYTES);
     const group = new Group(name, topic, row);
     this.of(topic).set(name, group);
@@ -133,7 +139,7 @@ export class Groups {
     return group;
   }
 
-  /** The group's place in a partition, created at `target` if there is none. */
+  /** Returns the group's state in a partition, creating it at `target` if there is none. */
   ensurePosition(
     tx: Transaction,
     group: Group,
@@ -151,11 +157,11 @@ export class Groups {
     return at;
   }
 
-  /** Places for the groups of the topic in partitions that are new and hold nothing yet. */
+  /** Gives the topic's groups positions in new, empty partitions. */
   addPartitions(tx: Transaction, topic: Topic, partitions: readonly Partition[]): void {
     for (const group of this.of(topic).values()) {
       for (const partition of partitions) {
-        // A member with only some partitions takes their keys, whatever the priority.
+        // A group that consumes only some partitions receives their keys at every priority.
         const isTaken = topic.withSameKeys(partition.number).some(({ number }) => {
           return group.partitions.has(number);
         });
@@ -164,7 +170,7 @@ export class Groups {
     }
   }
 
-  /** Moves a position; the caller drops the deliveries that it voids. */
+  /** Moves a group's position in one partition. The caller must revoke the affected deliveries. */
   seek(
     tx: Transaction,
     group: Group,
@@ -182,7 +188,7 @@ export class Groups {
     this.setMoves(tx, group, group.moves + 1);
   }
 
-  /** Makes ids of deliveries void that have another count. */
+  /** Sets the group's seek count, which invalidates the delivery ids that contain another count. */
   setMoves(tx: Transaction, group: Group, moves: number): void {
     const before = group.moves;
     group.moves = moves;
@@ -191,8 +197,8 @@ export class Groups {
   }
 
   /**
-   * Takes positions back that lie after the end, as they could be set once: from now on nothing is
-   * left out that is published.
+   * Clamps positions that lie beyond the end of their partition, which earlier versions allowed, so
+   * that no future event is skipped.
    */
   bringBack(tx: Transaction, topic: Topic): void {
     for (const group of this.of(topic).values()) {
@@ -212,7 +218,7 @@ export class Groups {
     this.#put(tx, group);
   }
 
-  /** Changes the limits of the group; Dispatcher.limit() holds it to them. */
+  /** Stores new limits for the group. Dispatcher.limit() applies them. */
   setLimits(tx: Transaction, group: Group, limits: GroupLimits): void {
     if (group.topic.isDivided && Object.keys(limits).length > 0) throw movedAway(group.topic.name);
     const before = group.limits;
@@ -224,8 +230,8 @@ export class Groups {
     if (blockingTag(limits) !== blockingTag(before)) deleteBlockers(tx, group);
     if (limits.perKey?.tag !== before.perKey?.tag) group.postponedKeys.clear(tx);
     const rates = ratesPrefix(group.topic.id, group.id);
-    // What has been used of a rate stays for as long as the rate does. Rows of keys follow that of
-    // the whole group.
+    // The stored starts are kept for as long as their rate limit exists. The per-key rows sort
+    // after the row of the whole group.
     if (limits.rate === undefined) tx.delete(rates);
     const { tag, rate } = limits.perKey ?? {};
     const keepsKeys = rate !== undefined && tag === before.perKey?.tag;
@@ -239,7 +245,7 @@ export class Groups {
     group.limiter?.store(tx, ratesPrefix(group.topic.id, group.id));
   }
 
-  /** All dead letters of the group are in the index by time now. */
+  /** Records that all dead letters of the group are now indexed by time of death. */
   markIndexed(tx: Transaction, group: Group): void {
     group.isIndexed = true;
     tx.onUndone(() => {
@@ -248,7 +254,9 @@ export class Groups {
     this.#put(tx, group);
   }
 
-  /** Its partitions on this shard are others now: the index of dead letters is to be made anew. */
+  /**
+   * Deletes the dead letter index for a rebuild, because this shard now holds different partitions.
+   */
   dropIndex(tx: Transaction, group: Group): void {
     const prefix = deadTimesPrefix(group.topic.id, group.id);
     tx.deleteRange(prefix, prefixEnd(prefix));
@@ -287,7 +295,7 @@ export class Groups {
     });
   }
 
-  /** Brings the topic's groups to what the rows say; returns those that are gone. */
+  /** Reloads the topic's groups from their rows, and returns the groups that no longer exist. */
   load(view: ReadView, topic: Topic): Group[] {
     const groups = this.of(topic);
     const known = new Map(groups);
@@ -387,7 +395,7 @@ function startPosition(view: ReadView, partition: Partition, target: SeekTarget)
     const place = placeAt(view, partition, Math.min(sequence, end));
     return { ...start, ...place, offsetMin: Math.min(offsetMin, partition.nextOffset) };
   }
-  // One offset is meant for all partitions: those that have not reached it begin at their end.
+  // One offset applies to all partitions. A partition that has not reached it starts at its end.
   if ("offset" in target) {
     const offset = Math.min(target.offset, partition.nextOffset);
     return { ...start, offset, offsetMin: offset };
@@ -395,7 +403,7 @@ function startPosition(view: ReadView, partition: Partition, target: SeekTarget)
   return { ...start, dueMin: target.time, dueMinEnd: partition.nextOffset };
 }
 
-/** The position, leaving out nothing that is published at `end` or later. */
+/** Returns the position, clamped so that it skips no event at offset `end` or later. */
 function upTo(end: number, position: Position): Position {
   const { offset, offsetMin, dueMinEnd = end } = position;
   return {
@@ -406,7 +414,7 @@ function upTo(end: number, position: Position): Position {
   };
 }
 
-/** A place in the fired log, and the offset after the event before it. */
+/** Returns the sequence number together with the offset that follows the previous fired event. */
 function placeAt(view: ReadView, partition: Partition, sequence: number) {
   const range = { from: sequence - 1, to: sequence, eventsMax: 1 };
   const [last] = readFired(view, partition, range);

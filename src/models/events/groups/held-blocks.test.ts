@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { BlockHolder } from "./held-blocks.ts";
 import { HeldBlocks } from "./held-blocks.ts";
 
-test("HeldBlocks has the oldest blocks forgotten when all together are too large", () => {
+test("HeldBlocks evicts the oldest blocks when the total size exceeds the limit", () => {
   const blocks = new HeldBlocks(100);
   const held = new Set<string>();
   const holder = (name: string): BlockHolder => ({ forgetBlock: () => held.delete(name) });

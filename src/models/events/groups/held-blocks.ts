@@ -12,7 +12,7 @@ export interface BlockHolder {
 
 export class HeldBlocks {
   readonly #bytesMax: number;
-  /** Bytes of each one's block, the oldest first. */
+  /** The size of each holder's block, oldest first. */
   readonly #holders = new Map<BlockHolder, number>();
   #bytes = 0;
 
@@ -24,7 +24,9 @@ export class HeldBlocks {
     return this.#bytes;
   }
 
-  /** The holder has a block of so many bytes from now on, and no other. */
+  /**
+   * Records that the holder now caches a block of this size, and evicts older blocks if necessary.
+   */
   hold(holder: BlockHolder, bytes: number): void {
     this.release(holder);
     this.#holders.set(holder, bytes);
@@ -38,7 +40,7 @@ export class HeldBlocks {
     }
   }
 
-  /** The holder no longer has any. */
+  /** Records that the holder no longer caches a block. */
   release(holder: BlockHolder): void {
     this.#bytes -= this.#holders.get(holder) ?? 0;
     this.#holders.delete(holder);
