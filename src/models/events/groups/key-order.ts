@@ -1,10 +1,11 @@
 /**
- * The index of an ordered group: for each key, a queue of the events that have rows of their own.
- * These are retries, parked events and blocking dead letters. Only the first event of a queue may
- * start, so a key is released by whatever removes that row.
+ * Keeps the events of each key in order, for an ordered group. For each key it has a queue of the
+ * events that are stored in separate rows: retries, parked events and blocking dead letters. Only
+ * the first event of a queue may start, so deleting that row releases the key.
  *
- * The index is only in memory. After a start, a rollback or a seek it is rebuilt on first use. Keys
- * are read from the events, because rows may have been parked under another tag.
+ * This index exists only in memory. After a restart, a rollback or a seek, it is rebuilt on first
+ * use. Keys are read from the events themselves, because a row may have been parked under an
+ * earlier tag.
  */
 import type { Key } from "../../../base/key.ts";
 import { readKeyU16 } from "../../../base/key.ts";
@@ -28,16 +29,19 @@ import type { RowKind, RowWatcher } from "./row-watcher.ts";
 interface Entry extends Rank {
   readonly row: Key;
   readonly kind: RowKind;
-  /** Undefined: the event lacks the tag, and waits for no other event. */
+  /**
+   * The value of the ordering tag. An event without the tag has no key and waits for no other
+   * event.
+   */
   readonly key: string | undefined;
-  /** Heaps drop removed entries lazily. */
+  /** Whether the row was deleted. The heaps drop such entries lazily. */
   isRemoved: boolean;
   isCandidate: boolean;
 }
 
 interface KeyQueue {
   readonly entries: RankHeap<Entry>;
-  /** Entries that are not removed. */
+  /** The number of entries that are not marked as removed. */
   size: number;
 }
 
@@ -46,7 +50,7 @@ export interface KeyOrderParts {
   readonly groupId: number;
   readonly shard: { readonly tip: ReadView };
   readonly limiter: Limiter;
-  /** There may be something to deliver. */
+  /** Called when there may be events to deliver. */
   readonly onWork: () => void;
 }
 
@@ -55,7 +59,7 @@ export class KeyOrder implements RowWatcher {
   readonly #parts: KeyOrderParts;
   readonly #entries = new Map<Key, Entry>();
   readonly #queues = new Map<string, KeyQueue>();
-  /** By partition: parked events that may be able to start. nextParked() checks them. */
+  /** The parked events that may be able to start, by partition. nextParked() verifies them. */
   readonly #candidates = new Map<number, RankHeap<Entry>>();
   #isStale = true;
 
@@ -96,7 +100,7 @@ export class KeyOrder implements RowWatcher {
     this.#parts.onWork();
   }
 
-  /** The limits of the key may allow a start again. */
+  /** Reconsiders the key's first event, because the key's limits may allow a start again. */
   wake(key: string): void {
     this.#propose(this.#firstOf(key));
   }
@@ -105,14 +109,16 @@ export class KeyOrder implements RowWatcher {
     for (const key of this.#queues.keys()) this.wake(key);
   }
 
-  /** Whether no row of the key precedes the event, and the key's limits allow a start. */
+  /**
+   * Returns whether the event may start: it is the first of its key, and the key's limits allow it.
+   */
   admits(key: string, event: Rank): boolean {
     this.#refresh();
     const first = this.#firstOf(key);
     return (first === undefined || !precedes(first, event)) && this.limiter.admits(key);
   }
 
-  /** The earliest parked event of the partition that its key admits. */
+  /** Returns the partition's earliest parked event that may start now. */
   nextParked(at: GroupPartition): (Rank & { readonly row: Key }) | undefined {
     this.#refresh();
     const candidates = this.#candidates.get(at.partition.number);
@@ -127,7 +133,9 @@ export class KeyOrder implements RowWatcher {
     return undefined;
   }
 
-  /** The number of events behind the row; undefined unless it is the first of its key. */
+  /**
+   * Returns how many events wait behind this row, or undefined unless it is the first of its key.
+   */
   countBehind(row: Key): number | undefined {
     this.#refresh();
     const entry = this.#entries.get(row);

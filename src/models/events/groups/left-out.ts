@@ -1,7 +1,7 @@
 /**
- * Events that a group skips when they fire, because it has finished them already: they fired
- * before, and were rescheduled while another group had not finished. Each has a row, which is
- * deleted when the event is skipped.
+ * Tracks the events that a group must skip because it has already finished them. Such an event
+ * fired before, and was rescheduled while another group had not finished it. Each has a row, which
+ * is deleted when the event is skipped.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48 } from "../../../base/key.ts";
@@ -19,7 +19,7 @@ export class LeftOut {
     this.#prefix = leftOutPrefix(topicId, groupId, partition);
   }
 
-  /** Starts with what the rows say. */
+  /** Reloads the offsets from the stored rows. */
   reset(view: ReadView): void {
     this.#offsets.clear();
     for (const [key] of view.range(this.#prefix, prefixEnd(this.#prefix))) {
@@ -36,7 +36,7 @@ export class LeftOut {
     tx.onApplied(() => this.#offsets.add(offset));
   }
 
-  /** The events from `offset` on were passed over. */
+  /** Deletes any rows for the `count` events starting at `offset`, which are now settled. */
   remove(tx: Transaction, offset: number, count: number): void {
     if (this.#offsets.size === 0) return;
     for (let k = offset; k < offset + count; k++) {

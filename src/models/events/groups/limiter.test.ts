@@ -5,7 +5,7 @@ import { EventEncoder } from "../messages/event-encoder.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import { Limiter } from "./limiter.ts";
 
-/** A limiter, its clock, and the keys with parked events. */
+/** Creates a limiter with a manual clock and a set of the keys that have parked events. */
 function limiterOf(limits: GroupLimits) {
   const alarms = new Map<Sleeper, number>();
   const state = { now: 0, opened: 0, parked: new Set<string>(), alarms };
@@ -45,7 +45,7 @@ test("a key is ready again when one of its events ends, if others are parked", (
   assert.deepEqual([...limiter.ready], ["a"]);
 });
 
-test("a rate without room wakes the group when there is some", () => {
+test("an exhausted rate wakes the group when it has capacity again", () => {
   const { limiter, state } = limiterOf({ rate: { events: 2, perMs: 100 } });
   limiter.begin(undefined);
   limiter.begin(undefined);

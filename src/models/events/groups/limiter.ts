@@ -1,7 +1,7 @@
 /**
- * Holds a group to its limits: how many events may be delivered now, of the group and of each key.
+ * Enforces a group's concurrency and rate limits, both for the whole group and for each key.
  *
- * An event whose key is at its limit is parked (park.ts), so that those after it need not wait.
+ * An event whose key is at its limit is parked (park.ts), so that later events need not wait.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyText, readKeyText } from "../../../base/key.ts";
@@ -16,27 +16,27 @@ import type { Times } from "./rate-window.ts";
 import { prefixEnd } from "../topics/rows.ts";
 import { tagOf } from "../messages/tag-of.ts";
 
-/** Gates that nothing has to be remembered of are looked for when there are so many. */
+/** The minimum number of per-key gates at which idle gates are swept. */
 const KEYS_AT_FIRST = 1024;
-/** Keys of rows hold the value of the tag. */
+/** Longer tag values are shortened, because they become part of row keys. */
 const KEY_CHARACTERS_MAX = 100;
 
 export interface LimiterHooks {
   time(): Times;
   /** Wakes the sleeper at a monotonic time. */
   wakeAt(sleeper: Sleeper, at: number): void;
-  /** Whether events with this key are parked. */
+  /** Returns whether events with this key are parked. */
   isParked(key: string): boolean;
-  /** Something can be delivered again. */
+  /** Called when the limits may allow a delivery again. */
   onOpen(): void;
   /** In an ordered group, called instead of adding the key to `ready`. */
   onKeyOpen?(key: string): void;
-  /** The time of the wall clock before which no event of the key may start. */
+  /** Returns the wall-clock time before which no event of the key may start, if there is one. */
   postponedUntil?(key: string): number | undefined;
 }
 
 export class Limiter {
-  /** Keys with parked events that may have room again. The pump moves them to the partitions. */
+  /** The keys with parked events that may have capacity again. The pump consumes this set. */
   readonly ready = new Set<string>();
   readonly #hooks: LimiterHooks;
   readonly #whole: Gate;
@@ -44,9 +44,12 @@ export class Limiter {
   #tag: Buffer | undefined;
   readonly #gates = new Map<string, Gate>();
   #gatesMax = KEYS_AT_FIRST;
-  /** Keys whose rows store() has to write, or to remove if their gates are gone. */
+  /** The keys whose rows store() must write, or delete if their gates were swept. */
   readonly #unstored = new Set<string>();
-  /** After a restart: until then, starts that were not stored may count. Monotonic ms. */
+  /**
+   * The monotonic time before which nothing starts after a restart, because starts that were not
+   * stored may still count toward a rate.
+   */
   #closedUntil = Number.NEGATIVE_INFINITY;
 
   constructor(limits: GroupLimits, hooks: LimiterHooks) {
@@ -60,12 +63,14 @@ export class Limiter {
     return this.#limits;
   }
 
-  /** Starts must be stored before handlers get their events. */
+  /** Whether starts must be stored before handlers get their events. */
   get storesStarts(): boolean {
     return isStoredRate(this.#limits.rate) || isStoredRate(this.#limits.perKey?.rate);
   }
 
-  /** Keeps what has been used of the rates, so that declaring limits grants nothing new. */
+  /**
+   * Changes the limits. Recent starts still count, so redeclaring a rate grants no extra starts.
+   */
   change(limits: GroupLimits): void {
     const { now } = this.#hooks.time();
     if (limits.perKey?.tag !== this.#limits.perKey?.tag) this.#gates.clear();
@@ -78,29 +83,32 @@ export class Limiter {
     for (const gate of this.#gates.values()) gate.change(limitsPerKey(limits), now);
   }
 
-  /** What the event counts under besides the group; undefined: nothing. */
+  /** Returns the event's key for the per-key limits, or undefined if it has none. */
   keyOf(event: Uint8Array): string | undefined {
     const value = this.#tag === undefined ? undefined : tagOf(event, this.#tag);
     return value === undefined || value.length <= KEY_CHARACTERS_MAX ? value : shortened(value);
   }
 
-  /**
-   * Events that may be delivered to the group now. When there are none, onOpen() will be called.
-   */
+  /** Returns how many events the group may start now. If none may, onOpen() is called later. */
   room(): number {
     if (this.#hooks.time().now >= this.#closedUntil) return this.#roomOf(this.#whole);
     this.#hooks.wakeAt(this.#whole, this.#closedUntil);
     return 0;
   }
 
-  /** While the rate of the group is used up: when it allows the next start, by the wall clock. */
+  /**
+   * Returns the wall-clock time of the next allowed start, or undefined if the rate allows one now.
+   */
   nextStartAt(): number | undefined {
     const { now, wall } = this.#hooks.time();
     const opensAt = Math.max(this.#closedUntil, this.#whole.rateOpensAt(now));
     return opensAt > now ? Math.ceil(wall + opensAt - now) : undefined;
   }
 
-  /** Whether an event with this key may begin now; if not, the key is ready when one may. */
+  /**
+   * Returns whether an event with this key may start now. If not, the key is added to `ready`
+   * later.
+   */
   admits(key: string | undefined): boolean {
     if (key === undefined || this.#tag === undefined) return true;
     if (!this.#isPostponed(key) && this.#roomOf(this.#gate(key)) > 0) return true;
@@ -108,7 +116,7 @@ export class Limiter {
     return false;
   }
 
-  /** An event with this key is delivered. */
+  /** Counts the start of an event with this key. */
   begin(key: string | undefined): void {
     const { now } = this.#hooks.time();
     this.#whole.begin(now);
@@ -117,7 +125,7 @@ export class Limiter {
     this.#changed(key);
   }
 
-  /** One of the events that began last has reached no consumer. */
+  /** Refunds a recent start whose event never reached a consumer. */
   refund(key: string | undefined): void {
     this.#whole.refund();
     if (key === undefined) return;
@@ -126,13 +134,15 @@ export class Limiter {
     this.lookAgain(key);
   }
 
-  /** What is in work is counted anew, with adopt(). */
+  /** Resets the counts of running events, so that adopt() can count them again. */
   forgetWork(): void {
     this.#whole.inWork = 0;
     for (const gate of this.#gates.values()) gate.inWork = 0;
   }
 
-  /** The event was delivered before: it is in work, but does not begin now. Returns its key. */
+  /**
+   * Counts an already delivered event as running, without using the rate. Returns the event's key.
+   */
   adopt(event: Uint8Array): string | undefined {
     const key = this.keyOf(event);
     this.adoptKey(key);
@@ -149,7 +159,7 @@ export class Limiter {
     if (key !== undefined) this.#gate(key).end();
   }
 
-  /** Something changed for the parked events with this key: there may be some, or room, or none. */
+  /** Updates whether the key is ready, after its parked events or its capacity changed. */
   lookAgain(key: string): void {
     if (this.#limits.perKey?.ordered === true) {
       this.#hooks.onKeyOpen?.(key);
@@ -163,7 +173,7 @@ export class Limiter {
     this.#hooks.onOpen();
   }
 
-  /** Writes down what began lately. */
+  /** Stores the recent starts of the group and of the keys that changed. */
   store(tx: Transaction, prefix: Key): void {
     const time = this.#hooks.time();
     this.#whole.store(tx, prefix, time);
@@ -176,7 +186,7 @@ export class Limiter {
     if (this.#unstored.size > 0) tx.onApplied(() => this.#unstored.clear());
   }
 
-  /** Receives what store() wrote; returns the rows that matter no more. */
+  /** Loads the starts that store() wrote, and returns the keys of the rows that have expired. */
   restore(view: ReadView, prefix: Key): Key[] {
     const time = this.#hooks.time();
     const stale: Key[] = [];

@@ -1,4 +1,7 @@
-/** Names that cannot be guessed: a client that knows one can replace its member. */
+/**
+ * Generates names for subscriptions and ephemeral groups. They must be unguessable, because a
+ * client that knows a member's name can replace that member.
+ */
 import type { Random } from "../../../ports/random.ts";
 
 const NAME_BYTES = 15;

@@ -1,4 +1,6 @@
-/** A map from offsets of events. One Map cannot have more than 2^24 entries. */
+/**
+ * A map keyed by event offset. It is split into chunks, because a Map holds at most 2^24 entries.
+ */
 const CHUNK_OFFSETS = 2 ** 20;
 
 export class OffsetMap<Value> {

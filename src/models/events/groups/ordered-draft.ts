@@ -1,9 +1,9 @@
 /**
- * Selects the next delivery of an ordered group: one event, the earliest that may start.
+ * Selects the next delivery of an ordered group: the earliest single event that may start.
  *
- * The queues of all partitions are merged by due time, whatever their priorities and whichever of
- * them the member takes, because any of them may hold an earlier event of a key. An event that
- * cannot start is parked, which puts it into the index of its key (key-order.ts).
+ * The queues of all partitions are merged by due time, regardless of their priorities and of which
+ * partitions the member consumes, because any of them may hold an earlier event of a key. An event
+ * that cannot start is parked, which adds it to its key's queue (key-order.ts).
  */
 import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -21,10 +21,10 @@ import type { FailedEvent } from "./retry.ts";
 export interface OrderedSources {
   readonly shard: Shard;
   readonly order: KeyOrder;
-  /** The partitions of the group, and those that the member takes. */
+  /** `all` lists the group's partitions, and `own` the partitions that the member consumes. */
   readonly all: readonly GroupPartition[];
   readonly own: readonly GroupPartition[];
-  /** Wall clock. */
+  /** The current wall-clock time. */
   readonly now: number;
 }
 
@@ -39,10 +39,10 @@ export class OrderedDraft implements Selection {
   readonly keys: (string | undefined)[] = [];
   readonly parked: { spans: TakenSpan[]; retries: TakenRetry[] } = { spans: [], retries: [] };
   attempt = 1;
-  /** A partition that may have earlier events, which are not in its queue yet. */
+  /** The partition to wait for, because it may have earlier events that are not queued yet. */
   awaited: GroupPartition | undefined;
   readonly #sources: OrderedSources;
-  /** The index learns of these keys' events only when they have been parked. */
+  /** The keys of the events that this draft will park, which `KeyOrder` does not know about yet. */
   readonly #parkedKeys = new Set<string | undefined>();
   #parkedBytes = 0;
 
@@ -103,7 +103,9 @@ export class OrderedDraft implements Selection {
     return next;
   }
 
-  /** Whether an earlier event of its key may be in a queue, for example after a restart. */
+  /**
+   * Returns whether an earlier event of the same key may be queued, for example after a restart.
+   */
   #mayFollowQueued(event: Rank): boolean {
     if (this.#sources.all.some((at) => at.hasQueuedGap || at.isBehind)) return true;
     const queued = this.#nextQueued();
@@ -130,7 +132,7 @@ export class OrderedDraft implements Selection {
     }
   }
 
-  /** False: the event stays in its queue. */
+  /** Selects, parks or skips a queued event. Returns false if the event must stay in its queue. */
   #addQueued(queued: Queued): boolean {
     const { shard, order, own } = this.#sources;
     const { at, partition, offset } = queued;
@@ -140,7 +142,7 @@ export class OrderedDraft implements Selection {
       this.spans.push({ at, span: must(at.take(1)) });
       return true;
     }
-    // Together with the spans of cancelled events it would be a batch, which has no lease.
+    // Together with spans of cancelled events, this event would form a batch, which has no lease.
     if (!this.isEmpty) return false;
     const bytes = block.event(offset - block.firstOffset);
     const key = order.limiter.keyOf(bytes);

@@ -13,13 +13,12 @@ interface Consumer {
 }
 
 /**
- * Plays a consumer with more events than it can handle: so many handlers, each of which takes
- * `workMs` for an event, half a millisecond away. Returns the windows that it had after each
- * acknowledgement.
+ * Simulates a consumer with an endless backlog and a network delay of half a millisecond. Each
+ * handler takes `workMs` per event. Returns the window size after each acknowledgement.
  */
 function play(pace: Pace, { handlers, workMs, forMs }: Consumer): number[] {
   const windows: number[] = [];
-  /** When each handler is free, and when each event that was sent will be acknowledged. */
+  /** Track when each handler becomes free, and when each sent event will be acknowledged. */
   const free = Array.from({ length: handlers }, () => 0);
   const done: number[] = [];
   for (let now = 0; now < forMs;) {
@@ -39,13 +38,13 @@ const average = (numbers: readonly number[]): number => {
   return numbers.reduce((sum, each) => sum + each, 0) / numbers.length;
 };
 
-test("a consumer that is not known gets a few events, one by one", () => {
+test("a new consumer gets a few events, one by one", () => {
   const pace = newPace();
   assert.deepEqual([pace.window, pace.batch], [4, 1]);
   assert.equal(new Pace({ windowMax: 2, batch: undefined, ackTimeoutMs: 1 }).window, 2);
 });
 
-test("a quick consumer may hold all there is", () => {
+test("a fast consumer reaches the maximum window", () => {
   assert.equal(play(newPace(), { handlers: 1, workMs: 0.01, forMs: 100 }).at(-1), 1000);
 });
 
@@ -63,7 +62,7 @@ test("a consumer with many handlers gets as many events", () => {
   assert.ok(settled >= 45 && settled < 90, `${settled} events`);
 });
 
-test("deliveries grow while their events are handled in a small part of the time", () => {
+test("deliveries grow while they take a small fraction of the timeout", () => {
   const pace = newPace();
   for (let now = 0; now < 20; now++) {
     pace.acknowledged(pace.batch, { now, workMs: pace.batch * 0.001, isFull: false });
@@ -75,7 +74,7 @@ test("deliveries grow while their events are handled in a small part of the time
   assert.equal(pace.batch, 1);
 });
 
-test("a consumer that asked for deliveries of a size gets them", () => {
+test("a consumer that requested a batch size gets that size", () => {
   const pace = newPace(100);
   assert.equal(pace.batch, 100);
   pace.acknowledged(100, { now: 90_000, workMs: 90_000, isFull: false });
@@ -93,7 +92,7 @@ test("allow() raises the window at once, up to the maximum", () => {
   assert.equal(pace.window, 1000);
 });
 
-test("a consumer that asked to hold very many gets several in its first delivery", () => {
+test("a consumer that requested very many credits starts with larger deliveries", () => {
   const options = { windowMax: 100_000, batch: undefined, ackTimeoutMs: 30_000 };
   const pace = new Pace({ ...options, credits: 100_000 });
   assert.equal(pace.batch, 100);

@@ -1,39 +1,39 @@
 /**
- * How fast a consumer acknowledges, and what follows from it: how many events it may hold, and how
- * many one delivery may have.
+ * Adapts flow control to the rate at which a consumer acknowledges. It chooses the *window* (how
+ * many events the consumer may hold) and the batch size (how many events one delivery has).
  *
- * A consumer that says nothing begins with a few events, so that others get their share of a short
- * queue. Its window is the smallest with which it is as quick as with a larger one: what is beyond
- * that only waits in its buffer, where no other consumer can take it. It is found by trying: after
- * a few windows of acknowledgements their rate shows whether the size was worth it.
+ * A consumer that requests no credits starts with a few events, so that other consumers get their
+ * share of a short queue. The goal is the smallest window that gives full throughput, because
+ * additional events only wait in a buffer where no other consumer can take them. It is found by
+ * trials: after a few windows of acknowledgements, their rate shows whether the new size is better.
  *
- *   steady ──▶ twice as large ──quicker──▶ kept, and tried again
- *     ▲           └──not quicker──▶ back
- *     └──────── half as large ──as quick──▶ kept, and tried again
- *                  └──slower──▶ back
+ *   steady ──▶ double the window ──faster──▶ keep it, and double again
+ *     ▲           └──not faster──▶ revert
+ *     └──────── halve the window ──as fast──▶ keep it, and halve again
+ *                  └──slower──▶ revert
  *
- * Where a whole window takes a few milliseconds it grows without a trial.
+ * If a whole window takes only a few milliseconds, it grows without a trial.
  *
- * A delivery is acknowledged as a whole, within the time for one event; and one bad event fails all
- * of it. So it grows only as far as its events are handled in a small part of that time.
+ * A delivery is acknowledged as a whole, within the timeout for one event, and one bad event fails
+ * all of it. So the batch size grows only while a delivery takes a small fraction of that timeout.
  */
 
-/** What a consumer gets whose speed is not known. */
+/** The initial window of a consumer whose speed is not known yet. */
 export const EVENTS_AT_FIRST = 4;
-/** Events may wait so long in a consumer's buffer: enough to hide the way there and back. */
+/** How long events may wait in a consumer's buffer. It is enough to hide a network round trip. */
 const BUFFER_MS = 50;
-/** A larger window must be so much quicker to be kept, a smaller one may be so much slower. */
+/** The throughput ratios that a larger and a smaller window must reach in order to be kept. */
 const GAIN_MIN = 1.25;
 const LOSS_MAX = 0.9;
-/** Windows whose events are acknowledged before a size is judged. */
+/** The number of full windows that are acknowledged before a window size is evaluated. */
 const TRIAL_WINDOWS = 3;
-/** Judgements between two trials that changed nothing; doubles each time. */
+/** The maximum number of measurements between trials. The pause doubles after each failed trial. */
 const REST_MAX = 64;
-/** Longest time that the events of one delivery may take together. */
+/** The longest time that all events of one delivery should take to handle. */
 const DELIVERY_MS_MAX = 500;
-/** Larger deliveries only cost latency. */
+/** The maximum adaptive batch size. Larger deliveries would only add latency. */
 const BATCH_MAX = 500;
-/** A consumer's first deliveries have an event for each so many that it asked to hold. */
+/** The initial batch size is the requested credits divided by this number. */
 const CREDITS_FOR_A_BATCH = 1000;
 
 export class Pace {
@@ -42,10 +42,10 @@ export class Pace {
   readonly #ackTimeoutMs: number;
   #window: number;
   #batch: number;
-  /** Events acknowledged since `#since`, while the consumer always held all it might. */
+  /** The number of events acknowledged since `#since`, during which the window was always full. */
   #events = 0;
   #since: number | undefined;
-  /** The window that is kept unless the present trial is better, and its rate, events per ms. */
+  /** The window to revert to if the current trial fails, and its throughput in events per ms. */
   #kept: number;
   #keptRate = 0;
   #trial: "up" | "down" | undefined;
@@ -54,9 +54,8 @@ export class Pace {
   #resting = 0;
 
   /**
-   * `first`: events that it may hold at first. `batch`: events of a delivery, if the consumer asked
-   * for a number. `credits`: events that it asked to hold, if it did: a consumer that wants very
-   * many is quick.
+   * `first` is the initial window. `batch` and `credits` are the values that the consumer
+   * requested, if any. A consumer that requests very many credits is assumed to be fast.
    */
   constructor(options: {
     readonly first?: number;
@@ -74,19 +73,20 @@ export class Pace {
     this.#window = this.#kept = Math.min(options.first ?? EVENTS_AT_FIRST, options.windowMax);
   }
 
-  /** Events that it may hold. */
+  /** The number of events that the consumer may hold. */
   get window(): number {
     return this.#window;
   }
 
-  /** Events of one delivery. */
+  /** The maximum number of events in one delivery. */
   get batch(): number {
     return this.#batch;
   }
 
   /**
-   * A delivery of `events` was acknowledged at `now` (monotonic ms), `workMs` after a handler got
-   * it. `isFull`: the consumer held all it might, so that its own speed shows.
+   * Records that a delivery of `events` events was acknowledged at the monotonic time `now`, after
+   * `workMs` in a handler. Throughput is measured only while the window is full (`isFull`), because
+   * only then is the consumer the bottleneck.
    */
   acknowledged(
     events: number,
@@ -101,32 +101,35 @@ export class Pace {
     this.#events += events;
     if (this.#events < this.#window) return;
     const elapsedMs = Math.max(now - this.#since, 0.01);
-    // Handlers that began together end together: one window alone may have many or few of them.
+    // Measure several windows, because handlers that start together also finish in bursts.
     if (elapsedMs > BUFFER_MS && this.#events < TRIAL_WINDOWS * this.#window) return;
     this.#judge(elapsedMs, this.#events / elapsedMs);
     this.#since = now;
     this.#events = 0;
   }
 
-  /** It can hold so many events: it said so. */
+  /** Raises the window to at least `events`, up to the maximum. */
   allow(events: number): void {
     this.#window = this.#kept = Math.max(this.#window, Math.min(events, this.#windowMax));
     this.#trial = undefined;
   }
 
-  /** Its handlers have `events`, and what else it held waited while others were free. */
+  /**
+   * Shrinks the window to the running `events`, because buffered events waited while other
+   * consumers were free.
+   */
   stalled(events: number): void {
     this.#window = this.#kept = Math.max(1, events);
     this.#trial = undefined;
     this.#since = undefined;
   }
 
-  /** A delivery failed or was not acknowledged in time: its speed is unknown again. */
+  /** Resets an adaptive batch size to 1 after a delivery failed or timed out. */
   failed(): void {
     if (!this.#isBatchFixed) this.#batch = 1;
   }
 
-  /** A whole window was acknowledged. */
+  /** Evaluates a completed measurement, and starts, continues or reverts a trial. */
   #judge(elapsedMs: number, rate: number): void {
     if (elapsedMs <= BUFFER_MS) {
       this.#trial = undefined;

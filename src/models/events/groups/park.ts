@@ -1,6 +1,6 @@
 /**
- * Parks events whose key is at its limit: each gets a row of its own, and counts as passed in the
- * group's position.
+ * Parks events whose key is at its limit. Each event is copied into a separate row, and the group's
+ * position moves past it.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -12,13 +12,13 @@ import { readRetry } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
 import { encodeFailed } from "./retry.ts";
 
-/** Taken out of the queues, and not delivered. */
+/** The events that were taken out of the queues in order to be parked. */
 export interface Parked {
   readonly spans: readonly TakenSpan[];
   readonly retries: readonly TakenRetry[];
 }
 
-/** Throws when nothing can be written; the events are in their queues again then. */
+/** Parks the events in one operation. If the write fails, requeues them and throws. */
 export function park(shard: Shard, group: Group, { spans, retries }: Parked): void {
   const touched = new Set(spans.map(({ at }) => at));
   try {

@@ -19,7 +19,7 @@ function newQueue() {
   return { store, queue, put };
 }
 
-test("take() gives the oldest event of a key that is not out", () => {
+test("take() returns the oldest undelivered event of a key", () => {
   const { store, queue, put } = newQueue();
   for (const [key, offset] of [
     ["a", 7],
@@ -56,7 +56,7 @@ test("an event is found by its offset, and forgotten with its row", () => {
   assert.deepEqual([[...queue.keys], queue.waiting, queue.out], [["a"], 1, 0]);
 });
 
-test("reset() counts what the rows say", () => {
+test("reset() rebuilds the counts from the rows", () => {
   const { store, queue, put } = newQueue();
   for (let offset = 0; offset < 10; offset++) put(`k${offset % 3}`, offset);
   queue.take(store, "k0");

@@ -1,7 +1,7 @@
 /**
- * Events of a partition that a group could deliver, but for the limit of their key: rows of their
- * own, by key and offset, so that the others can continue and each key's events stay in their
- * order. The row holds what a retry's does (retry.ts).
+ * Tracks a group's parked events in one partition: events that wait only for the limit of their
+ * key. They are stored in separate rows, sorted by key and offset, so that other keys can proceed
+ * and each key's events stay in order. The rows have the format of retries (retry.ts).
  */
 import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
@@ -13,18 +13,18 @@ import { parkedPrefix, prefixEnd } from "../topics/rows.ts";
 import type { Watched } from "./row-watcher.ts";
 
 export class ParkedQueue implements RetryOwner {
-  /** Set by the GroupPartition that owns the queue. */
+  /** The group whose key order is notified of changes. The owning GroupPartition sets it. */
   group: Watched = {};
   readonly #prefix: Key;
   readonly #end: Key;
-  /** Rows that are not delivered, by the key of their events. */
+  /** The number of undelivered events for each key. */
   readonly #waiting = new Map<string, number>();
   #rows = 0;
-  /** Handed out, by the key of the row. */
+  /** The parked events that are currently delivered, by row key. */
   readonly #out = new Map<Key, Retry>();
-  /** Key of each row by the event's offset. */
+  /** The row key of each parked event, by offset. */
   readonly #places = new OffsetMap<Key>();
-  /** Keys that may be below their limits, each once. */
+  /** The keys that may be below their limits, without duplicates. */
   readonly #ready = new Fifo<string>();
   readonly #readySet = new Set<string>();
 
@@ -33,17 +33,17 @@ export class ParkedQueue implements RetryOwner {
     this.#end = prefixEnd(this.#prefix);
   }
 
-  /** Events that are not delivered. */
+  /** The number of parked events that are not currently delivered. */
   get waiting(): number {
     return this.#rows - this.#out.size;
   }
 
-  /** Events that are delivered. */
+  /** The number of parked events that are currently delivered. */
   get out(): number {
     return this.#out.size;
   }
 
-  /** Keys of the events that are not delivered. */
+  /** The keys that have undelivered events. */
   get keys(): Iterable<string> {
     return this.#waiting.keys();
   }
@@ -52,14 +52,16 @@ export class ParkedQueue implements RetryOwner {
     return this.#waiting.has(key);
   }
 
-  /** The key may be below its limit again. */
+  /** Records that the key may be below its limit again. */
   markReady(key: string): void {
     if (!this.hasKey(key) || this.#readySet.has(key)) return;
     this.#readySet.add(key);
     this.#ready.push(key);
   }
 
-  /** The first marked key that has events and is admitted. Keys before it lose their marks. */
+  /**
+   * Returns the first ready key that has events and is below its limit. Skipped keys are unmarked.
+   */
   nextReady(limiter: { admits(key: string): boolean }): string | undefined {
     for (let key = this.#ready.peek(); key !== undefined; key = this.#ready.peek()) {
       if (this.hasKey(key) && limiter.admits(key)) return key;
@@ -69,7 +71,7 @@ export class ParkedQueue implements RetryOwner {
     return undefined;
   }
 
-  /** Starts with what the rows say; nothing is delivered. */
+  /** Rebuilds the state from the stored rows, treating all events as undelivered. */
   reset(view: ReadView): void {
     this.group.order?.invalidate();
     this.#waiting.clear();
@@ -83,7 +85,7 @@ export class ParkedQueue implements RetryOwner {
     return this.#prefix + keyText(key) + keyU48(offset);
   }
 
-  /** The oldest event of the key that is not delivered. */
+  /** Takes the key's oldest undelivered event. */
   take(view: ReadView, key: string): Retry | undefined {
     if (!this.#waiting.has(key)) return undefined;
     const prefix = this.#prefix + keyText(key);
@@ -114,7 +116,7 @@ export class ParkedQueue implements RetryOwner {
     }
   }
 
-  /** A row was written. */
+  /** Registers a row that was just written. */
   added(row: Key): void {
     // After a seek, an event may come both from its queue and as a redriven dead letter.
     if (this.find(offsetOf(row)) === row) return;
@@ -141,7 +143,7 @@ export class ParkedQueue implements RetryOwner {
     this.#gone(row);
   }
 
-  /** The row must exist, and must not be out. */
+  /** Marks a row's event as delivered. The row must exist and must not be delivered already. */
   takeRow(row: Key): Retry {
     const retry = { key: row, offset: offsetOf(row), owner: this };
     this.#out.set(row, retry);

@@ -1,6 +1,7 @@
 /**
- * The keys of a group whose events must not start before a time of the wall clock. Each has a row
- * with that time as JSON. Expired rows are deleted whenever the number of rows has doubled.
+ * Tracks the keys of a group whose events must not start before a given wall-clock time. Each key
+ * has a row with that time as JSON. Expired rows are deleted whenever the number of rows has
+ * doubled.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyText, readKeyText } from "../../../base/key.ts";
@@ -31,7 +32,10 @@ export class PostponedKeys {
     return this.#times.get(key);
   }
 
-  /** Never shortens a wait: several handlers of a key may postpone it. */
+  /**
+   * Postpones the key. An existing delay is never shortened, as several handlers may postpone a
+   * key.
+   */
   postpone(tx: Transaction, key: string, time: { now: number; until: number }): void {
     if (this.#times.size >= this.#sweepAt) this.#sweep(tx, time.now);
     if (time.until > (this.until(key) ?? time.now)) this.#set(tx, key, time.until);
@@ -48,7 +52,7 @@ export class PostponedKeys {
     for (const [key, until] of this.#times) {
       if (until > now) continue;
       this.#set(tx, key, undefined);
-      // The next call continues.
+      // Bound the size of the operation. The next call continues the sweep.
       if (++deleted === SWEEP_DELETES_MAX) return;
     }
     this.#sweepAt = Math.max(SWEEP_ROWS_MIN, 2 * this.#times.size);

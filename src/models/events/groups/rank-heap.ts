@@ -1,4 +1,4 @@
-/** The order of events in an ordered group, and a binary heap in that order. */
+/** Defines the order of events in an ordered group, and a binary heap that uses this order. */
 
 export interface Rank {
   readonly due: number;

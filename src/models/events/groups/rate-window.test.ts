@@ -34,7 +34,7 @@ test("no more than `events` begin within any `perMs`, and not much fewer", () =>
   );
 });
 
-test("restore() counts what began before a restart, and nothing for longer than that", () => {
+test("restore() counts the starts from before a restart, for at most one period", () => {
   const limit = { events: 5, perMs: 60_000 };
   const before = new RateWindow(limit);
   for (let k = 0; k < 5; k++) before.begin(1000);

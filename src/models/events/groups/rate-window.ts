@@ -1,27 +1,27 @@
 /**
- * Limits a rate: no more than `events` begin within any `perMs`.
+ * A sliding-window rate limiter: no more than `events` events start within any `perMs`.
  *
- * Events that began within the same hundredth of the time are one entry. It leaves when its newest
- * event is `perMs` old, so at most a hundredth later than it might.
+ * Events that start within the same hundredth of the period share one entry. An entry expires when
+ * its newest event is `perMs` old, which is at most a hundredth of the period too late.
  *
- * Times are monotonic, so that a clock error neither stops a group nor lifts its limit. Stored ones
- * are those of the wall clock.
+ * Times in memory are monotonic, so that a clock error neither stops a group nor lifts its limit.
+ * Stored times are wall-clock times.
  */
 import type { RateLimit } from "./group-limits.ts";
 
 const ENTRIES_MAX = 100;
-/** Of an entry as bytes: when it ends u48, count u32; little-endian. */
+/** The size of an encoded entry: the end time (u48) and the count (u32), little-endian. */
 const ENTRY_BYTES = 10;
 
-/** The same instant by both clocks, ms. */
+/** One instant as both monotonic and wall-clock time, in ms. */
 export interface Times {
-  /** Monotonic. */
+  /** The monotonic time. */
   readonly now: number;
   readonly wall: number;
 }
 
 interface Entry {
-  /** Nothing in it began later. */
+  /** An upper bound of the start times of the entry's events. */
   end: number;
   count: number;
 }
@@ -39,11 +39,11 @@ export class RateWindow {
     return this.#limit;
   }
 
-  /** What began within the old window counts in the new one. */
+  /** Changes the limit. Starts within the old window also count in the new window. */
   change(limit: RateLimit, now: number): void {
     this.room(now);
     this.#limit = limit;
-    // The last entry may reach further ahead than all of a shorter window.
+    // Cap the last entry, whose end may lie further ahead than the whole new period.
     const last = this.#entries.at(-1);
     if (last !== undefined) last.end = Math.min(last.end, now + this.#entryMs);
   }
@@ -52,7 +52,7 @@ export class RateWindow {
     return Math.max(1, this.#limit.perMs / ENTRIES_MAX);
   }
 
-  /** How many may begin at `now`, ms. */
+  /** Drops expired entries, and returns how many events may start at `now`. */
   room(now: number): number {
     const { events, perMs } = this.limit;
     let gone = 0;
@@ -65,16 +65,16 @@ export class RateWindow {
     return events - this.#count;
   }
 
-  /** Nothing began lately. */
+  /** Returns whether no event started within the last period. */
   isEmpty(now: number): boolean {
     return this.room(now) === this.limit.events;
   }
 
-  /** When there is room again. */
+  /** Returns the earliest time at which another event may start. */
   opensAt(now: number): number {
     let room = this.room(now);
     if (room > 0) return now;
-    // After a limit was lowered, several entries may have to leave.
+    // After the limit was lowered, several entries may have to expire first.
     for (const { end, count } of this.#entries) {
       room += count;
       if (room > 0) return end + this.limit.perMs;
@@ -106,7 +106,9 @@ export class RateWindow {
     return bytes;
   }
 
-  /** Reads the result of encode(). What is said to lie ahead was written before a clock error. */
+  /**
+   * Loads the result of encode(). A time in the future, caused by a clock error, is treated as now.
+   */
   restore(value: Uint8Array, time: Times): void {
     const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
     for (let at = 0; at + ENTRY_BYTES <= bytes.length; at += ENTRY_BYTES) {

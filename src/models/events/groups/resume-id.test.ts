@@ -6,14 +6,16 @@ import { decodeResumeId, encodeResumeId } from "./resume-id.ts";
 import type { ResumePlace } from "./resume-id.ts";
 
 const key = Buffer.alloc(16, 7);
-/** That these sequences of the first partitions were sent. */
+/**
+ * Returns a resume position in which the first partitions were sent up to these sequence numbers.
+ */
 const sent = (sequences: readonly number[], offsetMin = 0): ResumePlace => {
   const partitions = sequences.map((sequence) => ({ sequence, offsetMin }));
   return { topicId: 5, firstPartition: 0, isOfKeys: false, partitions };
 };
 const place = sent([0]);
 
-test("an id gives its place back, to who has the key", () => {
+test("a resume id can be decoded only with the key that signed it", () => {
   const places: readonly ResumePlace[] = [
     place,
     { ...place, topicId: 2 ** 32 - 2, firstPartition: 1023 },
@@ -38,12 +40,12 @@ test("the id of a topic with the most partitions fits into the headers of a requ
   assert.ok(encodeResumeId(key, sent(sequences)).length < 8_400);
 });
 
-test("an id from before topics had partitions for priorities still counts", () => {
+test("an id from before topics had priority partitions is still valid", () => {
   const id = "_____wUAAAADAAAAAAAAAAIAAgIBLAHVWFdqvMrDyw";
   assert.deepEqual(decodeResumeId(key, id), sent([258, 300], 3));
 });
 
-test("no change of an id gives another one", () => {
+test("a modified resume id is never valid", () => {
   const id = encodeResumeId(key, sent([1, 2, 300]));
   for (let at = 0; at < id.length; at++) {
     for (const letter of ["A", "B", "_", "9"]) {
@@ -55,19 +57,19 @@ test("no change of an id gives another one", () => {
   assert.equal(decodeResumeId(key, `${id}=`), undefined);
 });
 
-test("the id of a delivery is no such id, whatever it is about, and none is the other way", () => {
+test("delivery ids and resume ids are never mistaken for each other", () => {
   const event = { groupId: 2, moves: 3, partition: 1, sequence: 1, offset: 5 };
   const delivery = { ...event, attempt: 1, serial: 6 };
   for (const topicId of [1, 2 ** 32 - 2]) {
     const id = encodeDeliveryId(key, { ...delivery, topicId });
     assert.equal(decodeResumeId(key, id), undefined);
   }
-  // As long as a delivery's, it is one of a topic that cannot be.
+  // A resume id with the length of a delivery id decodes to a topic id that cannot exist.
   const id = encodeResumeId(key, sent(Array.from({ length: 9 }, () => 1)));
   assert.equal(decodeDeliveryId(key, id)?.topicId, 2 ** 32 - 1);
 });
 
-test("what is no id is none, whatever it is", () => {
+test("arbitrary text is not accepted as a resume id", () => {
   const random = new SeededRandom(5);
   for (let round = 0; round < 1000; round++) {
     const text = Buffer.from(random.bytes(random.below(60))).toString("latin1");

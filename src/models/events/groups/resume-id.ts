@@ -1,39 +1,39 @@
 /**
- * Ids with which a private subscription continues where an earlier one was: they say how far the
- * fired log of each partition had been sent. The server keeps nothing for it, so they are good over
- * restarts; and they end in a hash that only this database can make.
+ * Encodes resume ids, with which a private subscription continues where an earlier one stopped. An
+ * id records how far the fired log of each partition was sent. The server keeps no state for it, so
+ * it stays valid across restarts. It ends in a keyed hash that only this database can compute.
  *
- *   0   4   the largest number there is, which is no topic's id: none passes for a delivery's id
+ *   0   4   0xffffffff, which is no topic's id, so that this cannot be used as a delivery id
  *   4   4   topic id
- *   8   6   events of smaller offsets are left out, in all partitions
+ *   8   6   minimum offset for all partitions: events with lower offsets are skipped
  *   14  2   first partition
- *   16  2   count of partitions
- *   18  1   w: bytes of each of the next; and two flags
- *           0x40: partitions leave out different offsets, which follow the sequences
- *           0x80: the partitions are those with the keys of the first one, one for each priority
- *   19  w   per partition: sequence behind the last event that was sent
- *   …   w   per partition, if they differ: events of smaller offsets are left out
- *   …   8   SipHash of all that, with the key of the database
+ *   16  2   number of partitions
+ *   18  1   w, the width in bytes of each following number, and two flags
+ *           0x40: each partition has its own minimum offset, listed after the sequence numbers
+ *           0x80: the partitions have the same keys as the first, one for each priority
+ *   19  w   per partition: the sequence number after the last sent event
+ *   …   w   per partition, with flag 0x40: the minimum offset
+ *   …   8   SipHash of the preceding bytes, with the database's key
  *
- * Little-endian, as base64url. Of partitions that the topic got later, for a new priority, nothing
- * was sent.
+ * Numbers are little-endian, and the id is encoded as base64url. A partition that was added later,
+ * for a new priority, is resumed from its beginning.
  */
 import { SIP_HASH_BYTES, writeSipHash } from "../../../base/sip-hash.ts";
 
-/** How far a partition was sent. */
+/** The position up to which a partition's events were sent to a subscriber. */
 export interface SentPlace {
-  /** Behind the last event that was sent. */
+  /** The sequence number after the last event that was sent. */
   readonly sequence: number;
-  /** Events of smaller offsets are left out. */
+  /** The lowest offset to deliver. Events with lower offsets are skipped. */
   readonly offsetMin: number;
 }
 
 export interface ResumePlace {
   readonly topicId: number;
   readonly firstPartition: number;
-  /** The partitions are not neighbours: they have the same keys, and each another priority. */
+  /** If true, the partitions are not consecutive: they share their keys and differ in priority. */
   readonly isOfKeys: boolean;
-  /** By their numbers. */
+  /** The position in each partition, ordered by partition number. */
   readonly partitions: readonly SentPlace[];
 }
 
@@ -68,7 +68,7 @@ export function encodeResumeId(key: Buffer, place: ResumePlace): string {
   return bytes.toString("base64url");
 }
 
-/** The place that the id was made for; undefined unless it was made with this key. */
+/** Decodes a resume id. Returns undefined unless it was signed with `key`. */
 export function decodeResumeId(key: Buffer, id: string): ResumePlace | undefined {
   const bytes = Buffer.from(id, "base64url");
   const end = bytes.length - SIP_HASH_BYTES;
@@ -93,14 +93,16 @@ export function decodeResumeId(key: Buffer, id: string): ResumePlace | undefined
   };
 }
 
-/** Bytes that hold the number. */
+/** Returns the number of bytes needed to encode the value. */
 function bytesOf(value: number): number {
   let bytes = 1;
   while (bytes < NUMBER_BYTES_MAX && value >= 2 ** (8 * bytes)) bytes++;
   return bytes;
 }
 
-/** Behind both: each is that of a shard with a part of the topic. */
+/**
+ * Merges the resume ids of two shards of a divided topic, taking each partition's later position.
+ */
 export function joinResumeIds(key: Buffer, first: string, second: string): string {
   const one = decodeResumeId(key, first);
   const other = decodeResumeId(key, second);

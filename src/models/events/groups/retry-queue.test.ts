@@ -19,7 +19,7 @@ function newQueue() {
     queue.added(key);
     return key;
   };
-  /** Offsets of everything that is due. */
+  /** Takes all due retries and returns their offsets. */
   const take = (now: number): number[] => {
     const offsets: number[] = [];
     for (;;) {
@@ -32,7 +32,7 @@ function newQueue() {
   return { store, queue, put, take };
 }
 
-test("readDue() takes what is due, in order, once", () => {
+test("readDue() reads each due retry once, in order", () => {
   const { queue, put, take } = newQueue();
   put(30, 3);
   put(10, 1);
@@ -45,7 +45,7 @@ test("readDue() takes what is due, in order, once", () => {
   assert.equal(queue.waiting, 0);
 });
 
-test("readDue() bounds what is in memory, by number and by bytes", () => {
+test("readDue() limits the retries in memory by count and by bytes", () => {
   const { store, queue, put, take } = newQueue();
   for (let offset = 0; offset < 1500; offset++) put(10, offset);
   assert.equal(take(10).length, 1500);
@@ -57,7 +57,7 @@ test("readDue() bounds what is in memory, by number and by bytes", () => {
   assert.equal(held + take(20).length, 12);
 });
 
-test("keyAt() gives a key that is still to be read", () => {
+test("keyAt() returns a key beyond the rows that were already read", () => {
   const { put, take } = newQueue();
   put(10, 5);
   assert.deepEqual(take(10), [5]);
@@ -72,11 +72,11 @@ test("keyAt() does not make a retry wait for a clock that was set back", () => {
   assert.deepEqual(take(2 * hourMs), [5]);
   put(hourMs, 4);
   assert.deepEqual(take(hourMs), [4]);
-  // The one that is out is not read again.
+  // The retry that is currently delivered is not read again.
   assert.deepEqual(take(3 * hourMs), []);
 });
 
-test("a retry that is given back is the next one again", () => {
+test("a requeued retry is taken next", () => {
   const { store, queue, put } = newQueue();
   put(10, 1);
   put(11, 2);

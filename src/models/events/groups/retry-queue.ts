@@ -1,6 +1,6 @@
 /**
- * The retries of a group in one partition: rows of their own, in the order of the times at which
- * they may be delivered again (see retry.ts). Those whose time has come are read ahead.
+ * Tracks a group's retries in one partition. Each retry is a separate row (see retry.ts), sorted by
+ * the time of its next attempt. Retries that are due are read ahead into a queue.
  */
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -11,58 +11,57 @@ import { prefixEnd, readRetryKey, retriesPrefix, retryKey } from "../topics/rows
 import type { Watched } from "./row-watcher.ts";
 
 /**
- * Retries read ahead of the deliveries: no more at once than so many, or so many bytes. Kept are
- * their keys.
+ * The limits on the number and size of retries that are read ahead. Only their keys stay in memory.
  */
 const QUEUED_RETRIES_MAX = 1024;
 const QUEUED_BYTES_MAX = 4 * 1024 * 1024;
 /** Rows are read again when the clock was set back by more than this. */
 const CLOCK_STEP_MS = 1000;
 
-/** An event with a row of its own: it failed, or waits for the limit of its key. */
+/** A reference to the row of a failed or parked event. */
 export interface Retry {
   readonly key: Key;
   readonly offset: number;
   readonly owner: RetryOwner;
 }
 
-/** The contents of a retry's row; undefined when it no longer exists. */
+/** Reads a retry's row. Returns undefined if the row no longer exists. */
 export function readRetry(view: ReadView, { key }: Retry): FailedEvent | undefined {
   const value = view.get(key);
   return value === undefined ? undefined : decodeFailed(value);
 }
 
-/** Where such events wait, for one group and partition. */
+/** The common interface of the retry queue and the parked queue of one group and partition. */
 export interface RetryOwner {
-  /** Key of the row of the event at `offset`; undefined when there is none. */
+  /** Returns the row key of the event at `offset`, or undefined if it has no row. */
   find(offset: number): Key | undefined;
-  /** Whether the event of the row is delivered. */
+  /** Returns whether the row's event is currently delivered. */
   isOut(row: Key): boolean;
-  /** Takes the event at `offset`; undefined when none waits. */
+  /** Takes the event at `offset`. Returns undefined if it is not waiting here. */
   pick(view: ReadView, offset: number): Retry | undefined;
   rows(view: ReadView): Iterable<{ readonly offset: number; readonly value: Uint8Array }>;
   giveBack(retry: Retry): void;
-  /** The consumer that had the event removed the row. */
+  /** Records that the row of a taken event was deleted, because the event was settled or parked. */
   settled(retry: Retry): void;
-  /** The row was removed, though the event, which may be in progress, was not settled. */
+  /** Records that a row was deleted without being settled. Its event may still be in progress. */
   removed(row: Key): void;
 }
 
 export class RetryQueue implements RetryOwner {
-  /** Set by the GroupPartition that owns the queue. */
+  /** The group whose key order is notified of changes. The owning GroupPartition sets it. */
   group: Watched = {};
   readonly #prefix: Key;
   readonly #end: Key;
   readonly #queue: Retry[] = [];
-  /** Rows up to this key were read. */
+  /** The key of the last row that was read. */
   #read: Key;
-  /** Those that were read and are not settled, by key. */
+  /** The retries that were read and are not settled yet, by row key. */
   readonly #held = new Map<Key, Retry>();
-  /** The time in the key of each row, by the event's offset. */
+  /** The time of each retry, by event offset. It is enough to reconstruct the row key. */
   readonly #times = new OffsetMap<number>();
   #rows = 0;
   #out = 0;
-  /** When the next row is due; Infinity when there is none. */
+  /** The time at which the next unread row is due, or Infinity if there is none. */
   nextAt = Number.POSITIVE_INFINITY;
 
   constructor(topicId: number, groupId: number, partition: number) {
@@ -71,22 +70,22 @@ export class RetryQueue implements RetryOwner {
     this.#read = this.#prefix;
   }
 
-  /** Retries that are not delivered. */
+  /** The number of retries that are not currently delivered. */
   get waiting(): number {
     return this.#rows - this.#out;
   }
 
-  /** Retries that are delivered. */
+  /** The number of retries that are currently delivered. */
   get out(): number {
     return this.#out;
   }
 
-  /** Retries whose time has come wait to be taken. */
+  /** Whether due retries are waiting to be taken. */
   get hasWork(): boolean {
     return this.#queue.length > 0;
   }
 
-  /** Starts with what the rows say; nothing is delivered. */
+  /** Rebuilds the state from the stored rows, treating all retries as undelivered. */
   reset(view: ReadView): void {
     this.group.order?.invalidate();
     this.#queue.length = 0;
@@ -99,7 +98,7 @@ export class RetryQueue implements RetryOwner {
     this.nextAt = 0;
   }
 
-  /** Reads rows that are due at `now`, if none are waiting. */
+  /** Reads the rows that are due at `now`, unless the queue still has retries. */
   readDue(view: ReadView, now: number): void {
     if (this.nextAt > now || this.#queue.length > 0) return;
     this.nextAt = Number.POSITIVE_INFINITY;
@@ -117,13 +116,16 @@ export class RetryQueue implements RetryOwner {
     }
   }
 
-  /** Key for a retry at `retryAt`, or a little later when rows up to there were read already. */
+  /**
+   * Returns the key for a retry at `retryAt`, or slightly later if reading has passed that time.
+   */
   keyAt(retryAt: number, offset: number): Key {
     const key = retryKey(this.#prefix, retryAt, offset);
     if (key > this.#read) return key;
     const readAt = readRetryKey(this.#read).retryAt;
     if (readAt - retryAt < CLOCK_STEP_MS) return retryKey(this.#prefix, readAt + 1, offset);
-    // The clock was set back: the retry must not wait until it is where it was.
+    // The clock was set back. Read from the start, so that the retry need not wait for it to catch
+    // up.
     this.#read = this.#prefix;
     return key;
   }
@@ -151,7 +153,7 @@ export class RetryQueue implements RetryOwner {
     return retry !== undefined && !this.#queue.includes(retry);
   }
 
-  /** Due or not. */
+  /** Takes the retry of the event at `offset`, even if it is not due yet. */
   pick(view: ReadView, offset: number): Retry | undefined {
     const key = this.find(offset);
     if (key === undefined || this.isOut(key)) return undefined;
@@ -169,7 +171,7 @@ export class RetryQueue implements RetryOwner {
       this.#queue.unshift(retry);
       return;
     }
-    // It was picked before its time, and is read then.
+    // The retry was picked early, and readDue() will read it when it is due.
     this.#held.delete(retry.key);
     this.nextAt = Math.min(this.nextAt, readRetryKey(retry.key).retryAt);
   }
@@ -198,7 +200,9 @@ export class RetryQueue implements RetryOwner {
     this.settled(retry);
   }
 
-  /** A row was written; returns whether it is due before the others. */
+  /**
+   * Registers a row that was just written. Returns whether it is now the next row to become due.
+   */
   added(key: Key): boolean {
     const { retryAt, offset } = readRetryKey(key);
     this.#times.set(offset, retryAt);

@@ -1,21 +1,21 @@
 /**
- * Events of a group that are tried again later, and those that are given up. Both rows hold the
- * event itself, so that neither keeps retention from removing the block.
+ * Encodes the rows of a group's retries, parked events and dead letters. Each row contains a copy
+ * of the event, so that it does not keep retention from removing the event's block.
  *
  *   0   1   version: 1, or 2 for a dead letter with a stack
  *   1   6   due time
- *   7   6   created at
- *   13  6   retry: unused, 0; dead letter: when it died, shard time
- *   19  4   failed deliveries
+ *   7   6   creation time
+ *   13  6   retry: unused, 0; dead letter: time of death, in shard time
+ *   19  4   number of failed attempts
  *   23  4   length e of the text
  *   27  e   text, UTF-8: the last error; in version 2 then a zero byte and the stack, which
  *           contains no zero byte
  *   …       the event: an Event message as it was published
  *
- * All little-endian. A retry's key holds when it may be delivered again.
+ * All numbers are little-endian. A retry's key holds the time of its next attempt.
  *
- * The stack is part of the text for the sake of a cluster that is being upgraded: earlier releases
- * ignore the version, so they show a longer error, but still find the event.
+ * The stack is part of the text to support rolling upgrades: earlier releases ignore the version,
+ * so they show a longer error, but still find the event.
  */
 export interface FailedEvent {
   readonly due: number;
@@ -27,9 +27,9 @@ export interface FailedEvent {
   readonly event: Uint8Array;
 }
 
-/** Longest stored error, in bytes; longer ones are cut. */
+/** The maximum size of a stored error message. Longer messages are truncated. */
 export const ERROR_BYTES_MAX = 4096;
-/** The same for a stack. */
+/** The maximum size of a stored stack trace. Longer traces are truncated. */
 export const STACK_BYTES_MAX = 8192;
 const ERROR_AT = 27;
 
@@ -68,11 +68,11 @@ export function decodeFailed(value: Uint8Array): FailedEvent {
   };
 }
 
-/** At most so many bytes of UTF-8 text, cut between two characters. */
+/** Truncates UTF-8 text to at most `bytesMax` bytes, at a character boundary. */
 function cutText(text: Buffer, bytesMax: number): Buffer {
   if (text.length <= bytesMax) return text;
   let end = bytesMax;
-  // Bytes 10xxxxxx continue a character.
+  // Bytes of the form 10xxxxxx are UTF-8 continuation bytes.
   while (((text[end] as number) & 0xc0) === 0x80) end--;
   return text.subarray(0, end);
 }

@@ -1,19 +1,22 @@
-/** Follows the rows that hold a group's unfinished events; see key-order.ts. */
+/**
+ * Defines how key-order.ts is notified of changes to a group's retries, parked events and dead
+ * letters.
+ */
 import type { Key } from "../../../base/key.ts";
 
 export type RowKind = "retry" | "parked" | "dead";
 
 export interface RowWatcher {
-  /** The row is in the tip. */
+  /** Called after the row was written, which may not be durable yet. */
   added(row: Key, kind: RowKind): void;
   removed(row: Key): void;
-  /** Its event was taken for a delivery, and waits again. */
+  /** Called when the row's event was requeued after it had been taken for a delivery. */
   returned(row: Key): void;
-  /** Any number of rows may have changed. */
+  /** Called when any number of rows may have changed. */
   invalidate(): void;
 }
 
-/** A group, as its queues see it. Only an ordered group has a watcher. */
+/** The part of a group that its queues use. Only an ordered group has a watcher. */
 export interface Watched {
   readonly order?: RowWatcher | undefined;
 }

@@ -7,7 +7,7 @@ import type { Delivery } from "./group.ts";
 import { SentEvent } from "./sent-event.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
 
-/** What the events of a delivery say now. */
+/** Reads the current contents of a delivery's events. */
 function payloads({ events }: Delivery): string[] {
   for (const event of events) assert.ok(event instanceof SentEvent, "Its bytes are not kept");
   return events.map((event) => Buffer.from(decodeEvent(event).payload).toString());

@@ -1,6 +1,7 @@
 /**
- * An event that was sent to its consumer. A consumer may hold any number of events, of any size,
- * and few are needed again here: their bytes are read from the store then.
+ * Represents an event that was sent to its consumer, without keeping its bytes in memory. Consumers
+ * may hold many large events, and the server rarely needs them again, so it reads them from the
+ * store on demand.
  */
 import type { EventSource } from "../messages/stored-event.ts";
 
@@ -19,7 +20,7 @@ export class SentEvent implements EventSource {
     this.#read = read;
   }
 
-  /** Empty when the event no longer exists. */
+  /** The encoded event, or an empty array if the event no longer exists. */
   get bytes(): Uint8Array {
     return this.#read(this);
   }

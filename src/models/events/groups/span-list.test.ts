@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SpanList } from "./span-list.ts";
 
-/** Events 0 to 99, queued. */
+/** Returns a list in which events 0 to 99 are queued. */
 function hundred(): SpanList {
   const spans = new SpanList();
   const run = { sequence: 0, due: 5, offset: 1000, count: 100 };
@@ -10,7 +10,7 @@ function hundred(): SpanList {
   return spans;
 }
 
-test("SpanList hands out events in order, and those first that were given back", () => {
+test("SpanList returns events in order, and requeued events first", () => {
   const spans = hundred();
   const first = spans.take(10);
   const second = spans.take(10);
@@ -24,7 +24,7 @@ test("SpanList hands out events in order, and those first that were given back",
   assert.equal(spans.take(100), undefined);
 });
 
-test("SpanList.position() has what is not settled as gaps", () => {
+test("SpanList.position() lists the unsettled events as gaps", () => {
   const spans = hundred();
   const taken = [10, 10, 10].map((count) => spans.take(count));
   for (const span of [taken[0], taken[2]]) if (span !== undefined) spans.markSettled(span);
@@ -43,7 +43,7 @@ test("SpanList.shorten() leaves the rest of a span as it was", () => {
   assert.equal(spans.take(100)?.wasOut, false);
 });
 
-test("SpanList.find() and pick() know only what is between head and read", () => {
+test("SpanList.find() and pick() see only the events between head and read", () => {
   const spans = hundred();
   assert.equal(spans.find(99)?.sequence, 0);
   assert.equal(spans.find(100), undefined);

@@ -1,5 +1,6 @@
 /**
- * The fired events between a group's position and how far the fired log was read, in fired order:
+ * A linked list of the fired events between a group's position and the point up to which the fired
+ * log was read, in firing order. A span is queued, "out" (delivered) or settled:
  *
  *   … settled | span ── span ── span ── span | not read yet …
  *             head                      read
@@ -7,9 +8,8 @@
  *   queued ──take──▶ out ──settle──▶ settled
  *      ◀───give back───┘
  *
- * The head moves over settled spans; settled spans after an unsettled one are kept (merged), so
- * that what lies before the last settled one and is not settled are the gaps of the stored
- * position.
+ * The head moves past settled spans. Settled spans that follow an unsettled span are merged and
+ * kept. The unsettled spans before the last settled span form the gaps of the stored position.
  */
 import { assert } from "../../../base/assert.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
@@ -17,16 +17,16 @@ import type { Gap } from "../topics/position.ts";
 
 type SpanState = "queued" | "out" | "settled";
 
-/** Consecutive events of the fired log in the same state. A settled one may cover several spans. */
+/** Consecutive events of the fired log in the same state. Adjacent settled spans may be merged. */
 export interface GroupSpan {
   sequence: number;
   count: number;
   due: number;
   offset: number;
-  /** Offset after its last event. */
+  /** The offset after the span's last event. */
   endOffset: number;
   state: SpanState;
-  /** It was delivered before, and came back without having been handled. */
+  /** Whether the span was delivered before, and was requeued without being handled. */
   wasOut: boolean;
   next: GroupSpan | undefined;
 }
@@ -35,20 +35,20 @@ export class SpanList {
   /** The oldest span that is not settled, and the newest span. */
   #head: GroupSpan | undefined;
   #tail: GroupSpan | undefined;
-  /** No span before this one is queued. */
+  /** The starting point of the search for a queued span. No earlier span is queued. */
   #queued: GroupSpan | undefined;
   #queuedEvents = 0;
   #outEvents = 0;
-  /** Settled spans after the head, and their events. */
+  /** The number of settled spans after the head, and the number of their events. */
   #settledSpans = 0;
   #settledEvents = 0;
-  /** Everything before it in fired order is settled. */
+  /** The sequence number before which all events are settled. */
   #sequence = 0;
   #offset = 0;
-  /** The fired log was read up to here. */
+  /** The sequence number up to which the fired log was read. */
   #read = 0;
 
-  /** Forgets every span and continues at this place of the fired log. */
+  /** Discards all spans and continues at this position of the fired log. */
   reset(sequence: number, offset: number): void {
     this.#head = this.#tail = this.#queued = undefined;
     this.#queuedEvents = this.#outEvents = this.#settledSpans = this.#settledEvents = 0;
@@ -60,7 +60,7 @@ export class SpanList {
     return this.#sequence;
   }
 
-  /** Offset after the last event, in fired order, up to which all are settled. */
+  /** The offset that follows the last event of the fully settled prefix of the fired log. */
   get offset(): number {
     return this.#offset;
   }
@@ -77,7 +77,7 @@ export class SpanList {
     return this.#outEvents;
   }
 
-  /** Settled events after the head. */
+  /** The number of settled events after the head. */
   get settledEvents(): number {
     return this.#settledEvents;
   }
@@ -86,19 +86,19 @@ export class SpanList {
     return this.#head === undefined;
   }
 
-  /** The spans from the head on. */
+  /** Yields the spans in order, starting at the head. */
   *[Symbol.iterator](): Iterator<GroupSpan> {
     for (let span = this.#head; span !== undefined; span = span.next) yield span;
   }
 
-  /** The span from which take() takes. */
+  /** Returns the first queued span, which take() would use next. */
   firstQueued(): GroupSpan | undefined {
     let span = this.#queued;
     while (span !== undefined && span.state !== "queued") span = span.next;
     return (this.#queued = span);
   }
 
-  /** The next queued events, at most `countMax`, as one span that is now out. */
+  /** Takes up to `countMax` events from the front of the queue, as one span in the state "out". */
   take(countMax: number): GroupSpan | undefined {
     const span = this.firstQueued();
     if (span === undefined) return undefined;
@@ -107,7 +107,7 @@ export class SpanList {
     return this.#putOut(span);
   }
 
-  /** Removes the event at `sequence` from the queue; undefined unless it is queued. */
+  /** Takes the event at `sequence` out of the queue. Returns undefined if it is not queued. */
   pick(sequence: number): GroupSpan | undefined {
     let span = this.find(sequence);
     if (span?.state !== "queued") return undefined;
@@ -119,14 +119,14 @@ export class SpanList {
     return this.#putOut(span);
   }
 
-  /** The span that holds `sequence`, if it is between head and read. */
+  /** Returns the span that contains `sequence`, if it is in the list. */
   find(sequence: number): GroupSpan | undefined {
     let span = this.#head;
     while (span !== undefined && span.sequence + span.count <= sequence) span = span.next;
     return span !== undefined && span.sequence <= sequence ? span : undefined;
   }
 
-  /** Returns a span in progress to the waiting ones. */
+  /** Returns a delivered span to the queue. */
   giveBack(span: GroupSpan): void {
     assert(span.state === "out", "Only a span in progress can be requeued");
     span.state = "queued";
@@ -153,7 +153,7 @@ export class SpanList {
     this.#outEvents -= span.count;
   }
 
-  /** Undoes markSettled(): the operation that should store it failed. */
+  /** Undoes markSettled() after the operation that was to store the outcome failed. */
   unmarkSettled(span: GroupSpan): void {
     span.state = "out";
     this.#settledSpans--;
@@ -161,7 +161,10 @@ export class SpanList {
     this.#outEvents += span.count;
   }
 
-  /** The position with everything that is marked settled. Changes nothing: it may be undone. */
+  /**
+   * Computes the position to store, including all spans marked as settled. It changes no state,
+   * because the operation may be undone.
+   */
   position(): { readonly sequence: number; readonly offset: number; readonly gaps: Gap[] } {
     const gaps: Gap[] = [];
     let sequence = this.#sequence;
@@ -177,7 +180,10 @@ export class SpanList {
     return { sequence, offset, gaps };
   }
 
-  /** Moves the head over what is settled and merges the rest of it; the position was stored. */
+  /**
+   * Moves the head past settled spans and merges the other settled spans, once the position is
+   * stored.
+   */
   advance(): void {
     this.moveHead();
     let left = this.#settledSpans;
@@ -195,13 +201,14 @@ export class SpanList {
       this.#offset = span.endOffset;
       if (this.#queued === span) this.#queued = span.next;
       this.#head = span.next;
-      // Whoever still has its delivery, such as an idle handler, would keep all later spans alive.
+      // Unlink the span. Otherwise a reference to its delivery would keep all later spans in
+      // memory.
       span.next = undefined;
     }
     if (this.#head === undefined) this.#tail = this.#queued = undefined;
   }
 
-  /** Appends a part of a span, which follows what was read. */
+  /** Appends part of a fired span, which must directly follow the events read so far. */
   append(
     dueSpan: FiredSpan,
     part: { readonly from: number; readonly to: number; readonly isLeftOut: boolean },
@@ -219,7 +226,10 @@ export class SpanList {
     });
   }
 
-  /** Appends events that need no look: settled before, or removed. */
+  /**
+   * Appends the events up to sequence `to` as settled, because they were settled earlier or
+   * removed.
+   */
   appendSettled(to: number, endOffset: number): void {
     if (to === this.#read) return;
     const count = to - this.#read;
@@ -256,7 +266,7 @@ export class SpanList {
 
   #split(span: GroupSpan, count: number): void {
     assert(count > 0 && count < span.count, "A span must be split inside");
-    // Field by field: it is done for nearly every event, and all spans have one shape.
+    // List the fields explicitly: this runs for nearly every event, and V8 needs one object shape.
     const rest: GroupSpan = {
       sequence: span.sequence + count,
       count: span.count - count,
@@ -273,7 +283,9 @@ export class SpanList {
     if (this.#tail === span) this.#tail = rest;
   }
 
-  /** Merges the settled spans right after a settled span into it; returns how many they were. */
+  /**
+   * Merges the directly following settled spans into `span`. Returns their count, including `span`.
+   */
   #merge(span: GroupSpan): number {
     let merged = 1;
     while (span.next !== undefined && span.next.state === "settled") {

@@ -1,7 +1,7 @@
 /**
- * Errors of attempts that ended without an answer. The texts are the database's own, so that a dead
- * letter shows whether its consumer rejected it. If it did not, an acknowledgement that comes too
- * late still counts.
+ * Defines the error messages of attempts that ended without a response from the consumer. These
+ * fixed texts distinguish such dead letters from events that a consumer rejected. Only an
+ * unanswered attempt can still be acknowledged late.
  */
 export const unanswered = {
   gone: "Connection of the consumer ended before it answered",
@@ -11,10 +11,10 @@ export const unanswered = {
 
 const late = "Not acknowledged within";
 
-/** Whether the attempt with this error was never answered. */
+/** Returns whether the error means that the consumer never responded to the attempt. */
 export function isUnanswered(error: string): boolean {
   return error === unanswered.gone || error === unanswered.notBack || error.startsWith(late);
 }
 
-/** Why a delivery is revoked whose event no longer exists in its place. */
+/** The reason given when a delivery is revoked because its event was cancelled or rescheduled. */
 export const cancelledReason = "Event was cancelled or moved";

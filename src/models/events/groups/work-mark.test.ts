@@ -41,13 +41,13 @@ test("decodeMark() reads what encodeMark() wrote", () => {
   for (const mark of [first, largest]) assert.deepEqual(decodeMark(encoded(mark)), mark);
 });
 
-test("decodeMark() finds no mark in zeros, or in less than a whole one", () => {
+test("decodeMark() finds no mark in zeros or in truncated bytes", () => {
   assert.equal(decodeMark(Buffer.alloc(MARK_BYTES)), undefined);
   assert.equal(decodeMark(encoded(first).subarray(0, MARK_BYTES - 1)), undefined);
   assert.equal(decodeMark(Buffer.alloc(0)), undefined);
 });
 
-test("decodeMark() finds each flipped bit and each wrong word", () => {
+test("decodeMark() detects each flipped bit and each wrong word", () => {
   for (const mark of [first, largest]) {
     for (let bit = 0; bit < 8 * MARK_BYTES; bit++) {
       const bytes = encoded(mark);

@@ -1,22 +1,22 @@
 /**
- * The mark of an event that a handler in the process of the database has, or had: 64 bytes of the
- * file in-work (docs/design/formats/in-work.md). All numbers are little-endian, on a machine that
- * is.
+ * Encodes the mark of an event that an in-process handler has started or finished. A mark takes 64
+ * bytes of the file `in-work` (docs/design/formats/in-work.md). Numbers use the machine's byte
+ * order, which is assumed to be little-endian.
  *
- *   0   4   check: a hash of the rest; a place without a mark is zeros
+ *   0   4   checksum of the remaining bytes; an empty slot is all zeros
  *   4   4   topic id
  *   8   4   group id
- *   12  2   moves of the group, modulo 65536: a seek voids what was handed out before
+ *   12  2   number of seeks of the group, modulo 65536; a seek invalidates earlier marks
  *   14  2   partition
- *   16  6   sequence in the fired log; the largest number there is: a retry
+ *   16  6   sequence number in the fired log, or NO_SEQUENCE for a retry
  *   22  6   offset
  *   28  4   attempt
- *   32  6   serial number of the mark, from 1 on
- *   38  1   fate: 0 a handler has the event, 1 acknowledged, 2 postponed
+ *   32  6   serial number of the mark, starting at 1
+ *   38  1   state (`fate`): 0 in progress, 1 acknowledged, 2 postponed
  *   39  1   0
- *   40  6   if acknowledged: index of the log record without which that does not count; 0: none
- *   46  6   serial number of the mark whose event the same handler acknowledged before this one
- *   52  6   what the acknowledgement of that needs, as at 40
+ *   40  6   index of the log record that the acknowledgement depends on; 0: none
+ *   46  6   serial number of the mark whose event the same handler acknowledged just before
+ *   52  6   index of the log record that this earlier acknowledgement depends on
  *   58  6   0
  */
 import type { DeliveryPlace } from "./delivery-id.ts";
@@ -30,28 +30,28 @@ export interface WorkMark extends DeliveryPlace {
   readonly attempt: number;
   fate: WorkFate;
   needs: number;
-  /** 0: none. */
+  /** The serial number of the mark whose event the same handler acknowledged just before, or 0. */
   readonly before: number;
   readonly beforeNeeds: number;
 }
 
-/** A mark of this process; see in-work.ts. */
+/** A mark that this process wrote, with its in-memory state. See in-work.ts. */
 export interface PlacedMark extends WorkMark {
-  /** Its place in the file. */
+  /** The index of the mark's slot in the file. */
   readonly place: number;
-  /** Shard.written when the handler got the event. */
+  /** The value of Shard.written when the handler started the event. */
   readonly written: number;
-  /** The mark of its handler's next event says that it is acknowledged. */
+  /** Whether the mark of the handler's next event already records this event's acknowledgement. */
   isTold: boolean;
 }
 
-/** Used by one call at a time. Words instead of a Buffer's methods: 20 ns a mark, not 400. */
+/** A shared scratch buffer. Writing words takes 20 ns per mark; Buffer's methods take 400 ns. */
 const words = new Int32Array(MARK_BYTES / 4);
 const bytes = Buffer.from(words.buffer);
 const U32 = 2 ** 32;
 const U16 = 2 ** 16;
 
-/** The bytes of the mark, valid until the next call. */
+/** Encodes the mark. The returned buffer is valid until the next call. */
 export function encodeMark(mark: WorkMark): Buffer {
   words[1] = mark.topicId;
   words[2] = mark.groupId;
@@ -72,7 +72,7 @@ export function encodeMark(mark: WorkMark): Buffer {
   return bytes;
 }
 
-/** The mark in the first bytes of `from`; undefined when there is none, or a damaged one. */
+/** Decodes the mark at the start of `from`. Returns undefined if it is absent or damaged. */
 export function decodeMark(from: Uint8Array): WorkMark | undefined {
   if (from.length < MARK_BYTES) return undefined;
   bytes.set(from.subarray(0, MARK_BYTES));
@@ -93,14 +93,14 @@ export function decodeMark(from: Uint8Array): WorkMark | undefined {
   };
 }
 
-/** A word without its sign. */
+/** Reads a word of the scratch buffer as an unsigned number. */
 function word(at: number): number {
   return (words[at] as number) >>> 0;
 }
 
 /**
- * FNV-1a over words instead of bytes. Each step maps one to one, so damage inside of one word is
- * always found. Zeros do not have the check 0.
+ * Computes the checksum: FNV-1a over words instead of bytes. Each step is one-to-one, so damage
+ * within a single word is always detected. An all-zero slot does not have the checksum 0.
  */
 function checkOfWords(): number {
   let hash = 0x811c9dc5 | 0;

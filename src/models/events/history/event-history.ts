@@ -1,7 +1,6 @@
 /**
- * Hears what happens to events, keeps it for the question "what became of this one?", and tells
- * those who watch the topic. It takes no more than a bounded share of an operation: in a flood, and
- * on a full disk, notes are left out.
+ * Records what happens to events as history notes, and notifies the watchers of their topic. Its
+ * cost is bounded: notes are dropped when too many arrive, and when the disk is full.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -13,7 +12,7 @@ import { NoteRows } from "./note-rows.ts";
 import { RecentAcks } from "./recent-acks.ts";
 import { TopicWatchers } from "./topic-watchers.ts";
 
-/** Notes that are stored within WINDOW_MS, of all topics. */
+/** The maximum number of notes stored within WINDOW_MS, across all topics. */
 const WINDOW_NOTES_MAX = 1000;
 const WINDOW_MS = 200;
 const ERROR_CHARACTERS_MAX = 300;
@@ -27,7 +26,7 @@ export class EventHistory implements Notes {
   readonly #onStored: () => void;
   #window = { from: Number.NEGATIVE_INFINITY, notes: 0 };
 
-  /** `onStored`: there is something that will expire. */
+  /** `onStored` is called for each stored note, so that retention can schedule its expiry. */
   constructor({ shard, clock }: { shard: Shard; clock: Clock }, onStored: () => void) {
     this.#onStored = onStored;
     this.#shard = shard;
@@ -51,7 +50,7 @@ export class EventHistory implements Notes {
     tx.onDurable(() => this.watchers.tell(topic, { time, id, ...brief }));
   }
 
-  /** Events were acknowledged at their first attempt. */
+  /** Records, in memory only, that a span of events was acknowledged at its first attempt. */
   acknowledged(tx: Transaction, delivery: Delivery, { at, span }: TakenSpan): void {
     const { group, member } = delivery;
     const { offset, count } = span;
@@ -72,7 +71,7 @@ export class EventHistory implements Notes {
     tx.onDurable(() => this.watchers.tellSpan(partition, { offset, count }, note));
   }
 
-  /** The note about a delivery that ends now. */
+  /** Returns the history note for a delivery that is ending. */
   attemptOf(delivery: Delivery, kind: AttemptNote["kind"]): AttemptNote {
     const { group, attempt, member } = delivery;
     const startedAt = this.#startOf(delivery);
@@ -91,7 +90,7 @@ export class EventHistory implements Notes {
   }
 }
 
-/** The Unix time of a monotonic one. */
+/** Converts a monotonic time to Unix milliseconds. */
 export function wallTimeOf(monotonic: number, clock: Clock): number {
   return Math.round(clock.now() - (clock.monotonic() - monotonic));
 }

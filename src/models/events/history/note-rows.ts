@@ -1,9 +1,10 @@
 /**
- * The stored history of events: a row of JSON for each note, by topic, generation, id and time.
+ * Stores the history of events: one JSON row per note, keyed by topic, generation, id and time.
  *
- * Only what is rare is stored: failures, what follows them, and changes. It must not fill a disk
- * when it is not rare, so notes come in generations, named by the time of their first note. One
- * ends after a day, or when it is full; old ones are deleted as a range.
+ * Only rare steps are stored: failures, the attempts that follow them, and changes. They must not
+ * fill the disk if they become frequent, so notes are grouped into generations, identified by the
+ * time of their first note. A generation ends after a day or when it is full, and old generations
+ * are deleted as a key range.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyText, keyU16, keyU48, readKeyU48 } from "../../../base/key.ts";
@@ -13,14 +14,14 @@ import { jsonValue, notesPrefix, prefixEnd, readJson } from "../topics/rows.ts";
 import type { Note, TimedNote } from "../topics/note.ts";
 
 const DAY_MS = 86_400_000;
-/** A generation is deleted so long after its first note: its last one is a week old then. */
+/** A generation is deleted this long after its first note, when its last note is a week old. */
 const GENERATION_KEPT_MS = 8 * DAY_MS;
 const GENERATION_NOTES_MAX = 50_000;
 const GENERATIONS_MAX = 8;
-/** Ids of earlier versions may be too long for a key. */
+/** The maximum encoded id length. Earlier versions accepted ids that are too long for a row key. */
 const ID_KEY_LENGTH_MAX = 1024;
 
-/** What is known of a topic's newest generation. After a start its notes are counted from 0. */
+/** The state of a topic's newest generation. After a restart, its notes are counted from 0. */
 interface Newest {
   readonly begunAt: number;
   notes: number;
@@ -32,7 +33,7 @@ interface OfTopic {
 
 export class NoteRows {
   readonly #newest = new WeakMap<OfTopic, Newest>();
-  /** Keeps the notes of one millisecond apart, and in order. */
+  /** The last note's time and counter. The counter orders the notes within one millisecond. */
   #last = { time: 0, number: 0 };
 
   put(tx: Transaction, topic: OfTopic, { id, note }: { id: string; note: Note }): void {
@@ -47,7 +48,7 @@ export class NoteRows {
     tx.put(generation + idKey + keyU48(time) + keyU16(number), jsonValue(note));
   }
 
-  /** The newest notes about the id, oldest first. */
+  /** Returns up to `limit` of the newest notes about the id, oldest first. */
   read(view: ReadView, topic: OfTopic, { id, limit }: { id: string; limit: number }): TimedNote[] {
     const notes: TimedNote[] = [];
     for (const begunAt of generationsOf(view, topic).toReversed()) {
@@ -61,13 +62,13 @@ export class NoteRows {
     return notes.toReversed();
   }
 
-  /** When the oldest generation is to be deleted; Infinity if there is none. */
+  /** Returns when the topic's oldest generation expires, or Infinity if it has none. */
   expiresAt(view: ReadView, topic: OfTopic): number {
     const oldest = generationFrom(view, topic, 0);
     return oldest === undefined ? Number.POSITIVE_INFINITY : oldest + GENERATION_KEPT_MS;
   }
 
-  /** Deletes the generations whose time is over at `now`. */
+  /** Deletes the generations that have expired at `now`. */
   expire(tx: Transaction, topic: OfTopic, now: number): void {
     deleteBefore(tx, topic, Math.max(0, now - GENERATION_KEPT_MS + 1));
   }
@@ -94,7 +95,7 @@ function deleteBefore(tx: Transaction, topic: OfTopic, begunAt: number): void {
   tx.deleteRange(prefix, prefix + keyU48(begunAt));
 }
 
-/** Oldest first. */
+/** Returns the start times of the topic's generations, oldest first. */
 function generationsOf(view: ReadView, topic: OfTopic): number[] {
   const all: number[] = [];
   for (let at = generationFrom(view, topic, 0); at !== undefined;) {

@@ -1,13 +1,15 @@
 /**
- * When the latest first attempts were acknowledged. That is what becomes of nearly all events, and
- * a row for each would cost more than its delivery; so these are in memory, in a ring.
+ * Keeps the most recent acknowledgements of first attempts in an in-memory ring buffer. Nearly all
+ * events end this way, and a history row for each would cost more than its delivery.
  */
 import type { Group } from "../groups/group.ts";
 import type { TimedNote } from "../topics/note.ts";
 
-/** Spans of events. */
+/** The capacity of the ring buffer, in spans of events. */
 const RING_SPANS = 65_536;
-/** Group, partition, first offset, count, start, end. */
+/**
+ * The numbers stored per span: group id, partition, first offset, count, start time and end time.
+ */
 const FIELDS = 6;
 
 export interface AcknowledgedSpan {
@@ -21,7 +23,7 @@ export interface AcknowledgedSpan {
 }
 
 export class RecentAcks {
-  /** The system gives it memory as it is written. */
+  /** The ring buffer. The operating system commits its memory only as it is written. */
   #numbers: Float64Array | undefined;
   readonly #members: (string | undefined)[] = [];
   #count = 0;
@@ -39,7 +41,7 @@ export class RecentAcks {
     this.#members[slot] = span.member;
   }
 
-  /** The newest acknowledgement of the event by the group, if it is still known. */
+  /** Returns the group's latest acknowledgement of the event, if it is still in the buffer. */
   find(group: Group, event: { partition: number; offset: number }): TimedNote | undefined {
     const numbers = this.#numbers;
     if (numbers === undefined) return undefined;

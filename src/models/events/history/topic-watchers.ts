@@ -1,6 +1,7 @@
 /**
- * Those who watch what fires and settles in a topic. They take nothing and answer nothing, and of a
- * busy topic they see a sample: the rest is counted.
+ * Notifies watchers when the events of a topic fire or settle. Watchers neither consume nor
+ * acknowledge events. In a busy topic they receive a sample, and the remaining notices are only
+ * counted.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -10,24 +11,24 @@ import { findBlock } from "../topics/lookup.ts";
 import type { Partition, PartitionOwner } from "../topics/partition.ts";
 import type { TimedNote } from "../topics/note.ts";
 
-/** Of one topic. */
+/** The maximum number of notices per second for one topic. */
 const SECOND_NOTICES_MAX = 500;
 
 type Happening = TimedNote | { readonly kind: "fired"; readonly time: number };
 
-/** `skipped`: so many notices were left out before this one. */
+/** A notification about one event. `skipped` is the number of notices dropped just before it. */
 export type Notice = Happening & { readonly id: string; readonly skipped?: number };
 
 export interface Watcher {
-  /** Must not throw. */
+  /** Receives a notice. It must not throw. */
   notice(notice: Notice): void;
-  /** The topic was deleted, or the database closes. */
+  /** Called when the topic is deleted or the database closes. */
   ended(): void;
 }
 
 interface Watched {
   readonly watchers: Set<Watcher>;
-  /** Monotonic ms. */
+  /** The monotonic time at which the current one-second sampling window began. */
   secondFrom: number;
   told: number;
   skipped: number;
@@ -47,7 +48,7 @@ export class TopicWatchers {
     return this.#topics.has(topic);
   }
 
-  /** The result ends it. */
+  /** Adds a watcher, and returns a function that removes it. */
   add(topic: PartitionOwner, watcher: Watcher): () => void {
     const fresh = { watchers: new Set<Watcher>(), secondFrom: 0, told: 0, skipped: 0 };
     const watched = this.#topics.get(topic) ?? fresh;
@@ -60,7 +61,7 @@ export class TopicWatchers {
     };
   }
 
-  /** Ends the watchers of a topic, or of all. */
+  /** Ends the watchers of a topic, or of all topics if none is given. */
   end(topic?: PartitionOwner): void {
     for (const [each, { watchers }] of this.#topics) {
       if (topic !== undefined && each !== topic) continue;
@@ -76,7 +77,7 @@ export class TopicWatchers {
     if (watched !== undefined && this.#take(watched, 1) === 1) send(watched, notice);
   }
 
-  /** The same happened to each event of the span. */
+  /** Sends the same notice for each event of the span, as far as the rate limit allows. */
   tellSpan(partition: Partition, span: { offset: number; count: number }, what: Happening): void {
     const watched = this.#topics.get(partition.topic);
     if (watched === undefined) return;
@@ -102,12 +103,13 @@ export class TopicWatchers {
         ids.push(idOf(block.event(at - block.firstOffset)));
       }
     } catch {
-      // A damaged row is reported where it is read for a delivery; a watcher must not break that.
+      // Ignore a damaged row: the delivery path reports it, and a watcher must not disturb that
+      // path.
     }
     return ids;
   }
 
-  /** How many of so many notices may be told now. */
+  /** Returns how many of `count` notices may be sent now, and counts the rest as skipped. */
   #take(watched: Watched, count: number): number {
     const now = this.#clock.monotonic();
     if (now >= watched.secondFrom + 1000) {

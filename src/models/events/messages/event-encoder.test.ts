@@ -15,7 +15,7 @@ function encode(fields: EventFields): Buffer {
 
 test("add() writes the fields as protobuf does", () => {
   const bytes = encode({ ...event, at: 300, meta: { k: "v" } });
-  // 1 id, 2 schedule_ts, 3 payload, 4 topic, 5 meta.
+  // The field numbers are: 1 id, 2 schedule_ts, 3 payload, 4 topic, 5 meta.
   assert.equal(bytes.toString("hex"), "0a016110ac021a01702201742a060a016b120176");
 });
 
@@ -63,7 +63,7 @@ test("add() refuses a field of a wrong type and names it", () => {
   }
 });
 
-test("add() takes numbers as their text, and leaves out what programs have besides", () => {
+test("add() encodes numbers as text, and ignores an application's extra fields", () => {
   const texts = encode({ ...event, payload: "1.5", meta: { k: "7" } });
   assert.deepEqual(encode({ ...event, payload: 1.5, meta: { k: 7 } }), texts);
   const stored = { ...event, payload: "1.5", meta: { k: "7" }, createdAt: 1, partition: 0 };
@@ -72,7 +72,7 @@ test("add() takes numbers as their text, and leaves out what programs have besid
   for (let time = 0; time < 2; time++) assert.deepEqual(encode(other), texts);
 });
 
-test("reset() gives a buffer back that one large batch made", () => {
+test("reset() releases a buffer that a large batch has grown", () => {
   const encoder = new EventEncoder();
   encoder.add({ ...event, payload: Buffer.alloc(9 * 1024 * 1024) });
   assert.ok(encoder.bytes.length > 8 * 1024 * 1024);

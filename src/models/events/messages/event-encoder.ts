@@ -1,7 +1,7 @@
 /**
- * Writes events given as objects as cronos_db.Event messages, one after the other in one growing
- * buffer. Short ASCII text, the usual case, is written byte by byte: a call into Buffer.write costs
- * more than a dozen characters.
+ * Encodes event objects as cronos_db.Event messages, one after another in a growing buffer. Short
+ * ASCII text, the usual case, is written byte by byte, because a call of Buffer.write costs more
+ * than copying a dozen characters.
  */
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -15,14 +15,14 @@ export interface EventFields {
   readonly topic: string;
   readonly id: string;
   readonly at: number;
-  /** A number is its decimal text, here and in `meta`. */
+  /** The event's data. A number is stored as its decimal text, both here and in `meta`. */
   readonly payload: Uint8Array | string | number | bigint;
   readonly meta?: Readonly<Record<string, string | number | bigint>>;
   readonly priority?: number;
   readonly in?: undefined;
 }
 
-/** The same, due so many ms from now; without `in`, now. */
+/** An event that is due after a delay of `in` ms, or immediately if `in` is omitted. */
 export interface DelayedFields extends Omit<EventFields, "at" | "in"> {
   readonly in?: number | undefined;
   readonly at?: undefined;
@@ -31,25 +31,25 @@ export interface DelayedFields extends Omit<EventFields, "at" | "in"> {
 const START_BYTES = 64 * 1024;
 /** A buffer that grew beyond this is released before the next batch. */
 const KEPT_BYTES_MAX = 8 * 1024 * 1024;
-/** Longer text goes through Buffer.write. */
+/** The longest text that is copied byte by byte instead of with Buffer.write. */
 const SHORT_TEXT_MAX = 64;
-/** Characters of a wrong value in an error. */
+/** The maximum number of characters of an invalid value that an error message shows. */
 const SHOWN_MAX = 200;
-/** About 35 years. */
+/** The longest delay: about 35 years. */
 const DELAY_MS_MAX = 2 ** 40;
 
 export class EventEncoder {
   bytes = Buffer.alloc(START_BYTES);
   length = 0;
 
-  /** Forgets everything written; returns the buffer. */
+  /** Discards the encoded events and returns the buffer. */
   reset(): Buffer {
     if (this.bytes.length > KEPT_BYTES_MAX) this.bytes = Buffer.alloc(START_BYTES);
     this.length = 0;
     return this.bytes;
   }
 
-  /** Appends one event. INVALID_ARGUMENT names a field of a wrong type. */
+  /** Appends one event. Throws INVALID_ARGUMENT if a field has the wrong type. */
   add(event: EventFields): void {
     checkTypes(event);
     if (event.id !== "") this.#text(0x0a, event.id, "id");
@@ -79,7 +79,7 @@ export class EventEncoder {
     }
   }
 
-  /** Appends fields that are encoded already to the last event. */
+  /** Appends already encoded fields to the last event. */
   addFields(fields: Uint8Array): void {
     this.#reserve(fields.length);
     this.bytes.set(fields, this.length);
@@ -108,7 +108,7 @@ export class EventEncoder {
     if (lengthAt >= 0) this.bytes[lengthAt] = this.length - lengthAt - 1;
   }
 
-  /** Field tag, length and UTF-8 bytes; `field` is what an error calls it. */
+  /** Writes a text field: its tag, length and UTF-8 bytes. `field` is the name used in errors. */
   #text(tag: number, text: string, field: string): void {
     this.#reserve(text.length * 3 + 6);
     this.bytes[this.length++] = tag;
@@ -119,7 +119,7 @@ export class EventEncoder {
     }
   }
 
-  /** Length and bytes of ASCII text of at most SHORT_TEXT_MAX characters; false for other text. */
+  /** Writes the length and bytes of a short text. Returns false if the text is not ASCII. */
   #shortAscii(text: string): boolean {
     const bytes = this.bytes;
     const start = this.length + 1;
@@ -147,8 +147,8 @@ export class EventEncoder {
       this.#unsigned(value);
       return;
     }
-    // Negative numbers are rejected later, in one place for all callers; here they only need a
-    // form.
+    // Encode a negative number as a 64-bit varint. EventList checks the range later for all
+    // callers.
     let rest = BigInt.asUintN(64, BigInt(value));
     while (rest >= 0x80n) {
       this.bytes[this.length++] = Number(rest & 0x7fn) | 0x80;
@@ -166,9 +166,11 @@ export class EventEncoder {
   }
 }
 
-/** The event with a time, if it was given with a delay or with neither; `now` is Unix ms. */
+/**
+ * Returns the event with an absolute `at`, computed from its delay and `now` (Unix ms) if needed.
+ */
 export function timedEvent(event: EventFields | DelayedFields, now: number): EventFields {
-  // JavaScript callers may pass anything: add() reports what is no event.
+  // JavaScript callers may pass anything. add() reports values that are not objects.
   if (typeof event !== "object" || event === null) return event;
   if (event.in === undefined && event.at !== undefined) return event;
   const { in: delayMs = 0, at, ...rest } = event;
@@ -183,7 +185,7 @@ export function timedEvent(event: EventFields | DelayedFields, now: number): Eve
   return { ...rest, at: now + delayMs };
 }
 
-/** Bytes of a text field with its tag and length. */
+/** Returns the encoded size of a text field, including its tag and length. */
 function textSize(text: string): number {
   const bytes = Buffer.byteLength(text);
   let size = 2 + bytes;

@@ -17,21 +17,22 @@ export const eventError = {
   topicTooLong: 8,
   metaTooLarge: 9,
   textInvalid: 10,
-  /** A field of a wrong type, or bytes that are no message: the list knows more about it. */
+  /**
+   * A field has the wrong type, or the bytes are not valid protobuf. EventList keeps the details.
+   */
   malformed: 11,
   atInSeconds: 12,
   priorityWrong: 13,
 } as const;
 
-/** Longest message id, in characters. */
+/** The maximum length of an event id, in characters. */
 export const ID_CHARACTERS_MAX = 128;
-/** Longest topic, in characters. */
+/** The maximum length of a topic name, in characters. */
 export const TOPIC_CHARACTERS_MAX = 255;
-/** Priorities go from minus this to this. */
+/** Priorities range from -PRIORITY_MAX to PRIORITY_MAX. */
 export const PRIORITY_MAX = 9;
-/** Largest payload. */
 export const PAYLOAD_BYTES_MAX = 4 * 1024 * 1024;
-/** Everything of an event beside its payload: id, topic and meta. */
+/** The maximum size of an event without its payload: the id, topic and meta together. */
 export const META_BYTES_MAX = 64 * 1024;
 
 const messages: readonly string[] = [
@@ -51,12 +52,12 @@ const messages: readonly string[] = [
   `priority must be from -${PRIORITY_MAX} to ${PRIORITY_MAX}`,
 ];
 
-/** A payload can be split, so it has the code that says so. */
+/** Returns the error code for an error number. Only a payload, which can be split, is TOO_LARGE. */
 export function eventErrorCode(error: number): ErrorCode {
   return error === eventError.payloadTooLarge ? "TOO_LARGE" : "INVALID_ARGUMENT";
 }
 
-/** The words for an error number other than none. */
+/** Returns the message for an error number other than `none`. */
 export function eventErrorMessage(error: number): string {
   return messages[error] as string;
 }

@@ -16,7 +16,7 @@ const event = fc.record({
   meta: fc.dictionary(text(150), text(300), { maxKeys: 3, noNullPrototype: true }),
 });
 
-/** Bytes that are nearly a message: fields of an event, some of them cut or changed. */
+/** Generates an almost valid message: the fields of an event, some of them truncated or changed. */
 const damaged = fc
   .tuple(fc.array(event, { minLength: 1, maxLength: 3 }), fc.nat(), fc.nat(255), fc.boolean())
   .map(([events, place, byte, isCut]) => {
@@ -28,7 +28,7 @@ const damaged = fc
     return isCut ? bytes.subarray(0, (place * 7) % (bytes.length + 1)) : bytes;
   });
 
-test("EventList: bytes of any kind are read, or refused with an error of ours", () => {
+test("EventList: arbitrary bytes are either parsed or rejected with a CronosError", () => {
   const list = new EventList();
   fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 300 }), damaged), (bytes) => {
@@ -41,7 +41,7 @@ test("EventList: bytes of any kind are read, or refused with an error of ours", 
           continue;
         }
         for (let i = 0; i < list.count; i++) {
-          // What is taken can be read again.
+          // Every accepted event can be decoded.
           const source = { bytes: list.bytes.subarray(list.start[i], list.end[i]) };
           if (list.error[i] !== 0) continue;
           decodeEvent({ ...source, partition: 0, offset: 0, createdAt: 0 });
@@ -52,7 +52,7 @@ test("EventList: bytes of any kind are read, or refused with an error of ours", 
   );
 });
 
-test("EventList: what encodeAll() writes, scanBatch() finds and decodeEvent() gives back", () => {
+test("EventList: events survive a round trip through encodeAll(), scanBatch() and decodeEvent()", () => {
   const encoded = new EventList();
   const scanned = new EventList();
   fc.assert(
@@ -90,7 +90,7 @@ test("EventList: what encodeAll() writes, scanBatch() finds and decodeEvent() gi
   );
 });
 
-/** Lone surrogates have no UTF-8. */
+/** Lone surrogates cannot be encoded as UTF-8. */
 function wellFormed<T extends { topic: string; id: string; meta: Record<string, string> }>(
   given: T,
 ): T {

@@ -7,14 +7,14 @@ import { BATCH_EVENTS_MAX, EventList, hashId1 } from "./event-list.ts";
 
 const good: EventFields = { topic: "t", id: "i", at: 1, payload: "p" };
 
-/** The Event message of these fields. */
+/** Encodes the fields as an Event message. */
 function message(fields: Partial<EventFields> = {}): Buffer {
   const list = new EventList();
   list.encodeAll([{ ...good, ...fields }]);
   return Buffer.from(list.bytes.subarray(list.start[0], list.end[0]));
 }
 
-/** The words for what is wrong with the event; "" when nothing is. */
+/** Returns the event's error message, or "" if the event is valid. */
 function wordsFor(event: Uint8Array): string {
   const list = new EventList();
   list.scanOne(event);
@@ -52,7 +52,7 @@ const cases: readonly (readonly [name: string, fields: Partial<EventFields>, wor
   ["meta too large", { meta: { a: "x".repeat(66_000) } }, "meta exceeds 65536 bytes"],
 ];
 
-test("EventList.encodeAll() and scanOne() find the same faults, each in its words", () => {
+test("EventList.encodeAll() and scanOne() find the same errors, with different messages", () => {
   const list = new EventList();
   for (const [name, fields, words] of cases) {
     const event = { ...good, ...fields };
@@ -67,7 +67,7 @@ test("EventList.encodeAll() and scanOne() find the same faults, each in its word
   }
 });
 
-test("EventList.scanOne() takes an empty event for one without an id", () => {
+test("EventList.scanOne() reports an empty event as having no id", () => {
   assert.equal(wordsFor(Buffer.alloc(0)), "message_id is required");
 });
 
@@ -93,7 +93,7 @@ test("EventList.scanOne() refuses text that is not UTF-8", () => {
   }
 });
 
-test("EventList.scanBatch() refuses an event that is no message, and goes on", () => {
+test("EventList.scanBatch() rejects a malformed event and continues", () => {
   const list = new EventList();
   const entries = ["0a0561", "0a01", "0a0161120561", "0a016112", "ff", "0a0162130000"];
   const wrong = entries.map((entry) => {
@@ -109,7 +109,7 @@ test("EventList.scanBatch() refuses an event that is no message, and goes on", (
   assert.throws(() => list.scanBatch(Buffer.from([0x0a, 9])), { code: "INVALID_ARGUMENT" });
 });
 
-test("EventList takes the last value of a field that is there twice", () => {
+test("EventList uses the last value of a repeated field", () => {
   const list = new EventList();
   list.scanOne(
     Buffer.concat([message({ id: "first" }), bytesField(1, "second"), varintField(2, 77)]),
@@ -118,7 +118,7 @@ test("EventList takes the last value of a field that is there twice", () => {
   assert.equal(list.at[0], 77);
 });
 
-test("EventList.scanBatch() passes unknown fields and reads allow_duplicate", () => {
+test("EventList.scanBatch() skips unknown fields and reads allow_duplicate", () => {
   const list = new EventList();
   const batch = [bytesField(1, message()), varintField(2, 1), bytesField(1, message({ id: "" }))];
   list.scanBatch(Buffer.concat([...batch, bytesField(15, "?"), varintField(16, 3)]));
@@ -129,7 +129,7 @@ test("EventList.scanBatch() passes unknown fields and reads allow_duplicate", ()
   assert.deepEqual([list.count, list.allowDuplicate], [0, false]);
 });
 
-test("EventList keeps nothing of the event before", () => {
+test("EventList carries no state over from the previous event", () => {
   const list = new EventList();
   const events = [
     { ...good, meta: { partition_key: "k" } },
@@ -145,7 +145,7 @@ test("EventList keeps nothing of the event before", () => {
 });
 
 test("hashId1 is FNV-1a of 32 bits, which decides the partition", () => {
-  // From the reference vectors of the hash.
+  // These values are from the published FNV-1a test vectors.
   for (const [text, hash] of [
     ["", 0x811c9dc5],
     ["a", 0xe40c292c],
@@ -156,7 +156,7 @@ test("hashId1 is FNV-1a of 32 bits, which decides the partition", () => {
   }
 });
 
-test("EventList places by meta.partition_key, in whatever form the entry is", () => {
+test("EventList partitions by meta.partition_key, however the entry is encoded", () => {
   const entry = (...fields: Buffer[]) => bytesField(5, Buffer.concat(fields));
   const key = bytesField(1, "partition_key");
   const value = bytesField(2, "customer");
@@ -176,7 +176,7 @@ test("EventList places by meta.partition_key, in whatever form the entry is", ()
   assert.equal(list.placement[0], list.hash1[0], "an empty key is none");
 });
 
-test("EventList.encodeAll() refuses what has the wrong type", () => {
+test("EventList.encodeAll() rejects fields of the wrong type", () => {
   const list = new EventList();
   const bad: readonly unknown[] = [
     undefined,

@@ -1,14 +1,16 @@
 /**
- * Events to be published: one buffer of protobuf bytes and, in parallel typed arrays, the positions
- * of each event and its parts. It is filled from protobuf (gRPC) or from objects (library, HTTP),
- * so that there is one way to publish and it creates no objects per event.
+ * Holds the events of a publish request as one buffer of protobuf bytes, with the positions of each
+ * event and its fields in parallel typed arrays. The list is filled from protobuf (gRPC) or from
+ * objects (library, HTTP), so all protocols share one publish path, which creates no objects per
+ * event.
  *
  *   Event: 1 message_id · 2 schedule_ts · 3 payload · 4 topic · 5 meta (map entry: 1 key · 2 value)
  *          11 priority
  *   PublishBatchRequest: 1 events · 2 allow_duplicate · 4 replace
  *
- * Fields the server sets (6 and up) may be there; what the server appends later wins over them.
- * A list is refilled for every request: use it within one turn, keep nothing of it.
+ * A client may send fields that the server sets (6 and up); the values that the server appends
+ * later override them. A list is refilled for every request, so use it within one tick of the event
+ * loop and keep no references into it.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { keyU48Max } from "../../../base/key.ts";
@@ -28,7 +30,7 @@ import { eventRefusal } from "./event-refusal.ts";
 import { FieldReader } from "./field-reader.ts";
 import { looksLikeSeconds } from "./time-in-seconds.ts";
 
-/** Most events in one request. */
+/** The maximum number of events in one request. */
 export const BATCH_EVENTS_MAX = 100_000;
 
 const PRIORITY = 11;
@@ -36,14 +38,16 @@ const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 const partitionKeyBytes = Buffer.from("partition_key", "latin1");
 
-/** FNV-1a, 32 bits, over bytes[start … end): it also maps an event to its partition. */
+/**
+ * Returns the 32-bit FNV-1a hash of bytes[start … end), which also selects an event's partition.
+ */
 export function hashId1(bytes: Uint8Array, start: number, end: number): number {
   let hash = FNV_OFFSET;
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), FNV_PRIME);
   return hash >>> 0;
 }
 
-/** A second hash, independent of the first: one multiply and one shift per byte. */
+/** Returns a second hash that is independent of hashId1(): one multiply and one shift per byte. */
 export function hashId2(bytes: Uint8Array, start: number, end: number): number {
   let hash = 0x9747b28c ^ (end - start);
   for (let at = start; at < end; at++) {
@@ -58,14 +62,16 @@ export class EventList {
   count = 0;
   allowDuplicate = false;
   replace = false;
-  /** Per event: its bytes, its id, its topic, as positions in `bytes`. */
+  /** For each event, the positions in `bytes` of the whole message, its id and its topic. */
   start = new Int32Array(128);
   end = new Int32Array(128);
   idStart = new Int32Array(128);
   idEnd = new Int32Array(128);
   topicStart = new Int32Array(128);
   topicEnd = new Int32Array(128);
-  /** Per event: schedule time; hashes of the id; hash that decides the partition; error number. */
+  /**
+   * For each event, the schedule time, the id hashes, the partitioning hash and the error number.
+   */
   at = new Float64Array(128);
   hash1 = new Uint32Array(128);
   hash2 = new Uint32Array(128);
@@ -77,11 +83,13 @@ export class EventList {
   readonly #encoder = new EventEncoder();
   readonly #reader = new FieldReader();
   readonly #metaReader = new FieldReader();
-  /** Text may be anything: what encodeAll() wrote is UTF-8. */
+  /**
+   * Whether the bytes came from a client and need UTF-8 validation, unlike those of encodeAll().
+   */
   #isForeign = false;
   /** The errors of malformed events, by position. */
   readonly #malformed = new Map<number, CronosError>();
-  /** Schedule times are compared with this; 0: with nothing. */
+  /** The current time, used to detect schedule times given in seconds. 0 disables that check. */
   #now = 0;
   #payloadBytes = 0;
   #priority = 0;
@@ -90,8 +98,8 @@ export class EventList {
   #partitionKeyEnd = -1;
 
   /**
-   * Fills the list from a PublishBatchRequest. INVALID_ARGUMENT when the bytes are not one; a
-   * malformed event in it has an error like others.
+   * Fills the list from a PublishBatchRequest. Throws INVALID_ARGUMENT if the request is not valid
+   * protobuf. A malformed event inside the request only gets an error number.
    */
   scanBatch(bytes: Uint8Array): void {
     this.#reset(asBuffer(bytes), true);
@@ -111,8 +119,8 @@ export class EventList {
   }
 
   /**
-   * Fills the list from objects. One with a field of a wrong type has an error like others. With
-   * `now`, Unix ms, a schedule time in seconds is an error, too.
+   * Fills the list from objects. An invalid event only gets an error number. If `now` (Unix ms) is
+   * given, a schedule time that looks like seconds is an error too.
    */
   encodeAll(events: readonly (EventFields | DelayedFields)[], now = 0): void {
     if (!Array.isArray(events)) {
@@ -135,7 +143,10 @@ export class EventList {
     }
   }
 
-  /** Why event i is rejected; in the words of the object that it was given as, if it was. */
+  /**
+   * Returns the error for event `i`. If its object is passed, the error uses that object's field
+   * names.
+   */
   refusal(i: number, event?: EventFields | DelayedFields): CronosError {
     const malformed = this.#malformed.get(i);
     if (malformed !== undefined) return malformed;
@@ -144,7 +155,7 @@ export class EventList {
     return new CronosError(eventErrorCode(error), eventErrorMessage(error));
   }
 
-  /** The same as plain values: a batch may have very many, and an Error is costly. */
+  /** Returns the code and message of refusal(), avoiding a costly Error object where possible. */
   describe(i: number, event?: EventFields | DelayedFields): Pick<CronosError, "code" | "message"> {
     const error = this.error[i] as number;
     if (event !== undefined || this.#malformed.has(i)) return this.refusal(i, event);
@@ -199,9 +210,10 @@ export class EventList {
 
   #scanMeta(start: number, end: number): void {
     if (isShortEntry(this.bytes, start, end)) {
-      // Tags and lengths are ASCII here.
+      // In a short entry the tags and lengths are ASCII, so the whole entry can be validated as
+      // text.
       this.#checkText(start, end);
-      // Most keys differ from partition_key in length: a look at it saves the rest.
+      // Most keys differ from partition_key in length, so this check avoids parsing the entry.
       if (this.bytes[start + 1] !== partitionKeyBytes.length) return;
     }
     const reader = this.#metaReader.over(this.bytes, start, end);
@@ -318,7 +330,7 @@ export class EventList {
   }
 }
 
-/** Whether a meta entry is `0a n key 12 m value` and nothing else, as nearly all are. */
+/** Returns whether a meta entry has exactly the form `0a n key 12 m value`, as nearly all do. */
 function isShortEntry(bytes: Uint8Array, start: number, end: number): boolean {
   if (end - start < 4 || bytes[start] !== 0x0a) return false;
   const keyBytes = bytes[start + 1] as number;
@@ -330,7 +342,9 @@ function isShortEntry(bytes: Uint8Array, start: number, end: number): boolean {
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 
-/** Other clients cannot decode a message whose text is not UTF-8. */
+/**
+ * Returns whether the bytes are valid UTF-8. Clients could not decode an event with invalid text.
+ */
 function isUtf8(bytes: Uint8Array, start: number, end: number): boolean {
   let at = start;
   while (at < end && (bytes[at] as number) < 0x80) at++;

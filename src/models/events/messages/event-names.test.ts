@@ -17,14 +17,14 @@ const refused: readonly (readonly [fields: object, message: RegExp])[] = [
   [{ allowDuplicate: true }, /it is an option/],
 ];
 
-test("checkNames() refuses what other queues call the fields, and names ours", () => {
-  // Twice: names that are fine are remembered.
+test("checkNames() rejects the field names of other queues, and suggests the correct name", () => {
+  // Check twice, because accepted names are cached.
   for (const [fields, message] of [...refused, ...refused]) {
     assert.throws(() => checkNames(fields), { code: "INVALID_ARGUMENT", message });
   }
 });
 
-test("checkNames() accepts other fields of programs, and dead letters", () => {
+test("checkNames() accepts an application's extra fields, and dead letters", () => {
   const accepted: readonly object[] = [
     { customer: "ann", total: 5, tags: [] },
     { delay: undefined, replace: false, allowDuplicate: "x" },

@@ -1,14 +1,16 @@
 /**
- * The names of an event's fields, and which others are errors. Programs publish the objects that
- * they have, so other fields are left out. But a mistyped name, or the name that another queue has
- * for a field or an option, must not be: the event would be due now instead of in an hour.
+ * Checks the field names of an event object. Applications often publish objects with extra fields,
+ * so unknown fields are ignored. But a mistyped name, or the name that another queue uses for a
+ * field or option, is an error: ignoring it could make an event due now instead of in an hour.
  */
 import { invalidArgument, oneOfNames } from "../../../base/invalid-argument.ts";
 import { slipFor } from "../../../base/nearest-name.ts";
 
 const names: readonly string[] = ["topic", "id", "at", "in", "payload", "meta", "priority"];
 
-/** Allowed as well: a program that publishes a stored event again passes all of its fields. */
+/**
+ * All accepted names. They include a stored event's fields, since programs republish such events.
+ */
 const known: ReadonlySet<string> = new Set([
   ...names,
   "createdAt",
@@ -31,7 +33,7 @@ const ofOptions = (name: string): string => {
   return `no such field; it is an option: publish(event, { ${name}: true })`;
 };
 
-/** What is expected instead of names that other queues have, in lower case and without "_". */
+/** The hints for field names that other queues use, keyed in lower case and without "_". */
 const ofOtherQueues: ReadonlyMap<string, string> = new Map([
   ...["delay", "delayms", "runin"].map((name) => [name, `${oneOf}; did you mean in?`] as const),
   ...["runat", "scheduledat", "scheduledfor", "startafter"].map((name) => {
@@ -44,14 +46,14 @@ const ofOtherQueues: ReadonlyMap<string, string> = new Map([
   }),
 ]);
 
-/** Errors only with the value true: anything else is a field of the program. */
+/** The publish options that are errors as event fields if their value is true. */
 const options: ReadonlySet<string> = new Set(["replace", "allowDuplicate"]);
 
-/** Names of other fields that programs give with their events. */
+/** A cache of extra field names that were already found to be harmless. */
 const harmless = new Set<string>();
 const HARMLESS_MAX = 1000;
 
-/** Throws INVALID_ARGUMENT for a name that was meant as a field. */
+/** Throws INVALID_ARGUMENT if the event has a field that looks like a mistake for a known field. */
 export function checkNames(event: object): void {
   for (const name in event) {
     if (!known.has(name) && !harmless.has(name)) checkUnknown(event, name);
@@ -60,13 +62,13 @@ export function checkNames(event: object): void {
 
 function checkUnknown(event: object, name: string): void {
   const value: unknown = Reflect.get(event, name);
-  // One that is undefined is not there.
+  // Treat undefined and inherited fields as absent.
   if (value === undefined || !Object.hasOwn(event, name)) return;
   if (options.has(name)) {
     if (value === true) throw invalidArgument(`event.${name}`, value, ofOptions(name));
     return;
   }
-  // A dead letter has the number of its attempts.
+  // A republished dead letter legitimately has an `attempts` field.
   if (name === "attempts" && "deadAt" in event) return;
   const expected = ofOtherQueues.get(name.toLowerCase().replaceAll("_", ""));
   if (expected !== undefined) throw invalidArgument(`event.${name}`, value, expected);

@@ -21,7 +21,7 @@ interface Rule {
   readonly field: keyof EventFields;
   readonly verb: "be" | "have";
   readonly expected: string;
-  /** The value found instead. */
+  /** Returns the offending value or size, for the error message. */
   got(event: EventFields | DelayedFields): number;
 }
 
@@ -97,7 +97,7 @@ const limits: ReadonlySet<number> = new Set([
   eventError.metaTooLarge,
 ]);
 
-/** The error for an event whose fields have the right types; `error` is its error number. */
+/** Returns the error that corresponds to the error number of an event with well-typed fields. */
 export function eventRefusal(error: number, event: EventFields | DelayedFields): CronosError {
   const code = eventErrorCode(error);
   const rule = rules[error];

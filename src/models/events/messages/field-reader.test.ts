@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { isCronosError } from "../../../base/errors.ts";
 import { FieldReader } from "./field-reader.ts";
 
-/** Every field as [number, wire type, varint or the value's bytes in hex]. */
+/** Returns every field as [number, wire type, varint or the value's bytes in hex]. */
 function fields(hex: string): readonly (readonly [number, number, number | string])[] {
   const bytes = Buffer.from(hex, "hex");
   const reader = new FieldReader().over(bytes, 0, bytes.length);
@@ -27,7 +27,7 @@ test("FieldReader.next() finds each wire type", () => {
     [16, 0, 1],
     [2 ** 29 - 1, 0, 2],
   ]);
-  // Lengths and tags need not be as short as they can be.
+  // Lengths and tags need not use the shortest encoding.
   assert.deepEqual(fields("8a0081006a"), [[1, 2, "6a"]]);
 });
 
@@ -50,7 +50,7 @@ test("FieldReader.varint is a signed 64-bit integer", () => {
   for (const [hex, value] of varints) assert.deepEqual(fields(`08${hex}`), [[1, 0, value]], hex);
 });
 
-test("FieldReader.next() refuses what is no message", () => {
+test("FieldReader.next() rejects invalid protobuf", () => {
   const malformed = [
     "08", // no value
     "0880", // half a varint
@@ -59,12 +59,12 @@ test("FieldReader.next() refuses what is no message", () => {
     "80", // half a tag
     "0001", // field number 0
     "0a", // no length
-    "0a0161".slice(0, 4), // a length and nothing behind it
+    "0a0161".slice(0, 4), // a length without a value
     "0affffffffffffffffff01", // a negative length
     "0affffffffffffff7f", // a length beyond any buffer
     "0901020304", // half of eight bytes
     "0d0102", // half of four bytes
-    "0b0c", // groups
+    "0b0c", // protobuf groups
     "0e00", // wire type 6
     "0f00", // wire type 7
   ];

@@ -8,12 +8,12 @@
 import { CronosError } from "../../../base/errors.ts";
 
 export class FieldReader {
-  /** Of the field that next() found. */
+  /** The number and the wire type of the current field. */
   field = 0;
   wireType = 0;
-  /** Wire type 0: the value as a signed 64-bit integer; beyond 2^53 the nearest double. */
+  /** The value of a varint field as a signed 64-bit integer, rounded to a double beyond 2^53. */
   varint = 0;
-  /** Wire types 1, 2, 5: where the value's bytes are. */
+  /** The byte range of the current field's value, for wire types 1, 2 and 5. */
   start = 0;
   end = 0;
 
@@ -29,12 +29,12 @@ export class FieldReader {
     return this;
   }
 
-  /** Position after the field that next() found. */
+  /** The byte position after the current field. */
   get at(): number {
     return this.#at;
   }
 
-  /** Moves to the next field; false at the end. INVALID_ARGUMENT when the bytes are no message. */
+  /** Moves to the next field, or returns false at the end. Throws INVALID_ARGUMENT if malformed. */
   next(): boolean {
     if (this.#at >= this.#limit) return false;
     // Tags of fields 1 to 15 are one byte, and so are most lengths.
@@ -107,7 +107,7 @@ export class FieldReader {
       high = (high & 0x7f) | ((this.#bytes[at++] as number) << 7);
     }
     this.#at = at;
-    // Bits 56 to 63; bit 63 is the sign.
+    // `high` holds bits 56 to 63, and bit 63 is the sign.
     const signed = high >= 0x80 ? high - 0x100 : high;
     return (middle + signed * 2 ** 28) * 2 ** 28 + low;
   }

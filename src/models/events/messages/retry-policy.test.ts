@@ -21,7 +21,7 @@ test("backoffOf() doubles or follows a list, up to the maximum", () => {
   }
 });
 
-test("parseRetry() turns no text into a policy with an invalid delay", () => {
+test("parseRetry() never returns a policy with an invalid delay", () => {
   const names = fc.constantFrom("attempts", "backoffMs", "maxBackoffMs", "jitter", "__proto__");
   const values = fc.oneof(fc.jsonValue(), fc.integer(), fc.array(fc.nat()), fc.double());
   const policies = fc.dictionary(names, values).map((each) => JSON.stringify(each));

@@ -1,6 +1,6 @@
 /**
- * How often and when a failed event is retried. An event's own policy is JSON in a tag, so that it
- * can be published over every protocol, and also applies when the worker crashes.
+ * Defines how often and when a failed event is retried. An event's own policy is stored as JSON in
+ * a tag, so that it can be published over every protocol, and also applies when the worker crashes.
  */
 import { must } from "../../../base/assert.ts";
 import type { CronosError } from "../../../base/errors.ts";
@@ -49,7 +49,7 @@ const rules = new Map<string, readonly [string, (value: unknown) => boolean]>([
   ["jitter", ["a number from 0 to 1", (n) => typeof n === "number" && n >= 0 && n <= 1]],
 ]);
 
-/** Undefined: the value is a valid policy. */
+/** Returns an error if the value is not a valid retry policy, and undefined otherwise. */
 export function retryError(policy: unknown, field: string): CronosError | undefined {
   if (typeof policy !== "object" || policy === null || Array.isArray(policy)) {
     return invalidArgument(field, policy, `an object with ${[...rules.keys()].join(", ")}`);
@@ -62,10 +62,13 @@ export function retryError(policy: unknown, field: string): CronosError | undefi
   return undefined;
 }
 
-/** Most events of a topic have the same text. */
+/** The last parsed policy, cached because most events of a topic have the same policy. */
 let last: { readonly text: string; readonly policy: Retry | undefined } | undefined;
 
-/** Undefined for an invalid policy: earlier releases stored any text under any tag. */
+/**
+ * Parses a policy. Returns undefined if it is invalid, since earlier releases accepted any tag
+ * value.
+ */
 export function parseRetry(text: string | undefined): Retry | undefined {
   if (text === undefined) return undefined;
   if (last?.text === text) return last.policy;
@@ -78,12 +81,12 @@ export function parseRetry(text: string | undefined): Retry | undefined {
   return last.policy;
 }
 
-/** The policy in an Event message. */
+/** Returns the retry policy of an encoded event, if it has one. */
 export function retryOfEvent(event: Uint8Array): Retry | undefined {
   return parseRetry(tagOf(event, retryTagBytes));
 }
 
-/** The delay after so many failures. `random` returns a number from 0 to 1. */
+/** Returns the delay before the next attempt, after the given number of failures. */
 export function backoffOf(
   policy: Retry,
   failure: { readonly failures: number; readonly defaultMs: number },

@@ -22,7 +22,7 @@ for (const [name, before, after] of cases) {
   });
 }
 
-test("scheduleTime() is the last one of the event, not of its neighbours", () => {
+test("scheduleTime() returns the event's last time field and ignores neighbouring events", () => {
   const event = Buffer.concat([id, at(5), payload, at(2 ** 47)]);
   const bytes = Buffer.concat([at(1), event, at(2)]);
   assert.equal(scheduleTime(bytes, 2, 2 + event.length), 2 ** 47);

@@ -1,7 +1,7 @@
 /**
- * The schedule time inside an Event message: field 2, schedule_ts. Protobuf takes the last value of
- * a field, so an event is rescheduled by appending the field once more. An appended one is replaced
- * by the next, so that they do not pile up.
+ * Reads and changes the schedule time of an Event message (field 2, schedule_ts). Protobuf uses the
+ * last value of a field, so an event is rescheduled by appending the field again. A later
+ * reschedule replaces the appended field, so that the event does not keep growing.
  */
 import { varintField } from "../../../base/protobuf.ts";
 import { FieldReader } from "./field-reader.ts";
@@ -10,7 +10,7 @@ const SCHEDULE_TS = 2;
 
 const reader = new FieldReader();
 
-/** The schedule time of the event in bytes[start … end), Unix ms. */
+/** Returns the schedule time of the event in bytes[start … end), in Unix ms. */
 export function scheduleTime(bytes: Uint8Array, start: number, end: number): number {
   let at = 0;
   reader.over(bytes, start, end);
@@ -20,7 +20,7 @@ export function scheduleTime(bytes: Uint8Array, start: number, end: number): num
   return at;
 }
 
-/** The event with another schedule time. */
+/** Returns a copy of the event with a different schedule time. */
 export function withScheduleTime(event: Uint8Array, at: number): Buffer {
   let times = 0;
   let lastField = 0;

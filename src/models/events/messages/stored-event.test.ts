@@ -15,19 +15,19 @@ function encode(fields: EventFields): Buffer {
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");
 
-test("decodeEvent() shows the event and where it is", () => {
+test("decodeEvent() returns the event's fields and location", () => {
   const decoded = decodeEvent({ bytes: encode(event), ...place });
   assert.deepEqual(decoded, { ...event, payload: Buffer.from("p"), ...place });
 });
 
-test("decodeEvent() keeps the payload in place", () => {
+test("decodeEvent() does not copy the payload", () => {
   const bytes = new Uint8Array(encode(event));
   const { payload } = decodeEvent({ bytes, ...place });
   assert.equal(payload.buffer, bytes.buffer);
   assert.deepEqual(payload, new Uint8Array(Buffer.from("p")));
 });
 
-test("decodeEvent() takes the last value of a field and skips what it does not know", () => {
+test("decodeEvent() uses the last value of a field and skips unknown fields", () => {
   const empty = { topic: "", id: "", at: 0, payload: new Uint8Array(0), meta: {}, ...place };
   const cases: readonly (readonly [string, object])[] = [
     ["0a0161 0a0162", { id: "b" }],

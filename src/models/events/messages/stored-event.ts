@@ -1,6 +1,6 @@
 /**
- * A stored event as an object: what the library and HTTP show of an Event message. The last value
- * of a scalar field wins, as in every protobuf decoder.
+ * Decodes a stored Event message into the object that the library and the HTTP API return. The last
+ * value of a scalar field wins, as in every protobuf decoder.
  */
 import { FieldReader } from "./field-reader.ts";
 
@@ -10,24 +10,24 @@ export interface DecodedEvent {
   readonly at: number;
   readonly payload: Uint8Array;
   readonly meta: Readonly<Record<string, string>>;
-  /** Absent: 0. */
+  /** The priority. It is omitted if it is 0. */
   readonly priority?: number;
   readonly createdAt: number;
   readonly partition: number;
   readonly offset: number;
 }
 
-/** The place of a stored event, and its bytes. */
+/** The encoded bytes and the location of a stored event. */
 export interface EventSource {
   readonly bytes: Uint8Array;
   readonly partition: number;
   readonly offset: number;
   readonly createdAt: number;
-  /** Length of `bytes`, if that is known without reading them. */
+  /** The length of `bytes`, if it is known without reading them. */
   readonly size?: number;
 }
 
-/** Used by one call at a time: decoding calls nothing that decodes. */
+/** These readers can be shared, because decoding is not reentrant. */
 const eventReader = new FieldReader();
 const entryReader = new FieldReader();
 const noBytes = new Uint8Array(0);
@@ -59,7 +59,7 @@ export function decodeEvent(source: EventSource): DecodedEvent {
   return priority === 0 ? event : { ...event, priority };
 }
 
-/** Where the id is in an Event message. */
+/** Returns the byte range of the id in an Event message. */
 export function findId(
   bytes: Uint8Array,
   start: number,
@@ -76,7 +76,7 @@ export function findId(
   return { start: idStart, end: idEnd };
 }
 
-/** The id of an Event message. */
+/** Returns the id of an Event message. */
 export function idOf(event: Uint8Array): string {
   const { start, end } = findId(event, 0, event.length);
   return asBuffer(event).toString("utf8", start, end);
@@ -93,7 +93,7 @@ function addMetaEntry(meta: Record<string, string>, text: Buffer, entry: FieldRe
     else if (reader.field === 2) value = part;
   }
   if (key !== "__proto__") meta[key] = value;
-  // A plain assignment would call the setter.
+  // A plain assignment would call the `__proto__` setter.
   else {
     const property = { value, enumerable: true, configurable: true, writable: true };
     Object.defineProperty(meta, key, property);

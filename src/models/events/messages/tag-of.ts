@@ -1,4 +1,4 @@
-/** Reading one meta tag of an event without decoding the rest. */
+/** Reads one meta tag of an event without decoding the rest. */
 import { FieldReader } from "./field-reader.ts";
 
 const META = 5;
@@ -6,13 +6,13 @@ const META = 5;
 const reader = new FieldReader();
 const entryReader = new FieldReader();
 
-/** The value of the event's tag with this name, UTF-8; undefined when it has none. */
+/** Returns the value of the tag with this UTF-8 name, or undefined if the event lacks the tag. */
 export function tagOf(event: Uint8Array, name: Buffer): string | undefined {
   let value: string | undefined;
   reader.over(event, 0, event.length);
   while (reader.next()) {
     if (reader.field !== META || reader.wireType !== 2) continue;
-    // If a tag occurs twice, the last value counts.
+    // If a tag occurs twice, the last value wins.
     value = valueIn(event, { start: reader.start, end: reader.end }, name) ?? value;
   }
   return value;

@@ -1,19 +1,19 @@
 /**
- * Detects Unix times in seconds where milliseconds are expected. As milliseconds they are days of
- * 1970, so an event would fire at once. They have ten digits until the year 2286, and January to
- * April of 1970 are not meant; smaller numbers, such as 1 for "at once", are fine.
+ * Detects Unix times given in seconds where milliseconds are expected. Such a time has ten digits
+ * until the year 2286. Read as milliseconds, it falls between January and April 1970, so the event
+ * would fire immediately. Smaller numbers, such as 1 for "immediately", are accepted.
  *
- * If the clock itself shows 1970, it is a test's, and such a time may be meant.
+ * If the clock itself shows 1970, it is a test clock, and the check is skipped.
  */
 import { CronosError } from "../../../base/errors.ts";
 
 const first = 1e9;
 const end = 1e10;
 
-/** The expected value, for errors. */
+/** The description of the expected value in error messages. */
 export const millisecondsExpected = "Unix milliseconds (this looks like seconds: multiply by 1000)";
 
-/** Whether `time` can only be meant as seconds; `now` is Unix ms. */
+/** Returns whether `time` is almost certainly in seconds. `now` is in Unix ms. */
 export function looksLikeSeconds(time: number, now: number): boolean {
   return time >= first && time < end && now >= end;
 }

@@ -1,9 +1,9 @@
 /**
- * How operations refer to a topic: by its name, for the namespace "global", or by its name and
- * another namespace. Topics of the same name in two namespaces have nothing in common.
+ * Defines how operations refer to a topic: by a plain name in the namespace "global", or by a name
+ * and a namespace id. Topics with the same name in different namespaces are unrelated.
  */
 
-/** Id of the namespace "global". */
+/** The id of the namespace "global". */
 export const globalTopics = 0;
 
 export interface ScopedTopic {
@@ -13,12 +13,12 @@ export interface ScopedTopic {
 
 export type TopicRef = string | ScopedTopic;
 
-/** A request whose topic is not a bare name. */
+/** A request type whose `topic` may also include a namespace. */
 export type InNamespace<Request extends { readonly topic: string }> = Omit<Request, "topic"> & {
   readonly topic: TopicRef;
 };
 
-/** Names of "global" stay bare. */
+/** Returns a reference to the topic, which is just its name in the namespace "global". */
 export function topicRef(namespaceId: number, name: string): TopicRef {
   return namespaceId === globalTopics ? name : { namespaceId, name };
 }

@@ -1,7 +1,7 @@
 /**
- * The trace context of a publish as two entries of the events' meta, so that it is stored and
- * delivered like any other. An event is left as it is if it has one of the two already, or if they
- * would take it over the limit of meta: tracing never makes a publish fail.
+ * Adds the trace context of a publish to its events as two meta tags, which are stored and
+ * delivered like any other tags. An event is left unchanged if it already has either tag, or if the
+ * tags would exceed the size limit of meta: tracing never makes a publish fail.
  */
 import { bytesField } from "../../../base/protobuf.ts";
 import type { TraceFields } from "../../../ports/trace-context.ts";
@@ -14,10 +14,10 @@ const PAYLOAD = 3;
 const META = 5;
 const names = [Buffer.from("traceparent"), Buffer.from("tracestate")];
 
-/** Used by one call at a time. */
+/** A reader that all calls share, which is safe because they are synchronous. */
 const reader = new FieldReader();
 
-/** What is appended to an Event message. */
+/** Encodes the trace context as meta entries that can be appended to an Event message. */
 export function traceEntries(fields: TraceFields): Buffer {
   return Buffer.concat(
     Object.entries(fields).map(([name, value]) => {
@@ -26,7 +26,7 @@ export function traceEntries(fields: TraceFields): Buffer {
   );
 }
 
-/** Whether they are appended to this Event message, which must be well-formed. */
+/** Returns whether the trace entries may be appended to this well-formed Event message. */
 export function takesTrace(event: Uint8Array, entries: Buffer): boolean {
   let payloadBytes = 0;
   let hasMeta = false;
@@ -39,7 +39,7 @@ export function takesTrace(event: Uint8Array, entries: Buffer): boolean {
   return !hasMeta || names.every((name) => tagOf(event, name) === undefined);
 }
 
-/** Gives the list new bytes, in which its valid events have the context. */
+/** Rewrites the list's bytes so that its valid events carry the trace context. */
 export function addTrace(list: EventList, fields: TraceFields): void {
   const entries = traceEntries(fields);
   const parts: Uint8Array[] = [];

@@ -1,4 +1,4 @@
-/** How far a group is behind: in events, and in time. Reads a bounded number of rows. */
+/** Computes a group's backlog, as event counts and as an age. It reads a bounded number of rows. */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
@@ -9,22 +9,22 @@ import type { Partition } from "../topics/partition.ts";
 import { sampleDueTimes } from "./failed-rows.ts";
 import { dueKeyTime } from "../topics/rows.ts";
 
-/** Cancelled events at the head of a queue that are passed in search of the oldest one. */
+/** The maximum number of cancelled events that the search for the oldest queued event skips. */
 const PASSED_EVENTS_MAX = 256;
 
 export interface Backlog {
-  /** Due, and with no consumer. */
+  /** The number of due events that no consumer holds. */
   readonly waiting: number;
-  /** Of these, those that wait for another attempt. */
+  /** The number of waiting events that are retries. */
   readonly retrying: number;
-  /** With consumers, in work or in their buffers. */
+  /** The number of events that consumers hold, in progress or buffered. */
   readonly out: number;
   readonly dead: number;
-  /** When the oldest of the waiting and those that are out was due. */
+  /** The due time of the oldest event that is waiting or held by a consumer. */
   readonly oldestDueAt: number | undefined;
 }
 
-/** Of a group, from those of its partitions. */
+/** Sums the backlogs of a group's partitions. */
 export function backlogOf(group: Group, parts: readonly Omit<Backlog, "dead">[]): Backlog {
   const sum = (name: "waiting" | "retrying" | "out"): number => {
     return parts.reduce((total, part) => total + part[name], 0);
@@ -44,14 +44,18 @@ export function partitionBacklog(tip: ReadView, at: GroupPartition): Omit<Backlo
   return { waiting, retrying: at.retries.waiting, out: lag - waiting, oldestDueAt };
 }
 
-/** When the next pending event is due. The partition's own figure may be of one that is gone. */
+/**
+ * Reads the due time of the next pending event. `partition.nextDue` may refer to a cancelled event.
+ */
 export function nextDueOf(tip: ReadView, partition: Partition): number | undefined {
   if (partition.pending === 0) return undefined;
   const [row] = tip.range(partition.duesPrefix, partition.duesEnd, { limit: 1 });
   return row && dueKeyTime(row[0]);
 }
 
-/** Without a group everything that has fired waits for the first one. */
+/**
+ * Returns the backlog of a topic without groups, in which all fired events wait for a first group.
+ */
 export function unservedBacklog(tip: ReadView, partitions: readonly Partition[]): Backlog {
   let waiting = 0;
   const oldest = partitions.map((partition) => {
@@ -74,7 +78,9 @@ function oldestOf(tip: ReadView, at: GroupPartition): number | undefined {
   return earliest([firstDue(tip, at.partition, at.unsettled()), ...sampleDueTimes(tip, at)]);
 }
 
-/** Of the first event in these parts of the fired log that was not cancelled. */
+/**
+ * Returns the due time of the first event in these ranges of the fired log that was not cancelled.
+ */
 function firstDue(
   tip: ReadView,
   partition: Partition,

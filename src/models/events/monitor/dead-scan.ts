@@ -1,4 +1,6 @@
-/** Finds dead letters of any groups in the order in which they died, a slice at a time. */
+/**
+ * Searches the dead letters of several groups in order of their time of death, a slice at a time.
+ */
 import { globMatches } from "../../../base/glob.ts";
 import { Heap } from "../../../base/heap.ts";
 import { keyU48, keyU48Max } from "../../../base/key.ts";
@@ -12,25 +14,25 @@ import type { Group } from "../groups/group.ts";
 import { decodeFailed } from "../groups/retry.ts";
 import { deadLetterKey, deadTimesPrefix, prefixEnd } from "../topics/rows.ts";
 
-/** In units of reading one row of the index. */
+/** The work budget of a slice, and the cost of a dead letter. Reading one index row costs 1. */
 const SLICE_WORK = 2048;
 const LETTER_WORK = 4;
 const LETTER_BYTES_PER_WORK = 1024;
 
 export interface DeadScan {
   readonly groups: readonly Group[];
-  /** When they died. */
+  /** The range of times of death to search. */
   readonly from: number;
   readonly to: number;
   /** A glob pattern for the whole error. */
   readonly error: string | undefined;
-  /** As error-pattern.ts makes it. */
+  /** An exact error pattern, as returned by errorPattern(). */
   readonly pattern: string | undefined;
   readonly matches: EventMatcher | undefined;
   readonly reverse: boolean;
 }
 
-/** The last letter that was seen. Ids of groups are unique over all topics. */
+/** The position of the last dead letter that was examined. Group ids are unique across topics. */
 export type DeadCursor = readonly [
   deadAt: number,
   groupId: number,
@@ -54,7 +56,10 @@ interface Head {
   entry: DeadEntry;
 }
 
-/** `take` returns false if it has no room for the letter, with which the next slice begins. */
+/**
+ * Scans one slice and passes each match to `take`. If `take` returns false, the slice ends, and the
+ * next slice begins with that dead letter.
+ */
 export function scanDeadSlice(
   tip: ReadView,
   scan: DeadScan,

@@ -1,21 +1,21 @@
-/** What a search or a job asks of the id, the tags and the text of events. */
+/** Filters events by id, tags and text, for searches and bulk changes. */
 import { checkWellFormed } from "../../../base/well-formed.ts";
 import { idMatcher, metaMatcher, prefixMatcher } from "../changes/select.ts";
 import type { EventMatcher } from "../changes/select.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
 
-/** All that is given must hold. */
+/** The conditions on an event's content. An event must meet all conditions that are given. */
 export interface ContentFilter {
   readonly id?: string | undefined;
   readonly prefix?: string | undefined;
   readonly meta?: Readonly<Record<string, string>> | undefined;
-  /** In the id, the payload or the value of a tag, in any letter case. */
+  /** A text to find in the id, the payload or a tag value, ignoring letter case. */
   readonly text?: string | undefined;
-  /** The text is not looked for in payloads. */
+  /** If true, payloads are not searched for `text`. */
   readonly skipsPayloads?: boolean | undefined;
 }
 
-/** Undefined: every event matches. */
+/** Compiles the filter into a matcher. Returns undefined if every event matches. */
 export function contentMatcher(filter: ContentFilter): EventMatcher | undefined {
   const { id, prefix, meta = {}, text } = filter;
   const matchers = [
@@ -33,7 +33,7 @@ function textMatcher(text: string, skipsPayloads: boolean): EventMatcher {
   const wanted = text.toLowerCase();
   const isIn = (all: string): boolean => all.toLowerCase().includes(wanted);
   return (bytes, start, end) => {
-    // The message as a whole first, which is quick, but has the topic and the names of tags, too.
+    // Search the raw message first. That is fast, but also matches the topic and the tag names.
     if (!isIn(bytes.toString("utf8", start, end))) return false;
     const source = { bytes: bytes.subarray(start, end), partition: 0, offset: 0, createdAt: 0 };
     const { id, payload, meta } = decodeEvent(source);

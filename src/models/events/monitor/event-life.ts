@@ -1,4 +1,4 @@
-/** Where an event is in each group, and what has happened to it. */
+/** Collects the details of one event: its content, and its state in each group. */
 import type { Clock } from "../../../ports/clock.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventState } from "../changes/event-state.ts";
@@ -16,22 +16,22 @@ import { deadKey, waitingKey } from "./failed-rows.ts";
 export interface GroupState {
   readonly group: string;
   readonly state: EventState;
-  /** Attempts that failed; absent once it is acknowledged. */
+  /** The number of failed attempts. It is absent once the event is acknowledged. */
   readonly failures?: number | undefined;
   readonly lastError?: string | undefined;
-  /** Of a dead letter. */
+  /** The stack trace of the last error. Only dead letters have one. */
   readonly stack?: string | undefined;
-  /** When it may be delivered again. */
+  /** The time of the next attempt, if the event waits for a retry. */
   readonly nextAt?: number | undefined;
   readonly deadAt?: number | undefined;
-  /** The subscription that has it, and since when a handler does. */
+  /** The id of the subscription that holds the event. */
   readonly member?: string | undefined;
   readonly startedAt?: number | undefined;
 }
 
 export interface EventWhereabouts {
   readonly event: DecodedEvent;
-  /** Its message. */
+  /** The encoded Event message. */
   readonly bytes: Buffer;
   readonly dueAt: number;
   readonly state: EventState;
@@ -44,7 +44,7 @@ export interface LifeParts {
   readonly clock: Clock;
 }
 
-/** Undefined if nothing is left of the event. */
+/** Returns the event and its state in each group, or undefined if it is no longer stored. */
 export function whereabouts(
   tip: ReadView,
   place: Place,
@@ -87,7 +87,7 @@ export function whereabouts(
   return { event, bytes, dueAt: due, state, groups };
 }
 
-/** From its block, or from a row if retention has removed it there. */
+/** Reads the event from its block or, after retention, from a retry, parked or dead letter row. */
 function storedOf(
   tip: ReadView,
   { partition, offset, block }: FiredEvent,

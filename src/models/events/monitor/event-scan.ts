@@ -1,7 +1,7 @@
 /**
- * Finds the events of a topic that a filter means, a slice at a time and each once: chooses the
- * walks (event-walks.ts) that the wanted states need, and checks what they meet. Between two slices
- * nothing is held but a cursor.
+ * Finds the events of a topic that match a filter, a slice at a time and each event once. It
+ * chooses the walks (event-walks.ts) that cover the requested states, and checks each visited
+ * event. Only a cursor is kept between two slices.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48, keyU48Max, keyU8 } from "../../../base/key.ts";
@@ -18,12 +18,12 @@ import { walk } from "./event-walks.ts";
 import type { Met, WalkName, WalkPlace } from "./event-walks.ts";
 import { deadKey, waitingKey } from "./failed-rows.ts";
 
-/** The work of a slice, a few milliseconds, in units of looking at one event. */
+/** The work budget of a slice (a few milliseconds). Examining one event costs 1. */
 const SLICE_WORK = 4096;
 const READ_WORK = 8;
 const READ_BYTES_PER_WORK = 1024;
 const STATE_WORK = 8;
-/** Its place in the fired log must be searched. */
+/** The cost of determining an event's state if that requires a search in the fired log. */
 const SEARCHED_STATE_WORK = 100;
 
 export const eventStates = [
@@ -35,14 +35,17 @@ export const eventStates = [
   "dead",
 ] as const satisfies readonly EventState[];
 
-/** By time; `any`: the fastest; `life`: an event that moves on meanwhile is not missed. */
+/**
+ * The order of a scan. `oldest` and `newest` sort by time, and `any` is the fastest. `life` follows
+ * the life cycle, so that an event that changes state during the scan is not missed.
+ */
 export type ScanOrder = "oldest" | "newest" | "any" | "life";
 
 export interface EventScan {
   readonly topic: Topic;
-  /** Those of the topic that are not private. */
+  /** The topic's groups, without the ephemeral groups. */
   readonly groups: readonly Group[];
-  /** The states are those in this group; undefined: in all of them together. */
+  /** The group to which `states` refers, or undefined for the combined state of all groups. */
   readonly group: Group | undefined;
   readonly states: ReadonlySet<EventState>;
   readonly from: number;
@@ -51,7 +54,7 @@ export interface EventScan {
   readonly order: ScanOrder;
 }
 
-/** The number of a walk, and the place on it. */
+/** The index of the current walk, and the position within that walk. */
 export type ScanCursor = readonly [walk: number, place?: WalkPlace];
 
 export interface Found {
@@ -60,17 +63,20 @@ export interface Found {
 }
 
 export interface Slice {
-  /** Events that were looked at. */
+  /** The number of events that were examined. */
   readonly scanned: number;
-  /** Undefined: the scan is over. */
+  /** The cursor for the next slice, or undefined if the scan is complete. */
   readonly next: ScanCursor | undefined;
 }
 
 export interface SliceRequest {
-  /** The deliveries in progress. */
+  /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   readonly cursor: ScanCursor;
-  /** False: no room for this one, with which the next slice begins. */
+  /**
+   * Receives a match. If it returns false, the slice ends, and the next slice begins with that
+   * event.
+   */
   readonly take: (found: Found, behind: ScanCursor) => boolean;
 }
 
@@ -102,7 +108,7 @@ export function scanSlice(tip: ReadView, scan: EventScan, request: SliceRequest)
   return { scanned, next: undefined };
 }
 
-/** Ranks of cursors are in the order of the scan, as texts. */
+/** Returns a string for the cursor, such that the strings sort in the order of the scan. */
 export function rankOf(scan: EventScan, [number, place]: ScanCursor): string {
   if (typeof place !== "object") return keyU8(number) + (place ?? "");
   const isBlocks = walksOf(scan)[number] === "blocks";
@@ -120,8 +126,8 @@ function cursorOf(number: number, after: WalkPlace | undefined): ScanCursor {
 function walksOf({ states, order, matches, from, to }: EventScan): readonly WalkName[] {
   const wants = (...any: readonly EventState[]): boolean => any.some((each) => states.has(each));
   const when = (is: boolean, ...names: readonly WalkName[]) => (is ? names : []);
-  // Blocks do not tell the states of events, so they pay where few match; and for changes, which
-  // rewrite a block for each event unless they come block by block.
+  // Blocks do not record event states, so walking them pays off only if few events match, or for
+  // bulk changes, which would otherwise rewrite a block once for each event.
   const isEverything = order === "life" && from === 0 && to > keyU48Max;
   const byBlocks = isEverything || (matches !== undefined && (order === "any" || order === "life"));
   if (wants("acknowledged")) {
@@ -131,8 +137,9 @@ function walksOf({ states, order, matches, from, to }: EventScan): readonly Walk
       : order === "newest"
         ? timed.toReversed()
         : timed;
-    // Only a row is left of an event that retention removed, or that was cancelled or moved while
-    // it was a dead letter of another group. A redrive turns that row into a retry.
+    // Also walk the separate rows. They hold the only copy of an event that retention removed, or
+    // that was cancelled or rescheduled while it was a dead letter in another group. A redrive
+    // turns such a row into a retry.
     return [...stored, "retries", "parked", ...when(wants("dead"), "dead")];
   }
   const pending = when(wants("pending"), byBlocks ? "blocks" : "pending");
@@ -146,13 +153,15 @@ function walksOf({ states, order, matches, from, to }: EventScan): readonly Walk
     : [...pending, ...unsettled, ...rows];
 }
 
-/** Tells whether an event is wanted, and whether this is the walk that finds it. */
+/** Decides whether a visited event matches, and ensures that only one walk reports each event. */
 class Judge {
   work = 0;
   readonly #tip: ReadView;
   readonly #scan: EventScan;
   readonly #states: FiredStates;
-  /** All stored events are met; rows only count for those that are no longer stored. */
+  /**
+   * Whether the scan visits all events in blocks. Separate rows then only report removed events.
+   */
   readonly #meetsAll: boolean;
 
   constructor(tip: ReadView, scan: EventScan, open: Iterable<Delivery>) {
@@ -169,7 +178,7 @@ class Judge {
     return state !== undefined && states.has(state) ? { event, state } : undefined;
   }
 
-  /** Undefined: another walk finds it. */
+  /** Returns the event's state, or undefined if another walk is responsible for the event. */
   #stateOn(name: WalkName, event: Met): EventState | undefined {
     const { partition, offset, due, block, fired } = event;
     if (name === "pending") return "pending";
@@ -189,13 +198,15 @@ class Judge {
     return state === "dead" || this.#firstKey(event, waitingKey) !== undefined ? undefined : state;
   }
 
-  /** Several groups may have a row of the event: it is found in the first. */
+  /**
+   * Returns the state of a row's event. If several groups have a row, only the first reports it.
+   */
   #stateOfRow(event: Met): EventState | undefined {
     const waiting = this.#firstKey(event, waitingKey);
     const key = waiting ?? this.#firstKey(event, (at, offset) => deadKey(this.#tip, at, offset));
     if (event.key !== key) return undefined;
     const { partition, offset } = event;
-    // A row tells its own group's state: only other groups need the event's place.
+    // A row determines its own group's state. Only other groups need a search in the fired log.
     const isAlone = this.#groups.length === 1 && !this.#meetsAll;
     if (!isAlone) this.work += SEARCHED_STATE_WORK;
     const stored = isAlone

@@ -1,11 +1,12 @@
 /**
- * The ways through the events of a topic. Each goes on from a place that fits into a page token.
+ * Defines the *walks*: the ways to iterate over the events of a topic. Each walk can resume from a
+ * position that fits into a page token.
  *
- *   pending    the due index, in the order of due times
- *   fired      the fired log, in the order of firing
- *   unsettled  the same, from the group on that is farthest behind
- *   blocks     as they are stored, newest first: ten times as fast if due times are mixed
- *   retries, parked, dead   the rows that hold an event of their own
+ *   pending    the due index, in due-time order
+ *   fired      the fired log, in firing order
+ *   unsettled  the fired log, starting at the position of the slowest group
+ *   blocks     the stored blocks, newest first; ten times as fast if due times are mixed
+ *   retries, parked, dead   the rows that hold their own copy of an event
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48, keyU48Max, readKeyU16, readKeyU48 } from "../../../base/key.ts";
@@ -22,25 +23,27 @@ import type { Topic } from "../topics/topic.ts";
 import { firedRuns, pendingRuns, sequenceAt } from "./time-walks.ts";
 import type { Run, TimePlace } from "./time-walks.ts";
 
-/** What is due fires within so long, once the database runs. */
+/**
+ * The longest assumed delay between an event's due time and its firing, while the database runs.
+ */
 const FIRING_MS_MAX = 60_000;
 
 export type WalkName = "pending" | "fired" | "unsettled" | "blocks" | "retries" | "parked" | "dead";
 
-/** That of a row is its key after the topic. */
+/** A position in a walk. For a walk over rows, it is the part of the row key after the topic id. */
 export type WalkPlace = TimePlace | string;
 
 export interface Walk {
   readonly topic: Topic;
-  /** Due times. */
+  /** The range of due times to visit. */
   readonly from: number;
   readonly to: number;
   readonly reverse: boolean;
-  /** Undefined: from the start. */
+  /** The position to resume after, or undefined to start at the beginning. */
   readonly after: WalkPlace | undefined;
 }
 
-/** An event on the way: bytes[start … end) is its message. */
+/** An event that a walk visits. bytes[start … end) is its encoded message. */
 export interface Met {
   readonly partition: Partition;
   readonly offset: number;
@@ -49,21 +52,23 @@ export interface Met {
   readonly bytes: Buffer;
   readonly start: number;
   readonly end: number;
-  /** Undefined on the ways through rows, which have the key. */
+  /** The event's block. Walks over retry, parked and dead letter rows set `key` instead. */
   readonly block?: Block;
   readonly fired?: FiredSpan | undefined;
   readonly key?: Key;
 }
 
-/** `event` is undefined where what was passed is gone, or due at another time. */
+/**
+ * One step of a walk. `event` is undefined if the event was removed or is outside the time range.
+ */
 export interface Step {
   readonly place: WalkPlace;
   readonly event: Met | undefined;
-  /** A row of so many bytes was read for it. */
+  /** The number of bytes read from the store for this step. */
   readonly readBytes: number;
 }
 
-/** Use the steps within one turn of the event loop. */
+/** Returns the steps of the named walk. They must be consumed within one tick of the event loop. */
 export function walk(view: ReadView, name: WalkName, how: Walk): Iterable<Step> {
   const {
     topic: { partitions },
@@ -84,7 +89,7 @@ export function walk(view: ReadView, name: WalkName, how: Walk): Iterable<Step> 
   return runSteps(view, firedRuns(view, { partitions, after, reverse }, firstOf), { ...how, end });
 }
 
-/** A time before which all has fired that was due before `to`, also if the server was down. */
+/** Returns a time by which all events due before `to` had fired, allowing for server downtime. */
 function firingEnd(view: ReadView, { topic, to }: Walk): number {
   if (to > keyU48Max) return to;
   let latest = to;
@@ -101,7 +106,7 @@ function* runSteps(
   runs: Iterable<Run>,
   { from, to, end, reverse }: Walk & { readonly end: number },
 ): Generator<Step> {
-  /** The last one of each partition. */
+  /** Cache the last block that was read in each partition. */
   const blocks = new Map<Partition, Block | undefined>();
   for (const { partition, time, order, offset: first, count, due, fired } of runs) {
     if (reverse ? time < from : time >= end) return;
@@ -124,7 +129,7 @@ function* runSteps(
   }
 }
 
-/** The time of a place is 0 here. */
+/** Walks each partition's blocks, newest first. The time in the positions is always 0. */
 function* blockSteps(view: ReadView, how: Walk, after: TimePlace | undefined): Generator<Step> {
   const [, number, seen] = after ?? [0, 0, keyU48Max];
   for (const partition of how.topic.partitions) {
@@ -133,7 +138,7 @@ function* blockSteps(view: ReadView, how: Walk, after: TimePlace | undefined): G
     const end = partition.blocksPrefix + keyU48(before);
     for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true })) {
       const block = new Block(row, blockKeyOffset(key));
-      // A block finds its events from the front.
+      // Collect the events first, because a block is read efficiently only from the front.
       const events = Array.from(
         { length: Math.min(block.count, before - block.firstOffset) },
         (_, k) => {
@@ -159,7 +164,7 @@ function* rowSteps(
   const start = typeof after === "string" ? `${prefix}${after}\0` : prefix;
   for (const [key, value] of view.range(start, prefixEnd(prefix))) {
     const { due, createdAt, event } = decodeFailed(value);
-    // Behind the group in all three, and at the end.
+    // In all three kinds of key, the partition follows the group id, and the offset comes last.
     const partition = topic.partitionAt(readKeyU16(key, prefix.length + 4));
     const offset = readKeyU48(key, key.length - 6);
     const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);
@@ -181,7 +186,7 @@ function within({ from, to }: Walk, event: Met | undefined): Met | undefined {
   return event !== undefined && event.due >= from && event.due < to ? event : undefined;
 }
 
-/** Undefined if the event is gone. */
+/** Returns the block's event at `offset`, or undefined if it was removed. */
 export function metIn(
   block: Block,
   { partition, offset, fired }: Pick<Met, "partition" | "offset" | "fired">,

@@ -1,33 +1,36 @@
-/** The rows that hold an event of their own: retries, parked events and dead letters. */
+/**
+ * Looks up the rows that hold their own copy of an event: retries, parked events and dead letters.
+ */
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { decodeFailed } from "../groups/retry.ts";
 import { deadLetterKey, parkedPrefix, prefixEnd, retriesPrefix } from "../topics/rows.ts";
 
-/** From each end of the rows. */
+/** The limits on the sample that is read from each end of a range of rows. */
 const SAMPLE_ROWS = 32;
 const SAMPLE_BYTES = 128 * 1024;
 
-/** The key of the row in which the event waits for the group, if it has one. */
+/** Returns the key of the event's retry row or parked row in this group, if it has one. */
 export function waitingKey(at: GroupPartition, offset: number): Key | undefined {
   return at.retries.find(offset) ?? at.parked.find(offset);
 }
 
-/** The key of its dead letter, if it is one. */
+/** Returns the key of the event's dead letter row in this group, if it has one. */
 export function deadKey(view: ReadView, at: GroupPartition, offset: number): Key | undefined {
   const key = deadLetterKey(at.topicId, at.groupId, { partition: at.partition.number, offset });
   return view.get(key) === undefined ? undefined : key;
 }
 
-/** How many events wait in rows. */
+/** Returns the number of retries and parked events, including the currently delivered ones. */
 export function rowCount({ retries, parked }: GroupPartition): number {
   return retries.waiting + retries.out + parked.waiting + parked.out;
 }
 
 /**
- * Their due times; of many only those of the first and the last rows. Retries are in the order of
- * their next attempts, and the event that has failed most often waits longest.
+ * Returns the due times of the retries and parked events. If there are many, only the first and
+ * last rows are sampled. Both ends matter, because retries are sorted by their next attempt, and
+ * the event that has failed most often waits longest.
  */
 export function sampleDueTimes(view: ReadView, at: GroupPartition): number[] {
   if (rowCount(at) === 0) return [];

@@ -1,7 +1,7 @@
 /**
- * Where the fired log of a partition was at a time. That is a binary search through rows, and who
- * polls a timeline asks for nearly the same times again and again: so the answers are kept. They
- * stay true, since shard time does not go back.
+ * Maps times to sequence numbers in a partition's fired log. Each lookup is a binary search over
+ * rows, and a client that polls a timeline asks for nearly the same times again, so the results are
+ * cached. They stay valid because shard time never goes back.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { firstSequence } from "../topics/fired.ts";
@@ -13,7 +13,7 @@ const KNOWN_MAX = 1024;
 
 export class FiredTimes {
   readonly #partition: Partition;
-  /** Ascending, and the sequence of each. */
+  /** The cached times in ascending order. `#sequences` has the sequence number for each time. */
   #times: number[] = [];
   #sequences: number[] = [];
 
@@ -21,7 +21,10 @@ export class FiredTimes {
     this.#partition = partition;
   }
 
-  /** For each of the ascending times: the first stored event that fired then or later. */
+  /**
+   * For each of the ascending times, returns the sequence number of the first stored event that
+   * fired at or after that time.
+   */
   sequencesAt(tip: ReadView, times: readonly number[], shardTime: number): number[] {
     const partition = this.#partition;
     const first = firstSequence(tip, partition);

@@ -1,4 +1,4 @@
-/** Starts the tallies of a topic when somebody first needs them, and reads on in them. */
+/** Creates a topic's tallies (in-memory counts of index rows) when they are first needed. */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { DeadCounts } from "../groups/dead-counts.ts";
 import { deadEntryOf } from "../groups/dead-index.ts";
@@ -14,7 +14,7 @@ export interface Tally {
   readOn(tip: ReadView): void;
 }
 
-/** One for each partition; they share their sums. */
+/** Returns the tally of each partition's due index. All of them add to the same sums. */
 export function dueTallies(topic: Topic): readonly Tally[] {
   const sums = dueCountsOf(topic) ?? new DueCounts();
   return topic.partitions.map((partition) => {

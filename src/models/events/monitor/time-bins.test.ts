@@ -9,7 +9,7 @@ test("binEdges() makes equal bins, none of less than a millisecond", () => {
   assert.deepEqual(binEdges({ from: 0, to: 2, bins: 9, scale: "linear" }, now), [0, 1, 2]);
 });
 
-test("binEdges() on the logarithmic axis: seconds near now, days far away, and they stay", () => {
+test("binEdges() on the logarithmic axis gives stable edges: seconds near now, days far away", () => {
   const edgesAt = (time: number): number[] => {
     return binEdges(
       { from: time - 7 * 864e5, to: time + 30 * 864e5, bins: 100, scale: "log" },

@@ -1,8 +1,8 @@
-/** The edges of the bins of a timeline. */
+/** Computes the edges of the bins of a timeline. */
 
-/** On the logarithmic axis times closer to now than this are nearly linear. */
+/** The distance from the present within which the logarithmic axis is nearly linear. */
 const NEAR_MS = 20_000;
-/** Edges are rounded to these, so that they stay where they are while time passes. */
+/** The units to which edges are rounded, so that the edges do not shift as time passes. */
 const UNITS_MS = [864e5, 216e5, 36e5, 9e5, 3e5, 6e4, 15e3, 5e3, 1e3, 1] as const;
 
 export type TimeScale = "linear" | "log";
@@ -15,8 +15,9 @@ export interface TimeAxis {
 }
 
 /**
- * Ascending, from `from` to `to`; fewer than asked for where bins would be less than a millisecond.
- * With "log" bins grow with their distance from `now`, in both directions.
+ * Returns the ascending bin edges from `from` to `to`. There are fewer bins than requested if they
+ * would be shorter than a millisecond. With "log", bins grow with their distance from `now`, in
+ * both directions.
  */
 export function binEdges({ from, to, bins, scale }: TimeAxis, now: number): number[] {
   const isLog = scale === "log";

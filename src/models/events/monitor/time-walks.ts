@@ -1,7 +1,7 @@
 /**
- * The pending or the fired events of all partitions of a topic in the order of time, forwards or
- * backwards, from a place on. A place is that of the last event that was seen, so it stays right
- * while events come and go.
+ * Iterates over the pending or the fired events of all partitions of a topic in time order,
+ * forwards or backwards. A position identifies the last visited event, so it stays valid while
+ * events are added and removed.
  */
 import { Heap } from "../../../base/heap.ts";
 import { keyU48, keyU48Max } from "../../../base/key.ts";
@@ -12,22 +12,24 @@ import { firedRowSpans, firedRowTime, firstSequence, rowKeyOf } from "../topics/
 import { firstSequenceSince } from "../topics/fired-place.ts";
 import type { Partition } from "../topics/partition.ts";
 
-/** `order` is the offset of a pending event, and the sequence of one that has fired. */
+/**
+ * A position in time order. `order` is a pending event's offset or a fired event's sequence number.
+ */
 export type TimePlace = readonly [time: number, partition: number, order: number];
 
-/** Events with the same time whose offsets and orders count up together. */
+/** Events with the same time, consecutive offsets and consecutive `order` values. */
 export interface Run extends DueSpan {
   readonly partition: Partition;
-  /** When they are due, or when they fired. */
+  /** The due time of pending events, or the firing time of fired events. */
   readonly time: number;
   readonly order: number;
-  /** Undefined: they are pending. */
+  /** The span in the fired log, or undefined if the events are pending. */
   readonly fired: FiredSpan | undefined;
 }
 
 export interface TimeWalk {
   readonly partitions: readonly Partition[];
-  /** Events beyond it, in the direction of the walk. */
+  /** The exclusive starting position, in the direction of the walk. */
   readonly after: TimePlace;
   readonly reverse: boolean;
 }
@@ -36,7 +38,10 @@ export function pendingRuns(view: ReadView, walk: TimeWalk): Generator<Run> {
   return merged(walk, (partition) => pendingOf(view, partition, walk));
 }
 
-/** `firstOf`: no event before this sequence is wanted. */
+/**
+ * Yields the fired events in time order. `firstOf` gives a partition's lowest wanted sequence
+ * number.
+ */
 export function firedRuns(
   view: ReadView,
   walk: TimeWalk,
@@ -47,7 +52,7 @@ export function firedRuns(
   );
 }
 
-/** The sequence of the first stored event that fired at `time` or later. */
+/** Returns the sequence number of the first stored event that fired at `time` or later. */
 export function sequenceAt(view: ReadView, partition: Partition, time: number): number {
   const low = firstSequence(view, partition);
   return firstSequenceSince(view, partition, { time, low, high: partition.nextSequence });
@@ -58,7 +63,7 @@ function* pendingOf(view: ReadView, partition: Partition, walk: TimeWalk): Gener
     after: [time, number, order],
     reverse,
   } = walk;
-  // Of the events that are due at that very time, those beyond this offset.
+  // Among the events that are due exactly at `time`, only those beyond this offset are visited.
   const bound = partition.number === number ? order : partition.number < number ? keyU48Max : -1;
   const offset = Math.max(0, bound);
   const holder = reverse
@@ -100,7 +105,7 @@ function* firedOf(
   }
 }
 
-/** The part of the run with from <= order < to, if there is one. */
+/** Returns the part of the run with from <= order < to, or an empty array. */
 function cut(run: Run, { from, to }: { readonly from: number; readonly to: number }): Run[] {
   const skipped = Math.max(0, from - run.order);
   const count = Math.min(run.count, to - run.order) - skipped;

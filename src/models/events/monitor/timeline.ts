@@ -1,12 +1,12 @@
 /**
- * How many events of a topic are in each bin of time, without reading them:
+ * Counts the events of a topic in each time bin, without reading the events:
  *
- *   due       from the tally of the due index; rows are read where an edge cuts one of its slots
- *   waiting   positions of groups are sequences of the fired log, and so are the edges
- *   dead      from the tally of each group
- *   done      the others that fired
+ *   due       from the tally of the due index; rows are read if a bin edge splits a tally slot
+ *   waiting   by comparing group positions with the bin edges, as fired log sequence numbers
+ *   dead      from each group's dead letter tally
+ *   done      all other fired events
  *
- * Of several groups the one counts that has most.
+ * With several groups, each bin shows the highest count of any group.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Group } from "../groups/group.ts";
@@ -19,7 +19,7 @@ import type { Topic } from "../topics/topic.ts";
 import { rowCount, sampleDueTimes } from "./failed-rows.ts";
 import { dueCountsOf } from "./tallies.ts";
 
-/** Of the due index, for the slots that edges cut. */
+/** The maximum number of due index rows that are read for tally slots that a bin edge splits. */
 const CUT_ROWS_MAX = 4096;
 
 export interface TopicTimeline {
@@ -27,7 +27,7 @@ export interface TopicTimeline {
   readonly waiting: readonly number[];
   readonly done: readonly number[];
   readonly dead: readonly number[];
-  /** False: some events were shared among neighbouring bins by estimate. */
+  /** Whether the counts are exact. If not, the split of some events between bins was estimated. */
   readonly exact: boolean;
 }
 
@@ -35,7 +35,7 @@ export interface TimelineSource {
   readonly topic: Topic;
   readonly groups: readonly Group[];
   readonly edges: readonly number[];
-  /** By partition: the sequence of the fired log at each edge. */
+  /** The sequence number in the fired log at each bin edge, by partition. */
   readonly sequences: ReadonlyMap<number, readonly number[]>;
 }
 
@@ -79,7 +79,7 @@ class TimelineReader {
     const { topic, edges } = this.#source;
     const bins = this.#bins();
     const cut = dueCountsOf(topic)?.addTo(edges, bins) ?? [];
-    // The nearest first: there the bins are narrowest.
+    // Spend the row budget on the nearest slots first, because the bins are narrowest there.
     for (const slot of cut.sort((a, b) => a.from - b.from)) {
       let { count } = slot;
       const read = this.#bins();
@@ -90,7 +90,9 @@ class TimelineReader {
     return bins;
   }
 
-  /** Returns how many events it has found, inside the bins or not. */
+  /**
+   * Adds the slot's events to the bins. Returns how many it found, including any outside the bins.
+   */
   #readSlot(partition: Partition, { from, to }: TimeSlot, bins: number[]): number {
     let found = 0;
     if (this.#rowsLeft <= 0 || partition.nextDue >= to) return found;
@@ -118,7 +120,7 @@ class TimelineReader {
   #addUnsettled(at: GroupPartition, bins: number[]): void {
     const atEdges = this.#source.sequences.get(at.partition.number) ?? [];
     const parts = [...at.unsettled()];
-    // Where cancelled events are is not known before their turn: they are taken from the front.
+    // The positions of cancelled events in the queue are unknown, so assume that they come first.
     let cancelled = parts.reduce((sum, { count }) => sum + count, 0) - (at.lag - rowCount(at));
     if (cancelled > 0) this.#isExact = false;
     for (const { sequence, count } of parts) {

@@ -24,7 +24,7 @@ for (const [options, expected] of cases) {
   });
 }
 
-test("the options of a debounce need replace, and invalid events fail alone", async (t) => {
+test("debounce options require replace, and an invalid event does not fail the others", async (t) => {
   const { events } = await openLibrary(t);
   const event = { topic: "t", id: "a", payload: "x" };
   await assert.rejects(events.publish(event, { keepTime: true }), /keepTime needs replace/);
@@ -47,7 +47,7 @@ test("an event replaces one that the same transaction has published", async (t) 
   );
 });
 
-test("an event that falls due during its operation is not taken for finished", async (t) => {
+test("an event that becomes due during its operation is not mistaken for finished", async (t) => {
   const db = await openLibrary(t);
   await db.events.createGroup("workers", "t");
   await db.events.publish({ topic: "t", id: "moved", in: dayMs, payload: "x" });

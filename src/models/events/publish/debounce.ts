@@ -1,11 +1,12 @@
 /**
- * Debounce and throttle: the due time of an event that replaces others.
+ * Computes the due time of an event that replaces others, for debouncing and throttling.
  *
- * What the next replacement must know is appended to the stored Event message, in fields that the
- * proto file does not have. So it moves and ends with the event, and needs no rows.
+ * The state that the next replacement needs is appended to the stored Event message, in fields that
+ * the proto file does not declare. So the state moves and is deleted with the event, and needs no
+ * extra rows.
  *
- *   100  when the first event of this series of replacements was published
- *   101  the real due time of a successor, which is stored as due at SUCCESSOR_AT
+ *   100  the time at which the first event of this series of replacements was published
+ *   101  the real due time of a successor (successors.ts), which is stored as due at SUCCESSOR_AT
  */
 import { varintField } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -22,10 +23,10 @@ import { findStored } from "../topics/lookup.ts";
 const SINCE = 100;
 const INTENDED_AT = 101;
 
-/** A time of its own, so that the due index lists the successors. */
+/** The placeholder due time of successors. No other event has it, so the due index lists them. */
 export const SUCCESSOR_AT = HELD_AT + 1;
 
-/** See PublishOptions. */
+/** The publish options that control debouncing. See PublishOptions. */
 export interface Debounce {
   readonly replace?: boolean | "unless-running";
   readonly maxWaitMs?: number;
@@ -34,7 +35,9 @@ export interface Debounce {
 
 /** An unfinished event with the id that is being published. */
 export interface Predecessor extends Place {
-  /** A consumer has it. Its handler may start at any moment, if it has not yet. */
+  /**
+   * The delivery, if a consumer holds the event. Its handler is running or may start at any moment.
+   */
   readonly holder: Delivery | undefined;
   readonly isSuccessor: boolean;
   readonly at: number;
@@ -58,7 +61,7 @@ export function predecessorsAt(view: ReadView, states: FiredStates, places: read
   });
 }
 
-/** The Event message as it is stored, and its real due time. */
+/** Applies the debounce options. Returns the Event message to store and its real due time. */
 export function debounced(
   event: Uint8Array,
   predecessors: readonly Predecessor[],
@@ -77,7 +80,7 @@ function timesOf({ bytes, start, end, createdAt, due }: StoredPlace) {
   const times = { since: createdAt, at: due, isSuccessor: false };
   const reader = new FieldReader().over(bytes, start, end);
   while (reader.next()) {
-    // A gRPC client can send these fields with any value.
+    // Validate the values, because a gRPC client can send these fields too.
     const { field, wireType, varint } = reader;
     if (wireType !== 0 || !(varint >= 1 && varint <= HELD_AT)) continue;
     if (field === SINCE) times.since = varint;

@@ -27,7 +27,7 @@ async function newFiring() {
     partition,
     firing,
     start,
-    /** Puts spans, due so many ms after the start, into the due index. */
+    /** Adds spans to the due index, with due times given in ms after the start. */
     put: async (spans: readonly DueSpan[]): Promise<void> => {
       await shard.execute((tx) => {
         for (const span of spans) putDueSpan(tx, partition, { ...span, due: start + span.due });
@@ -58,7 +58,7 @@ test("spans fire when their time has come, in order of due time, not before", as
   assert.equal([...shard.tip.range(partition.duesPrefix, partition.duesEnd)].length, 0);
 });
 
-test("more spans than one operation takes fire one part after the other", async () => {
+test("more spans than fit in one operation fire in several operations", async () => {
   const { clock, partition, put, takeFired } = await newFiring();
   await put(Array.from({ length: 5000 }, (_, offset) => ({ due: 10, offset, count: 1 })));
   await clock.advance(10);
@@ -67,7 +67,7 @@ test("more spans than one operation takes fire one part after the other", async 
   assert.equal(partition.nextSequence, 5000);
 });
 
-test("firing is tried again while the shard takes no writes", async () => {
+test("firing is retried while the shard rejects writes", async () => {
   const { clock, log, partition, put, shard, takeFired } = await newFiring();
   await put([{ due: 10, offset: 0, count: 1 }]);
   log.failNext(new CronosError("IO", "Disk is gone"));
@@ -82,7 +82,7 @@ test("firing is tried again while the shard takes no writes", async () => {
   assert.equal(partition.nextSequence, 1);
 });
 
-test("expect() takes an earlier time only", async () => {
+test("expect() only moves the alarm to an earlier time", async () => {
   const { firing, partition } = await newFiring();
   for (const [due, expected] of [
     [50, 50],

@@ -16,10 +16,10 @@ import { appendFired } from "../topics/fired.ts";
 import { deleteFirstSpans, dueSpanOf } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 
-/** Most spans and events that one operation fires; more follow in the next turn. */
+/** The limits on the spans and events that one operation fires. The rest fire in the next tick. */
 const SPANS_MAX = 2048;
 const EVENTS_MAX = 16_384;
-/** Wait before firing is tried again while the shard takes no writes. */
+/** The delay before firing is retried while the shard rejects writes. */
 const REFUSED_RETRY_MS = 250;
 
 export class Firing {
@@ -40,20 +40,22 @@ export class Firing {
     this.#onFired = options.onFired;
   }
 
-  /** Something was put into the partition's due index, due at `due`. */
+  /** Moves the partition's alarm forward if newly added events are due earlier, at `due`. */
   expect(partition: Partition, due: number): void {
     if (due >= partition.nextDue) return;
     partition.nextDue = due;
     this.#alarm.set(partition, due);
   }
 
-  /** Sets the partition's alarm to its next due time, as after it was loaded. */
+  /**
+   * Sets the partition's alarm to its next due time, for example after the partition was loaded.
+   */
   arm(partition: Partition): void {
     if (partition.nextDue === Number.POSITIVE_INFINITY) this.#alarm.cancel(partition);
     else this.#alarm.set(partition, partition.nextDue);
   }
 
-  /** Fires what is due in the partition now and sets its alarm for the rest. */
+  /** Fires the partition's due events, and sets its alarm for the remaining events. */
   fire(partition: Partition): void {
     const now = this.#clock.now();
     if (partition.nextDue <= now) {
@@ -89,7 +91,7 @@ export class Firing {
       partition.nextDue = before;
     });
     if (spans.length === 0) return;
-    // On a full disk events must still fire: only acknowledged ones make room.
+    // Events must still fire on a full disk, because only acknowledged events can be removed.
     tx.useReserve();
     deleteFirstSpans(tx, partition, spans);
     const fired = appendFired(tx, partition, { spans });

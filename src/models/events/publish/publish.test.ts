@@ -64,7 +64,7 @@ function newPublisher() {
   };
 }
 
-test("publish() fires what is due and schedules the rest", () => {
+test("publish() fires due events and schedules the rest", () => {
   const { publish, takeTold, dueRuns, store, partition } = newPublisher();
   assert.deepEqual(
     publish([
@@ -76,13 +76,13 @@ test("publish() fires what is due and schedules the rest", () => {
   );
   assert.deepEqual(takeTold(), ["scheduled 200", "published 3"]);
   assert.deepEqual(dueRuns(), ["2 at 200", "0 at 300"]);
-  // Offered to the groups when it is durable, not before.
+  // The events are offered to the groups only once they are durable.
   store.sync();
   assert.deepEqual(takeTold(), ["fired 1 at 100"]);
   assert.deepEqual([partition().nextOffset, partition().nextSequence], [3, 1]);
 });
 
-test("publish() takes what is due by the wall clock, whatever shard time says", () => {
+test("publish() decides what is due by the wall clock, not by shard time", () => {
   const { publish, clock, dueRuns, store, partition } = newPublisher();
   publish([["a", 100]]);
   // The wall clock is set back; shard time stays.
@@ -96,7 +96,7 @@ test("publish() takes what is due by the wall clock, whatever shard time says", 
   assert.deepEqual(fired, [{ sequence: 1, due: 100, offset: 2, count: 1 }]);
 });
 
-test("publish() of a known id tells where the first one is, unless duplicates are allowed", () => {
+test("publish() of a known id returns the original's location, unless duplicates are allowed", () => {
   const { publish, partition } = newPublisher();
   publish([
     ["a", 300],
@@ -139,7 +139,7 @@ test("publish() that is undone leaves neither offsets nor ids", () => {
   assert.deepEqual(publish([["b", 100]]), { offsets: [1], duplicates: 0, published: 1 });
 });
 
-test("publish() passes over events that are wrong and counts them", () => {
+test("publish() skips invalid events and counts them", () => {
   const { publish, publisher } = newPublisher();
   const { offsets, published } = publish([
     ["a", 100],

@@ -1,5 +1,6 @@
 /**
- * Publishing: a list of events becomes one block and its due spans per partition it touches.
+ * Publishes a list of events. Each affected partition gets one block, and spans in its due index or
+ * fired log.
  *
  * This is the hot path of the system. It works in passes over the list's typed arrays: resolve
  * topics and look up ids, assign offsets, then write each partition's block directly into the open
@@ -26,32 +27,35 @@ import { scheduleTime } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 
-/** What the publisher needs from the model, and reports to it. */
+/** The callbacks that connect the publisher to the rest of the events model. */
 export interface PublishHooks {
-  /** Wall clock, Unix ms. */
+  /** Returns the wall-clock time in Unix milliseconds. */
   wallNow(): number;
-  /** The topic is about to get events. May throw to undo the operation. */
+  /** Called before events are added to the topic. It may throw to undo the operation. */
   onPublishing?(topic: Topic): void;
-  /** The partition got events, stored in so many bytes; they are the tip now. */
+  /**
+   * Called when the operation that added events to the partition is applied, before it is durable.
+   */
   onPublished(partition: Partition, got: { events: number; bytes: number }): void;
-  /** Events were put into the due index, the earliest due at `dueMin`. */
+  /** Called after events were added to the due index. The earliest is due at `dueMin`. */
   onScheduled(partition: Partition, dueMin: number): void;
-  /** Events that were due when they were published are durable. */
+  /** Called when events that fired immediately have become durable. */
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
 }
 
 /**
- * What becomes of an event whose id is known: nothing; or it is stored, and the id continues to
- * mean the first one (allow) or means this one, too (replace).
+ * How to treat an event whose id is already known. "refuse" drops it as a duplicate. "allow" stores
+ * it, but later duplicate checks still see only the original. "replace" stores it, and later
+ * duplicate checks see this event too.
  */
 export type KnownIds = "refuse" | "allow" | "replace";
 
 export interface PublishHow {
-  /** Where the topics are. */
+  /** The namespace of the events' topics. */
   readonly namespaceId: number;
-  /** Default: "refuse". */
+  /** How to treat known ids. The default is "refuse". */
   readonly knownIds?: KnownIds;
-  /** For events that are published again and must stay in their partition. */
+  /** A fixed partition, for republished events that must stay in their partition. */
   readonly partition?: number;
 }
 
@@ -61,16 +65,16 @@ export class PublishOutcome {
   published = 0;
   duplicates = 0;
   errors = 0;
-  /** Of those that were stored: how many are not due yet, and the bytes of all. */
+  /** The number of stored events that are not due yet, and the size of all stored events. */
   pending = 0;
   bytes = 0;
   firstOffset = -1;
   lastOffset = -1;
-  /** Per event: partition and offset, its own or that of the first one with its id. */
+  /** The partition and offset of each event. A duplicate gets the location of the original. */
   partition = new Uint16Array(128);
   offset = new Float64Array(128);
   duplicate = new Uint8Array(128);
-  /** Per duplicate: the schedule time that the first event with its id has now. */
+  /** For each duplicate, the current schedule time of the original event. */
   storedAt = new Float64Array(128);
 
   reset(count: number): void {
@@ -87,7 +91,7 @@ export class PublishOutcome {
   }
 }
 
-/** Events of the list that go to one partition, in order: positions in the list. */
+/** The events of a list that go to one partition, in order, as indexes into the list. */
 class Share implements BlockSource {
   partition!: Partition;
   bytes!: Buffer;
@@ -95,10 +99,10 @@ class Share implements BlockSource {
   count = 0;
   eventBytes = 0;
   sameDue = true;
-  /** How many of them are due already, with the earliest schedule time of these. */
+  /** The number of events that are already due, and their earliest schedule time. */
   dueNow = 0;
   atMin = Number.POSITIVE_INFINITY;
-  /** The earliest due time of the others. */
+  /** The earliest due time of the events that are not due yet. */
   dueMin = Number.POSITIVE_INFINITY;
   #list!: EventList;
   #items = new Int32Array(128);
@@ -132,7 +136,7 @@ class Share implements BlockSource {
     this.eventBytes += (this.#list.end[item] as number) - (this.#list.start[item] as number);
   }
 
-  /** Position in the list of the event that gets offset nextOffset + k. */
+  /** Returns the list index of the event that gets the offset nextOffset + k. */
   item(k: number): number {
     return this.#items[k] as number;
   }
@@ -149,7 +153,9 @@ class Share implements BlockSource {
     return this.#dues[k] as number;
   }
 
-  /** Spans of the events that are due already, or of those that are not. */
+  /**
+   * Returns the spans of the events that are already due or, if `isDue` is false, of the others.
+   */
   spans(isDue: boolean): BlockSpan[] {
     const flag = isDue ? 1 : 0;
     return spansOf(this.count, (k) => (this.#isDue[k] === flag ? (this.#dues[k] as number) : -1));
@@ -172,14 +178,14 @@ export class Publisher {
   readonly outcome = new PublishOutcome();
   readonly #catalog: Catalog;
   readonly #dedup: DedupIndex;
-  /** One share per partition that the current list touches. */
+  /** The events of the current list, grouped by partition. */
   readonly #shares = new Map<Partition, Share>();
   readonly #spareShares: Share[] = [];
   readonly #hooks: PublishHooks;
   #wallNow = 0;
-  /** See PublishHow.partition. */
+  /** The partition that all events of the current publish must use, if the caller fixed one. */
   #fixedPartition: number | undefined;
-  /** An event with the id that the look-up met, and that no longer makes others duplicates. */
+  /** An event found by the last duplicate check that has the same id, but whose id has expired. */
   #expired: StoredAt | undefined;
 
   constructor(catalog: Catalog, dedup: DedupIndex, hooks: PublishHooks) {
@@ -189,15 +195,15 @@ export class Publisher {
   }
 
   /**
-   * Stores the events that are right and new. The outcome stays valid until the next publish.
-   * Offsets and counters in memory are put back if the operation is undone.
+   * Stores the events that are valid and not duplicates. The outcome stays valid until the next
+   * publish. In-memory offsets and counters are restored if the operation is undone.
    */
   publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome {
     const { outcome } = this;
     outcome.reset(list.count);
     this.#fixedPartition = how.partition;
-    // The clock moves during an operation. An event that fired before its due time, by the time in
-    // the fired log, would not be found there.
+    // Cap the time at `tx.now`, because the clock advances during an operation. An event whose
+    // recorded firing time precedes its due time could not be found in the fired log.
     this.#wallNow = Math.min(this.#hooks.wallNow(), tx.now);
     try {
       this.#assign(tx, list, how);
@@ -209,7 +215,7 @@ export class Publisher {
     return outcome;
   }
 
-  /** First pass: errors, topics, duplicates; partition and offset of the rest. */
+  /** The first pass: resolves topics, skips invalid events and duplicates, and assigns offsets. */
   #assign(
     tx: Transaction,
     list: EventList,
@@ -241,7 +247,8 @@ export class Publisher {
         }
         this.#give(tx, list, i, topic);
         if (knownIds === "allow") {
-          // Duplicates still get the place of the first event.
+          // Index the event as a repeat, so that later duplicates still get the original's
+          // location.
           const partition = outcome.partition[i] as number;
           const offset = outcome.offset[i] as number;
           this.#dedup.addRepeat([hash1, hash2], tx, { partition, offset });
@@ -265,8 +272,9 @@ export class Publisher {
     const priority = list.priority[i] as number;
     const first = priority === 0 ? 0 : this.#catalog.ensurePriority(tx, topic, priority);
     const { partitions } = topic.settings;
-    // Only offsets record the order within a millisecond. The last partition is used because it
-    // sorts after the events that were spread before the group became ordered.
+    // With an ordered group, events without a partition key all go to one partition, because only
+    // offsets record the order within a millisecond. The last partition sorts after the events that
+    // were distributed before the group became ordered.
     const isGathered = topic.hasOrderedGroup && list.hasPartitionKey[i] === 0;
     const placement = isGathered ? partitions - 1 : (list.placement[i] as number);
     const number = this.#fixedPartition ?? first + (placement % partitions);
@@ -281,12 +289,12 @@ export class Publisher {
     const at = list.at[i] as number;
     outcome.partition[i] = number;
     outcome.offset[i] = partition.nextOffset + share.count;
-    // What is due by the wall clock fires now; shard time may be ahead of it after a clock step.
+    // The wall clock decides what fires now, because shard time may be ahead after a clock step.
     if (at <= this.#wallNow) share.add(i, Math.max(at, tx.now), true);
     else share.add(i, at, false);
   }
 
-  /** Looks the id up; a hit leaves the first event's place in the outcome. */
+  /** Returns whether the id is known, and if so writes the original's location to the outcome. */
   #isDuplicate(
     tx: Transaction,
     list: EventList,
@@ -307,23 +315,27 @@ export class Publisher {
       outcome.storedAt[i] = same.at;
       outcome.partition[i] = number;
       outcome.offset[i] = offset;
-      // An event that is stored anyway gets a receipt of its own.
+      // If the event is stored anyway, it gets its own receipt, so the oldest original is not
+      // needed.
       return knownIds !== "refuse";
     });
     if (this.#expired !== undefined) this.#retire(tx, [hash1, hash2], this.#expired);
     return oldest !== undefined;
   }
 
-  /** An id that is used again and again would leave more and more entries to visit. */
+  /**
+   * Removes the index entry of an expired id. A frequently reused id would otherwise pile up
+   * entries.
+   */
   #retire(tx: Transaction, hashes: readonly [number, number], expired: StoredAt): void {
     const [hash1, hash2] = hashes;
     const place = { partition: expired.partition.number, offset: expired.offset };
     if (!this.#dedup.remove(hash1, hash2, place.partition, place.offset)) return;
-    // With a dedup time of 0 it may be unfinished, and operations by id must still find it.
+    // With a `dedupTtlMs` of 0 the event may be unfinished, and lookups by id must still find it.
     if (progressOf(tx, expired) !== "finished") this.#dedup.addRepeat(hashes, tx, place);
   }
 
-  /** The times of the event at this place, if it makes event `i` a duplicate. */
+  /** Returns the times of the event at this location, if it makes event `i` a duplicate. */
   #findSame(
     tx: Transaction,
     list: EventList,
@@ -333,7 +345,7 @@ export class Publisher {
     const idStart = list.idStart[i] as number;
     const idEnd = list.idEnd[i] as number;
     if (offset >= partition.nextOffset) {
-      // It is earlier in this list, or the entry is left over from a publish that was undone.
+      // The candidate is an earlier event of this list, or is left over from an undone publish.
       const share = this.#shares.get(partition);
       const k = offset - partition.nextOffset;
       if (share === undefined || k >= share.count) return undefined;
@@ -347,14 +359,14 @@ export class Publisher {
     const order = list.bytes.compare(bytes, stored.idStart, stored.idEnd, idStart, idEnd);
     if (order !== 0) return undefined;
     if (isRemembered(tx, { partition, offset, stored }, this.#wallNow)) {
-      // Of an event that retention removed, only the id and the due time are left.
+      // If retention removed the event, only its id and due time remain.
       return { createdAt, at: scheduleTime(bytes, stored.start, stored.end) || stored.due };
     }
     this.#expired = { partition, offset, stored };
     return undefined;
   }
 
-  /** Second pass: the block and its due spans, then the partition's figures. */
+  /** The second pass: writes the block and its spans, and updates the partition's counters. */
   #store(tx: Transaction, share: Share): void {
     const { outcome } = this;
     const { partition, count } = share;
@@ -384,7 +396,7 @@ export class Publisher {
   /** Puts the events that are due later into the due index. */
   #schedule(tx: Transaction, share: Share, first: number): void {
     const { partition, count, dueMin } = share;
-    // Events with equal due times need not all wait: shard time may be ahead of the wall clock.
+    // Equal due times do not imply that all events wait, since shard time may lead the wall clock.
     const isOneSpan = share.sameDue && share.dueNow === 0;
     if (isOneSpan) putDueSpan(tx, partition, { due: share.due(0), offset: first, count });
     else {

@@ -1,6 +1,6 @@
 /**
- * Publishes events that replace others: unfinished events with the same id are cancelled by the
- * same operation. Of events with the same id in one list the last one stays.
+ * Publishes events that replace others: the same operation cancels all unfinished events with the
+ * same id. If a list contains an id several times, its last event wins.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48 } from "../../../base/key.ts";
@@ -31,27 +31,29 @@ export interface ReplacementParts {
 
 export interface Replacement {
   readonly outcome: PublishOutcome;
-  /** The former states of replaced events. */
+  /** The number of replaced events in each former state. */
   readonly replaced: ChangeCounts;
 }
 
 export interface ReplacingEvents {
   readonly list: EventList;
-  /** Where the topics are. */
+  /** The namespace of the events' topics. */
   readonly namespaceId: number;
-  /** What findUnindexed() returned. */
+  /** Additional events to replace, as returned by findUnindexed(). */
   readonly unindexed: readonly Place[];
   readonly debounce?: Debounce;
 }
 
-/** An event of a list, and where it is in it. */
+/** The topic and id of an event, and its index in the list. */
 interface Listed {
   readonly topic: TopicRef;
   readonly id: string;
   readonly item: number;
 }
 
-/** Events that the list replaces, of ids that are stored too often for the dedup index. */
+/**
+ * Scans for events to replace whose id was published too often for the dedup index to list them.
+ */
 export async function findUnindexed(
   { catalog, changes }: ReplacementParts,
   list: EventList,
@@ -143,7 +145,7 @@ function placeKey({ partition, offset }: Place): Key {
   return partition.blocksPrefix + keyU48(offset);
 }
 
-/** The events of the list that can be published. */
+/** Yields the valid events of the list. */
 function* eventsOf(list: EventList, namespaceId: number): Generator<Listed> {
   for (let i = 0; i < list.count; i++) {
     if (list.error[i] !== eventError.none) continue;

@@ -1,9 +1,10 @@
 /**
- * Events published with `replace: "unless-running"` while a consumer had their predecessor. When
- * that delivery ends, the successor gets its real due time. If the predecessor is still unfinished
- * then, because its attempt failed, the successor replaces it.
+ * Releases *successors*: events published with `replace: "unless-running"` while a consumer held an
+ * earlier event with the same id. When that delivery ends, the successor gets its real due time. If
+ * the predecessor is still unfinished then, because its attempt failed, the successor replaces it.
  *
- * All of this follows from rows, so load() continues after a restart, a rollback or a move.
+ * All of this state can be derived from rows, so load() resumes after a restart, a rollback or a
+ * move.
  */
 import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -51,7 +52,7 @@ export class Successors implements Sleeper {
     }
   }
 
-  /** In a later turn, when the state of deliveries agrees with the rows. */
+  /** Schedules a check of the id's successor for a later tick, when deliveries and rows agree. */
   check(topic: Topic, id: string): void {
     if (this.#unchecked.push({ topic, id }) === 1) this.#parts.alarm.setAfter(this, 0);
   }
@@ -68,7 +69,7 @@ export class Successors implements Sleeper {
       try {
         if (catalog.byId(topic.id) === topic) shard.run((tx) => this.#release(tx, topic, id));
       } catch {
-        // The shard accepts no writes now, and reports that itself.
+        // The shard is rejecting writes and reports that itself, so just retry later.
         this.#unchecked.push({ topic, id });
         alarm.setAfter(this, WRITE_AGAIN_MS);
       }

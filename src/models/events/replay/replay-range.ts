@@ -1,18 +1,18 @@
 /**
- * The events of a replay: those of some partitions that were stored when it began, limited by
- * schedule time and offset.
+ * Defines which events a replay covers: the events of the chosen partitions that existed when it
+ * began, limited by schedule time and offset.
  */
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 import type { Topic } from "../topics/topic.ts";
 
 export interface ReplayBounds {
-  /** Undefined: all. */
+  /** The partition to replay, or undefined for all partitions. */
   readonly partition: number | undefined;
-  /** Schedule time at or after / before. */
+  /** The range of schedule times. `from` is inclusive and `to` is exclusive. */
   readonly from: number;
   readonly to: number;
-  /** Offset at or after. */
+  /** The lowest offset to replay. */
   readonly startOffset: number;
 }
 
@@ -22,7 +22,7 @@ export class ReplayRange {
   readonly to: number;
   readonly #topic: Topic;
   readonly #startOffset: number;
-  /** Per partition: the offset after the newest event of the beginning. */
+  /** The end offset of each partition at the time when the replay began. */
   readonly #ends: ReadonlyMap<Partition, number>;
 
   constructor(topic: Topic, bounds: ReplayBounds) {
@@ -39,7 +39,7 @@ export class ReplayRange {
     return this.#topic.partition(number);
   }
 
-  /** The part of a span whose offsets take part. */
+  /** Returns the part of the span that lies within the replay's offsets, if any. */
   cut(partition: Partition, span: DueSpan): DueSpan | undefined {
     const start = Math.max(span.offset, this.#startOffset);
     const end = Math.min(span.offset + span.count, this.#ends.get(partition) ?? 0);

@@ -23,7 +23,7 @@ interface Limits {
 
 const batch = fc.record({
   wait: fc.nat(4).map((steps) => steps * 100),
-  // In steps, so that many times are equal.
+  // Use coarse time steps, so that many times are equal.
   delays: fc.array(
     fc.integer({ min: -20, max: 20 }).map((steps) => steps * 100),
     { minLength: 1, maxLength: 30 },
@@ -45,7 +45,7 @@ function inOrder(a: Told, b: Told): number {
   return a.at - b.at || a.partition - b.partition || a.offset - b.offset;
 }
 
-/** All windows, one after the other; events fire between them. */
+/** Reads all windows in order, and fires events between the windows. */
 async function readAll(
   db: EventsShard,
   range: ReplayRange,
@@ -70,7 +70,7 @@ async function readAll(
   return told;
 }
 
-test("findWindow() tells every event once and in order, however small the limits", async () => {
+test("findWindow() returns every event once and in order, however small the limits", async () => {
   const span = fc.tuple(fc.integer({ min: -3000, max: 3000 }), fc.nat(6000), fc.nat(40));
   await fc.assert(
     fc.asyncProperty(

@@ -1,17 +1,17 @@
 /**
- * A window of a replay: all spans from a position on, in the order of (schedule time, partition,
- * offset), as far as a bounded number of them reaches.
+ * Finds the next *window* of a replay: a bounded number of spans that follow a position, in the
+ * order of (schedule time, partition, offset).
  *
  *   zones by their start   ├──────┤
  *                            ├────────┤
  *                                  ├───────┤
- *   window             after ▸─────▸ next      all that is in between is known: no zone that was
- *                                              not read starts before `next`
+ *   window             after ▸─────▸ next      the window is complete, because no unread zone
+ *                                              starts before `next`
  *
- * Zones are read in the order in which they start, until enough is known, keeping only the nearest
- * spansMax spans. So memory is bounded whatever the order of the fired log; how often a zone is
- * read grows with how many others its times overlap. Pending events follow from the due index,
- * which has the order already.
+ * Zones (replay-zones.ts) are read in the order of their start times until the window is large
+ * enough, and only the earliest spansMax spans are kept. So memory is bounded for any order of the
+ * fired log, but a zone is read more often the more zones it overlaps. Pending events come from the
+ * due index, which is already in order.
  */
 import { Heap } from "../../../base/heap.ts";
 import { keyU48 } from "../../../base/key.ts";
@@ -30,39 +30,41 @@ import type { DueSpan } from "../topics/due-span.ts";
 import { scheduleTime } from "../messages/schedule-time.ts";
 
 export interface WindowLimits {
-  /** Spans kept while zones are read: at least so many, at most twice. */
+  /** The number of spans to keep while zones are read. Up to twice as many are held temporarily. */
   readonly spansMax: number;
-  /** Enough for a window. */
+  /** The number of spans at which a window is large enough to stop reading zones. */
   readonly spansMin: number;
-  /** Spans taken from the due index at once. */
+  /** The maximum number of spans that one window takes from the due index. */
   readonly pendingMax: number;
 }
 
-/** The spans are 12 MiB at most. */
+/** The default limits, with which a window's spans take at most 12 MiB. */
 export const windowLimits: WindowLimits = Object.freeze({
   spansMax: 262_144,
   spansMin: 2048,
   pendingMax: 1024,
 });
 
-/** Spans, or events looked at one by one, between two pauses: a few ms. */
+/** The number of spans that are examined between two pauses (a few ms of work). */
 const SPANS_PER_STEP = 2048;
 
 /** Events with consecutive offsets and the same schedule time, which is called `due`. */
 export interface ReplaySpan extends NumberedSpan {
-  /** It waited in the due index: its events may have been moved since. */
+  /**
+   * Whether the span came from the due index, so that its events may have been rescheduled since.
+   */
   readonly isPending: boolean;
 }
 
 /** The spans of a window, taken in order. */
 export class ReplayWindow {
-  /** Position of the next window; undefined when nothing is behind this one. */
+  /** The position at which the next window starts, or undefined if this is the last window. */
   readonly next: TimePosition | undefined;
   readonly #fired: SpanSet;
-  /** In order. */
+  /** The spans from the due index, in replay order. */
   readonly #pending: readonly NumberedSpan[];
   #pendingAt = 0;
-  /** Events that were moved on since the window was found. */
+  /** The events that were rescheduled to a later time after the window was built. */
   readonly #moved = new Heap<NumberedSpan>(isBefore);
 
   constructor(
@@ -106,24 +108,26 @@ export class ReplayWindow {
   }
 }
 
-/** Whether the span starts after the position. */
+/** Returns whether the span starts after the position. */
 function isBehind(span: NumberedSpan, position: TimePosition): boolean {
   return isBefore({ ...position, count: 0 }, span);
 }
 
-/** The position of the span's last event. */
+/** Returns the position of the span's last event. */
 function endOf({ due, partition, offset, count }: NumberedSpan): TimePosition {
   return { due, partition, offset: offset + count - 1 };
 }
 
-/** The options of a replay, and what is known of the places of its events. */
+/** The state that all windows of a replay share. */
 export interface ReplayPlan {
   readonly range: ReplayRange;
   readonly zones: ReplayZones;
   readonly limits: WindowLimits;
 }
 
-/** Finds the window after `after`. The view must stay as it is; pauses often. */
+/**
+ * Builds the window that follows `after`. The generator pauses often, so `view` must be a snapshot.
+ */
 export function* findWindow(
   view: ReadView,
   source: ReplayPlan,
@@ -148,7 +152,7 @@ export function* findWindow(
   return new ReplayWindow({ fired, pending }, next);
 }
 
-/** A window while its zones are read. */
+/** The state of a window while its zones are being read. */
 interface ZoneReading {
   readonly range: ReplayRange;
   readonly fired: SpanSet;
@@ -156,7 +160,10 @@ interface ZoneReading {
   readonly spansMin: number;
 }
 
-/** Reads zones until enough is known; returns up to where that is everything. */
+/**
+ * Reads zones until the window is large enough. Returns the position up to which the collected
+ * spans are complete, or undefined if nothing was left out.
+ */
 function* readZones(
   view: ReadView,
   zones: readonly Zone[],
@@ -178,8 +185,8 @@ function* readZones(
 }
 
 /**
- * Adds a zone's spans after `after`, and makes the zone's span exact. Returns the steps since the
- * last pause.
+ * Adds the zone's spans that follow `after`, and narrows the zone's time range to the exact bounds.
+ * Returns the number of steps since the last pause.
  */
 function* readZone(
   view: ReadView,
@@ -218,7 +225,7 @@ function addSpan(
   found: {
     readonly partition: Partition;
     readonly span: DueSpan;
-    /** Earliest and latest schedule time so far. */
+    /** The earliest and the latest schedule time seen so far. */
     readonly times: { from: number; to: number };
   },
 ): void {
@@ -241,13 +248,13 @@ function addSpan(
   if (count > 0) fired.add({ due, partition: number, offset, count });
 }
 
-/** The spans of a fired row by schedule time. */
+/** Returns the spans of a fired log row, with schedule times in place of due times. */
 function scheduledSpans(view: ReadView, partition: Partition, row: Row): Iterable<DueSpan> {
   const spans = firedRowSpans(row);
   return firedRowScheduledFrom(row) === 0 ? spans : lateSpans(view, partition, spans);
 }
 
-/** Spans whose events say themselves what their schedule times are. */
+/** Yields the spans of events that were published late, reading each event's own schedule time. */
 function* lateSpans(
   view: ReadView,
   partition: Partition,

@@ -1,11 +1,12 @@
 /**
- * Which parts of the fired log hold which schedule times: the log is in the order in which events
- * fired, a replay is in the order of schedule times.
+ * Summarizes which parts of the fired log hold which schedule times. The log is in firing order,
+ * but a replay needs the order of schedule times.
  *
- * A zone is some rows in a row of a partition's fired log with the span of their schedule times. On
- * time, the spans hardly overlap, and a replay reads zone after zone; events that were published
- * after their time make spans wide, and their zones are read more often. However long the log is,
- * there are at most zonesMax zones: when there would be more, neighbours become one.
+ * A *zone* is a run of consecutive rows of a partition's fired log, with the range of their
+ * schedule times. If events fire on time, the ranges hardly overlap, and a replay reads one zone
+ * after another. Events that were published late widen the ranges, so their zones are read more
+ * often. There are at most zonesMax zones however long the log is, because neighbouring zones are
+ * merged at that limit.
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -15,15 +16,18 @@ import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";
 import { firedKeySequence } from "../topics/rows.ts";
 
-/** Spans of a zone at first: together with the same of other partitions they fit in a window. */
+/**
+ * The bounds for a zone's initial size in spans. One zone of every partition should fit in a
+ * window.
+ */
 const ZONE_SPANS_MIN = 64;
 const ALL_ZONE_SPANS = 65_536;
-/** Rows read between two pauses: about 1 ms. */
+/** The number of rows read between two pauses (about 1 ms of work). */
 const ROWS_PER_STEP = 1024;
 
 export interface ZoneLimits {
   readonly zonesMax: number;
-  /** Most spans of a zone at first. */
+  /** The maximum number of spans in a zone before any zones are merged. */
   readonly zoneSpansMax: number;
 }
 
@@ -31,10 +35,10 @@ export const zoneLimits: ZoneLimits = Object.freeze({ zonesMax: 8192, zoneSpansM
 
 export interface Zone {
   readonly partition: Partition;
-  /** Sequences of its rows. */
+  /** The range of sequence numbers that the zone covers. */
   readonly start: number;
   end: number;
-  /** No event of the zone is scheduled before / after. */
+  /** The inclusive bounds of the schedule times in the zone. */
   from: number;
   to: number;
   spans: number;
@@ -42,9 +46,9 @@ export interface Zone {
 
 export class ReplayZones {
   readonly #range: ReplayRange;
-  /** Per partition, in the order of sequences. */
+  /** The zones of each partition, ordered by sequence number. */
   readonly #zones = new Map<Partition, Zone[]>();
-  /** Per partition: the log was read up to here. */
+  /** The sequence number up to which each partition's fired log was read. */
   readonly #read = new Map<Partition, number>();
   readonly #zonesMax: number;
   #zoneSpans: number;
@@ -57,7 +61,7 @@ export class ReplayZones {
     this.#zoneSpans = Math.min(limits.zoneSpansMax, Math.max(ZONE_SPANS_MIN, share));
   }
 
-  /** Reads what fired since the last time. */
+  /** Extends the zones with the rows that fired since the last call. */
   *extend(view: ReadView): Generator<undefined, void> {
     let limit = ROWS_PER_STEP;
     for (const partition of this.#range.partitions) {
@@ -77,7 +81,7 @@ export class ReplayZones {
     }
   }
 
-  /** The zones with events scheduled at `time` or later, the earliest start first. */
+  /** Discards the zones that end before `time`, and returns the others sorted by start time. */
   inOrder(time: number): Zone[] {
     const left: Zone[] = [];
     for (const [partition, zones] of this.#zones) {
@@ -112,7 +116,7 @@ export class ReplayZones {
     zone.spans += scheduledFrom > 0 ? end - firedKeySequence(row[0]) : spans.length;
   }
 
-  /** The zone that takes the row. */
+  /** Returns the zone to which the row belongs, starting a new zone if the last is full. */
   #open(partition: Partition, [key]: Row): Zone {
     let zones = this.#zones.get(partition);
     if (zones === undefined) this.#zones.set(partition, (zones = []));
@@ -126,7 +130,7 @@ export class ReplayZones {
     return zone;
   }
 
-  /** Merges each two neighbouring zones. */
+  /** Halves the number of zones by merging neighbours in pairs. */
   #merge(): void {
     this.#zoneSpans *= 2;
     this.#count = 0;
@@ -150,8 +154,8 @@ export class ReplayZones {
 }
 
 /**
- * Sequence of the first row that fired at `time` or later. Nothing fires before its schedule time,
- * and rows fire in the order of shard time.
+ * Returns the sequence number of the first row that fired at `time` or later. Earlier rows can be
+ * skipped, because no event fires before its schedule time and rows are ordered by shard time.
  */
 function firstFiredFrom(view: ReadView, partition: Partition, time: number): number {
   const high = time <= 0 ? 0 : partition.nextSequence;

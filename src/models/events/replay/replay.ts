@@ -1,19 +1,19 @@
 /**
- * A running replay: the events of a topic that were stored when it began, each once, in the order
- * of (schedule time, partition, offset), whatever the order in which they were published or fired.
+ * Replays the events that a topic had when the replay began. Each event is returned once, in the
+ * order of (schedule time, partition, offset), regardless of when it was published or fired.
  *
  *   fired log ─▶ zones ─┐
  *                       ├─▶ window of spans ─▶ slice of events ─▶ next()
  *   due index ──────────┘
  *
- * Windows are found on a snapshot that is released at once. Events are read by their offsets when
- * they are requested. So a replay that takes hours pins no snapshot, and events that were cancelled
- * or removed meanwhile are left out. An event that is rescheduled meanwhile comes at its new time;
- * one that is moved to an earlier time may be left out. Only one slice is read ahead of the
- * consumer.
+ * Each window is built from a short-lived snapshot, and events are read by offset when they are
+ * requested. So a replay that takes hours pins no snapshot, and it omits events that are cancelled
+ * or removed while it runs. An event that is rescheduled to a later time is returned at that time;
+ * an event that is rescheduled to an earlier time may be missed. Only one slice is read ahead of
+ * the consumer.
  *
- * With a pace, the first event comes at once and the others as far behind it, on the clock, as
- * their schedule times are, divided by the speed.
+ * A paced replay returns the first event immediately. Each later event is delayed by the difference
+ * of the schedule times, divided by the speed.
  */
 import type { CronosError } from "../../../base/errors.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
@@ -28,7 +28,7 @@ import type { ReplayPlan, ReplaySpan, ReplayWindow } from "./replay-window.ts";
 import { findWindow, windowLimits } from "./replay-window.ts";
 import { ReplayZones } from "./replay-zones.ts";
 
-/** Events and bytes of a slice. */
+/** The limits on the events and bytes that are read ahead in one slice. */
 const SLICE_EVENTS = 256;
 const SLICE_BYTES = 256 * 1024;
 
@@ -44,7 +44,7 @@ export interface ReplaySource {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly reads: LongReads;
-  /** Holds the replays whose consumers wait: closing the database stops them. */
+  /** The replays with an outstanding next() call, which are stopped when the database closes. */
   readonly waiting: Set<Replay>;
 }
 
@@ -55,26 +55,26 @@ const nothing = (): void => {};
 export class Replay implements AsyncIterableIterator<ReplayedEvent> {
   readonly #source: ReplaySource;
   readonly #plan: ReplayPlan;
-  /** 0: as fast as the consumer is. */
+  /** The speed relative to real time, or 0 to replay as fast as the consumer reads. */
   readonly #speed: number;
-  /** Events that may still be given. */
+  /** The number of events that may still be returned. */
   #left: number;
   #position: TimePosition | undefined;
   #window: ReplayWindow | undefined;
-  /** The span that is being read, and the next of its offsets. */
+  /** The span that is being read, and the next offset to read in it. */
   #span: ReplaySpan | undefined;
   #nextOffset = 0;
   #slice: ReplayedEvent[] = [];
-  /** Schedule time of the only event of a slice with a pace. */
+  /** The schedule time of the slice's event. In a paced replay, a slice has only one event. */
   #sliceTime = 0;
   #sliceAt = 0;
-  /** Offsets read since the event loop had its turn. */
+  /** The number of offsets read since the replay last yielded to the event loop. */
   #sinceTurn = 0;
   #start: { readonly monotonic: number; readonly time: number } | undefined;
   #isEnded = false;
   #failure: CronosError | undefined;
   #wakeUp: (() => void) | undefined;
-  /** Calls of next() that are not answered, and the newest of them. */
+  /** The number of outstanding next() calls, and the promise of the latest call. */
   #calls = 0;
   #last: Promise<void> = Promise.resolve();
 
@@ -103,13 +103,15 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     return step;
   }
 
-  /** Ends the replay, also for a next() that is waiting. */
+  /** Ends the replay, and resolves any outstanding next() call. */
   async return(): Promise<Step> {
     this.stop();
     return done;
   }
 
-  /** Ends the replay; with a failure a next() that waits, or else the next one, rejects with it. */
+  /**
+   * Ends the replay. If `failure` is given, the outstanding or following next() rejects with it.
+   */
   stop(failure?: CronosError): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
@@ -150,7 +152,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     return this.#slice[this.#sliceAt++] as ReplayedEvent;
   }
 
-  /** Reads the next slice, or the next window; false when there is nothing more. */
+  /** Reads the next slice or the next window. Returns false at the end of the replay. */
   async #readOn(): Promise<boolean> {
     const { clock, reads } = this.#source;
     if (this.#span === undefined && this.#window?.isEmpty !== false) {
@@ -158,7 +160,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
       await this.#readWindow(this.#position);
       return true;
     }
-    // A consumer that is always ready must not keep the event loop for itself.
+    // Yield, so that a consumer that is always ready does not block the event loop.
     if (this.#sinceTurn >= SLICE_EVENTS) {
       this.#sinceTurn = 0;
       await new Promise<void>((resolve) => clock.soon(resolve));
@@ -215,13 +217,13 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     this.#sliceAt = 0;
   }
 
-  /** The event was rescheduled since the window was found. */
+  /** Handles an event that was rescheduled after the window was built. */
   #moved({ partition, due: before }: ReplaySpan, offset: number, due: number): void {
     if (due <= before || due >= this.#plan.range.to) return;
     this.#window?.addMoved({ partition, due, offset, count: 1 });
   }
 
-  /** The span with the next event; undefined at the end of the window. */
+  /** Returns the span that contains the next event, or undefined at the end of the window. */
   #currentSpan(): ReplaySpan | undefined {
     const span = this.#span;
     if (span !== undefined && this.#nextOffset < span.offset + span.count) return span;

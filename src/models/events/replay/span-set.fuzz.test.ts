@@ -18,7 +18,7 @@ function takeAll(set: SpanSet): NumberedSpan[] {
   return taken;
 }
 
-test("SpanSet keeps the nearest spans, knows up to where, and gives them in order", () => {
+test("SpanSet keeps the earliest spans, reports its bound, and returns them in order", () => {
   const spans = fc.uniqueArray(span, { maxLength: 3000, selector: (each) => JSON.stringify(each) });
   fc.assert(
     fc.property(spans, fc.integer({ min: 1, max: 1500 }), fc.nat(20), (all, keptMax, due) => {

@@ -1,19 +1,19 @@
 /**
- * The nearest spans of a stream in any order, in typed arrays: a replay keeps some hundred
- * thousand.
+ * Keeps the earliest spans of an unordered stream. It uses typed arrays, because a replay keeps
+ * several hundred thousand spans. A set has two phases:
  *
- *   collecting   add() appends; whenever there are twice as many as are to be kept, the farther
- *                half goes, and from then on nothing is taken that is farther than what was kept
- *   ordered      after order(): a heap, the earliest first; nothing is added any more
+ *   collecting   add() appends; at twice the number to keep, the later half is dropped, and
+ *                spans later than the kept half are ignored from then on
+ *   ordered      after order(), the set is a min-heap, and nothing more can be added
  *
- * Order is that of (due time, partition, offset); spans do not overlap.
+ * Spans are ordered by (due time, partition, offset), and must not overlap.
  */
 import { assert } from "../../../base/assert.ts";
 import type { TimePosition } from "../changes/pending-merge.ts";
 
 const CAPACITY_MIN = 1024;
 
-/** A span of a partition that is given by its number. */
+/** A due span together with its partition number. */
 export interface NumberedSpan {
   readonly due: number;
   readonly partition: number;
@@ -40,7 +40,7 @@ export class SpanSet {
     return this.#size;
   }
 
-  /** Spans farther than this were left out; undefined when nothing was. */
+  /** The span after which later spans were dropped, or undefined if none were dropped. */
   get bound(): NumberedSpan | undefined {
     return this.#bound;
   }
@@ -58,7 +58,7 @@ export class SpanSet {
     this.#put(this.#size++, span);
   }
 
-  /** How many are due before `time`. */
+  /** Returns the number of spans that are due before `time`. */
   countBefore(time: number): number {
     let count = 0;
     for (let i = 0; i < this.#size; i++) if ((this.#due[i] as number) < time) count++;
@@ -73,7 +73,7 @@ export class SpanSet {
     this.#bound = undefined;
   }
 
-  /** The earliest span of an ordered set. */
+  /** Returns the earliest span of an ordered set. */
   peek(): NumberedSpan | undefined {
     return this.#size === 0 ? undefined : this.#span(0);
   }
@@ -111,7 +111,7 @@ export class SpanSet {
     this.#count[to] = this.#count[from] as number;
   }
 
-  /** Whether span i comes before `span`. */
+  /** Returns whether the span at index `i` sorts before `span`. */
   #isBefore(i: number, span: NumberedSpan): boolean {
     const due = this.#due[i] as number;
     if (due !== span.due) return due < span.due;
@@ -127,12 +127,12 @@ export class SpanSet {
     this.#size = kept;
   }
 
-  /** Leaves the nearest `keptMax` spans. */
+  /** Drops all but the earliest `keptMax` spans. */
   #keepNearest(): void {
     const kept = this.#keptMax;
     let low = 0;
     let high = this.#size - 1;
-    // Quickselect: narrows [low, high] until everything before `kept` is nearer than the rest.
+    // Quickselect: narrow [low, high] until the first `kept` spans are earlier than the rest.
     while (low < high) {
       const split = this.#partitionAround(low, high);
       if (split < kept - 1) low = split + 1;
@@ -143,7 +143,7 @@ export class SpanSet {
     this.#bound = this.#span(kept - 1);
   }
 
-  /** Puts the middle span of [low, high] where it belongs; returns that place. */
+  /** Partitions [low, high] around its middle span, and returns that span's final index. */
   #partitionAround(low: number, high: number): number {
     const pivot = this.#span((low + high) >>> 1);
     this.#move(high, (low + high) >>> 1);
@@ -164,7 +164,7 @@ export class SpanSet {
     this.#put(b, span);
   }
 
-  /** Puts `span` at the free place `at` of the heap, or below it. */
+  /** Sifts `span` down the heap, starting at the free index `start`. */
   #sink(start: number, span: NumberedSpan): void {
     let at = start;
     for (;;) {
@@ -203,7 +203,7 @@ export class SpanSet {
   }
 }
 
-/** The order of spans. */
+/** Returns whether `a` sorts before `b` by (due time, partition, offset). */
 export function isBefore(a: NumberedSpan, b: NumberedSpan): boolean {
   if (a.due !== b.due) return a.due < b.due;
   if (a.partition !== b.partition) return a.partition < b.partition;

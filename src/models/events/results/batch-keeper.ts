@@ -1,10 +1,10 @@
 /**
- * Background work on batches. Each task is a row, so it continues after a crash.
+ * Runs the background tasks of batches. Each task is stored as a row, so it resumes after a crash.
  *
- *   sweep    goes through the unfinished children, a chunk per operation. It cancels them after a
+ *   sweep    checks the unfinished children, one chunk per operation. It cancels them after a
  *            failure with "cancel-rest", and counts children that were skipped or deleted.
- *   expiry   deletes a finished batch once its join is forgotten, which may read the children until
- *            then.
+ *   expiry   deletes a finished batch once its join event is no longer known. Until then, the
+ *            join's handler may read the children.
  */
 import type { Key } from "../../../base/key.ts";
 import { readKeyU48 } from "../../../base/key.ts";
@@ -32,7 +32,7 @@ import {
 } from "./batch-rows.ts";
 import type { Outbox, Sweep } from "./outbox.ts";
 
-/** The time in the key of a sweep. */
+/** The time in a sweep task's key. It is 0, so that sweeps are due immediately. */
 const SWEEP_AT = 0;
 const EXPIRY_CHECK_MS = { min: 60_000, max: 86_400_000 };
 const WRITE_AGAIN_MS = 1000;
@@ -44,7 +44,7 @@ export interface BatchKeeperParts {
   readonly catalog: Catalog;
   readonly changes: EventChanges;
   readonly outbox: Outbox;
-  /** Undefined: the event is unknown. */
+  /** Returns the event's state, or undefined if the event is unknown. */
   stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
 }
 
@@ -57,7 +57,7 @@ export class BatchKeeper implements Sleeper {
     this.#parts = parts;
   }
 
-  /** Sets the alarm from the rows. */
+  /** Sets the alarm to the time of the first stored task. */
   load(view: ReadView): void {
     this.#nextAt = Number.POSITIVE_INFINITY;
     this.#wakeAt(firstTask(view)?.at ?? this.#nextAt);
@@ -85,7 +85,7 @@ export class BatchKeeper implements Sleeper {
       while (await shard.execute((tx) => this.#runNext(tx)));
       this.load(shard.tip);
     } catch {
-      // The shard accepts no writes now, and reports that itself.
+      // The shard is rejecting writes and reports that itself, so just retry later.
       this.#nextAt = Number.POSITIVE_INFINITY;
       this.#wakeAt(clock.now() + WRITE_AGAIN_MS);
     } finally {
@@ -113,7 +113,10 @@ export class BatchKeeper implements Sleeper {
     return true;
   }
 
-  /** Returns false after the last chunk. */
+  /**
+   * Sends a sweep message for the uncounted children of one chunk. Returns false after the last
+   * chunk.
+   */
   #sweep(tx: Transaction, batch: BatchRow, chunk: number): boolean {
     const { namespaceId, number, lastTopicId } = batch;
     const names = readJsonRow<ChildName[]>(tx, batchKeys.chunk(number, chunk)) ?? [];
@@ -129,7 +132,9 @@ export class BatchKeeper implements Sleeper {
     return (chunk + 1) * CHUNK_CHILDREN < batch.total;
   }
 
-  /** On the shard of the topic. */
+  /**
+   * Handles a sweep on the topic's shard: reports missing children, and cancels the rest if asked.
+   */
   sweepTopic(tx: Transaction, topic: Topic | undefined, sweep: Sweep): void {
     const { changes, stateOf, outbox } = this.#parts;
     const { number, lastTopicId = 0 } = sweep;
@@ -137,7 +142,7 @@ export class BatchKeeper implements Sleeper {
     for (const [index, id] of sweep.children) {
       const key = batchKeys.link(topic?.id ?? 0, id);
       const isLinked = readJsonRow<ChildLink>(tx, key)?.[0] === number;
-      // It has ended, and its message is on the way.
+      // The child has already ended, and the message that reports this is in flight.
       if (!isLinked && topic !== undefined && topic.id <= lastTopicId) continue;
       const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
       if (topic === undefined || state === undefined || !isUnfinished(state)) {
@@ -150,7 +155,10 @@ export class BatchKeeper implements Sleeper {
     changes.cancel(tx, cancelled);
   }
 
-  /** On the shard of the join's topic. */
+  /**
+   * Replies whether a batch's join event is still known. This runs on the shard of the join's
+   * topic.
+   */
   probe(tx: Transaction, topic: Topic | undefined, join: { id: string; number: number }): void {
     const { changes, stateOf, outbox } = this.#parts;
     const { id, number } = join;

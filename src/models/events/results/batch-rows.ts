@@ -1,5 +1,5 @@
 /**
- * The rows of batches. After the kind, a key has one of:
+ * Defines the rows of batches. After the row kind, the keys (left) and values (right) are:
  *
  *   —                                  the last batch number
  *   0  namespace u32, id text          the batch's number
@@ -39,7 +39,7 @@ export interface BatchRow extends BatchState {
   readonly namespaceId: number;
   readonly id: string;
   readonly cancelsRest: boolean;
-  /** Topics with a higher id were created later, and have none of its children. */
+  /** The highest topic id when the batch was stored. Newer topics contain none of its children. */
   readonly lastTopicId?: number | undefined;
   /** `at` is the earliest time at which the join may be delivered. */
   readonly join: { readonly topic: string; readonly id: string; readonly at: number };
@@ -84,7 +84,7 @@ export interface BatchChild extends Omit<ChildEnd, "state"> {
   readonly state: ChildEnd["state"] | "unfinished";
 }
 
-/** The children from the index `from` on, in the order in which they were given. */
+/** Yields the batch's children in their original order, starting at the index `from`. */
 export function* readChildren(view: ReadView, batch: BatchRow, from: number): Iterable<BatchChild> {
   let names: readonly ChildName[] | undefined;
   for (let index = from; index < batch.total; index++) {

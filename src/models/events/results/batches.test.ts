@@ -22,7 +22,7 @@ test("a child counts once, whether it is moved, redriven or delivered again", as
   assert.equal(await events.eventState("joins", "j"), "ready");
 });
 
-test("a batch is stored once and whole, and an empty one joins at once", async (t) => {
+test("a batch is stored once and atomically, and an empty batch joins immediately", async (t) => {
   const db = await openLibrary(t);
   const start = (more = {}) => db.transact((tx) => tx.events.startBatch({ ...batch, ...more }));
   await assert.rejects(start({ children: ["a", "a"].map(child) }), /children\/a already exists/);

@@ -1,11 +1,12 @@
 /**
- * Batches: children, and a join that becomes due when all of them have ended.
+ * Implements batches. A batch consists of child events and a *join*: an event that becomes due when
+ * all children have ended.
  *
  * The join is published together with the children, but held (HELD_AT). So permissions, quotas and
  * its id are checked at the start, and nothing can reject it when the last child ends.
  *
  * With several shards, a batch's rows are on the meta shard, and the links of its children are
- * with their topics. The two sides exchange the messages of outbox.ts.
+ * stored with their topics. The two sides exchange the messages of outbox.ts.
  */
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -39,15 +40,17 @@ export interface NewBatch {
 
 interface Publishing {
   readonly namespaceId: number;
-  /** Another shard has committed the batch, so known ids must not refuse its events. */
+  /**
+   * Whether another shard has already committed the batch, so that duplicates must not be rejected.
+   */
   readonly isDecided?: boolean;
 }
 
 export interface NewChildren extends Publishing {
-  /** Of the batch. */
+  /** The number that identifies the batch. */
   readonly number: number;
   readonly events: readonly NewEvent[];
-  /** Their positions in the batch. */
+  /** The index of each event within the batch. */
   readonly indexes: readonly number[];
 }
 
@@ -76,7 +79,9 @@ export class Batches {
     this.keeper = new BatchKeeper(parts);
   }
 
-  /** Returns false if the batch exists. Throws ALREADY_EXISTS if the id of an event is known. */
+  /**
+   * Stores a batch, or returns false if it exists. Throws ALREADY_EXISTS if an event's id is known.
+   */
   start(tx: Transaction, batch: NewBatch): boolean {
     const { namespaceId, id, children, join } = batch;
     if (tx.get(batchKeys.name(namespaceId, id)) !== undefined) return false;
@@ -87,7 +92,10 @@ export class Batches {
     return true;
   }
 
-  /** This and the next three are the steps of start(), which may run on different shards. */
+  /**
+   * Allocates a batch number. Like addChildren(), addJoin() and record(), this is a step of start()
+   * that is public because the steps may run on different shards.
+   */
   newNumber(view: ReadView): number {
     return (this.#lastNumber = Math.max(this.#lastNumber, storedNumber(view)) + 1);
   }
@@ -98,7 +106,7 @@ export class Batches {
       const topics = this.#publish(tx, chunk, how);
       for (const [at, child] of chunk.entries()) {
         const key = batchKeys.link(must(topics.get(child.topic)).id, child.id);
-        // A topic without deduplication accepts an id twice.
+        // Check the link too, because a topic without deduplication accepts an id twice.
         if (tx.get(key) !== undefined) throw idInUse(child);
         tx.put(key, jsonValue([number, must(indexes[from + at])] satisfies ChildLink));
       }
@@ -124,20 +132,20 @@ export class Batches {
     this.#store(tx, { ...batch, ...counts, lastTopicId: this.#parts.catalog.lastTopicId(tx) });
   }
 
-  /** Counts the event if it is an unfinished child. */
+  /** Reports the event's end to its batch, if the event is a child that was not counted yet. */
   count(tx: Transaction, event: { topicId: number; id: string }, end: ChildEnd): void {
     const key = batchKeys.link(event.topicId, event.id);
     const link = readJsonRow<ChildLink>(tx, key);
     if (link === undefined) return;
     tx.delete(key);
-    // A full disk accepts acknowledgements and cancellations, which free space.
+    // Acknowledgements and cancellations free space, so they must succeed on a full disk.
     if (end.state !== "dead" && end.result === undefined) tx.useReserve();
     this.#parts.outbox.send(tx, { kind: "ended", number: link[0], index: link[1], end });
   }
 
   /**
-   * Children of the topic may never be delivered: it is about to be deleted, or a group is moved
-   * or deleted. They count as cancelled.
+   * Asks the batches with children in this topic to check them again. Deleting the topic, or moving
+   * or deleting a group, can skip children, which then count as cancelled.
    */
   recheck(tx: Transaction, topic: Topic): void {
     if (topic.jobs.hasBatches !== true) return;
@@ -168,7 +176,8 @@ export class Batches {
 
   #count(tx: Transaction, batch: BatchRow, { index, end }: { index: number; end: ChildEnd }): void {
     const { number } = batch;
-    // Its topic was deleted while its end was on the way.
+    // A sweep has already counted the child if its topic was deleted while this message was in
+    // flight.
     if (tx.get(batchKeys.end(number, index)) !== undefined) return;
     tx.put(batchKeys.end(number, index), jsonValue(end));
     this.#store(tx, { ...batch, [end.state]: batch[end.state] + 1 });
@@ -194,7 +203,7 @@ export class Batches {
     changes.changeAt(tx, held, { kind: "reschedule", at });
   }
 
-  /** Returns the topics of the events by name. */
+  /** Publishes the events, and returns their topics by name. */
   #publish(tx: Transaction, events: readonly NewEvent[], how: Publishing): Map<string, Topic> {
     const { namespaceId, isDecided = false } = how;
     const { catalog, publish, clock } = this.#parts;

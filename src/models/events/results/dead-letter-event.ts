@@ -1,4 +1,7 @@
-/** The event that a dead-letter topic gets: the same id and payload, and the failure as tags. */
+/**
+ * Builds the copy of a dead letter for a dead-letter topic. The copy has the same id and payload,
+ * and describes the failure in tags.
+ */
 import type { FailedEvent } from "../groups/retry.ts";
 import { eventError } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
@@ -9,8 +12,9 @@ const SOURCE_TAG = "cronos.topic";
 const ERROR_CHARACTERS_MAX = 1000;
 
 /**
- * Undefined for an event that is itself such a copy: topics that name each other would pass it
- * around forever. Throws INVALID_ARGUMENT if the tags do not fit.
+ * Returns the encoded copy, or undefined if the event is itself such a copy, because two topics
+ * that name each other would pass it around forever. Throws INVALID_ARGUMENT if the tags do not
+ * fit.
  */
 export function deadLetterEvent(
   { event: bytes, error, failures }: FailedEvent,

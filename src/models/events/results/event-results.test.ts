@@ -9,7 +9,7 @@ import { resultKey } from "../topics/rows.ts";
 
 const event = { topic: "t", id: "a", payload: "x" };
 
-test("a result is removed with its event, also one that came after the retention", async (t) => {
+test("a result is removed with its event, even if it was stored after the retention period", async (t) => {
   const fixture = await EngineFixture.start(t);
   const { events } = fixture.engine;
   await events.configureTopic("t", { retentionMs: 60_000, dedupTtlMs: dayMs });
@@ -40,7 +40,7 @@ test("a purged dead letter is not reported as a success", async (t) => {
   assert.equal((await events.result("t", "a"))?.state, "dead");
 });
 
-test("other groups than workers neither end a job nor delay its result", async (t) => {
+test("groups other than workers neither end a job nor delay its result", async (t) => {
   const { events, clock } = await openLibrary(t);
   await events.createGroup("workers", "t");
   await events.createGroup("abandoned", "t");

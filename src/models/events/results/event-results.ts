@@ -1,5 +1,6 @@
 /**
- * The end of an event, as its producer sees it: result, progress or final error.
+ * Stores and reports what a producer can learn about its event: the progress, the result or the
+ * final error.
  *
  * If a topic has the group "workers", that group alone decides whether an event has ended. So a
  * group that only observes the topic neither completes a job nor delays its result.
@@ -34,7 +35,7 @@ import { ResultWaiters } from "./result-waiters.ts";
 
 export const WORK_GROUP_DEFAULT = "workers";
 
-/** More than a row takes that has no result and no progress. */
+/** An upper bound of the size of a result row that has no result and no progress. */
 const EMPTY_ROW_BYTES = 64;
 
 /** The state of an event, with what its handlers have reported. */
@@ -85,13 +86,16 @@ export class EventResults {
     try {
       return void tx.savepoint(() => this.#parts.republish(tx, ref, events));
     } catch (error) {
-      // It can be published later, or by a smaller operation.
+      // Rethrow if the copy could be published later, or by a smaller operation.
       if (isCronosError(error) && (error.kind === "retry" || "bytes" in error.details)) throw error;
       return this.#notCopied(message, error);
     }
   }
 
-  /** This is on the path of every acknowledgement, and does nothing for most. */
+  /**
+   * Stores the result of acknowledged events, wakes their waiters and updates their batches. It
+   * runs for every acknowledgement, and usually returns immediately.
+   */
   acknowledged(tx: Transaction, group: Group, events: Acknowledged): void {
     const { partition, result } = events;
     const { hasBatches = false } = group.topic.jobs;
@@ -107,7 +111,10 @@ export class EventResults {
     }
   }
 
-  /** The same for an event that had a row of its own, which retention does not wait for. */
+  /**
+   * Works like acknowledged() for a retry, parked event or dead letter. Retention may already have
+   * removed such an event, and an empty result row then records its success.
+   */
   acknowledgedLate(tx: Transaction, group: Group, event: Omit<Acknowledged, "count">): void {
     this.acknowledged(tx, group, { ...event, count: 1 });
     if (findStored(tx, event.partition, event.offset)?.isRemoved !== true) return;
@@ -131,7 +138,9 @@ export class EventResults {
     tx.useReserve();
   }
 
-  /** See StepHooks.onChanging(). */
+  /**
+   * Updates the results and batches of cancelled or rescheduled events. See StepHooks.onChanging().
+   */
   changing(tx: Transaction, events: readonly ChangedEvent[], change: PendingChange): () => void {
     for (const event of events) {
       if (event.hasFired) deleteResultRow(tx, event);
@@ -144,7 +153,9 @@ export class EventResults {
     };
   }
 
-  /** Events of the topic may have ended without a delivery: see Batches.recheck(). */
+  /**
+   * Rechecks batches and waiters, because events of the topic may have ended without a delivery.
+   */
   skipping(tx: Transaction, topic: Topic): void {
     this.batches.recheck(tx, topic);
     tx.onApplied(() => this.waiters.wakeAll());
@@ -156,7 +167,7 @@ export class EventResults {
     this.waiters.changed(tx, place);
   }
 
-  /** Of several events with the id, the newest unfinished one counts, or else the newest. */
+  /** Returns the result of the newest unfinished event with the id, or else of the newest event. */
   find(tip: ReadView, topic: Topic, id: string): { place: Place; value: EventResult } | undefined {
     const found = this.#parts.changes.placesOf(topic, id).flatMap((place) => {
       const stored = findStored(tip, place.partition, place.offset);
@@ -180,7 +191,9 @@ export class EventResults {
     return { place, value: { ...value, state: "dead", ...this.#errorAt(tip, topic, place) } };
   }
 
-  /** Undefined: the event cannot be the child of a batch. */
+  /**
+   * Returns the event's topic id and event id, or undefined if it cannot be the child of a batch.
+   */
   #childAt(view: ReadView, { partition, offset }: Place) {
     const topicId = partition.topic.id;
     if (this.#parts.catalog.byId(topicId)?.jobs.hasBatches !== true) return undefined;
@@ -206,7 +219,8 @@ export class EventResults {
       if (at === undefined) return "ready";
       const stored = at.whereIs(tip, event);
       if (stored !== "out") return stored;
-      // An acknowledgement that is not stored yet has no result yet.
+      // Report "running" until the acknowledgement is stored, because the result is not readable
+      // before.
       const state = states.in(at, event);
       return state === "acknowledged" ? "running" : state;
     });
@@ -223,7 +237,10 @@ export class EventResults {
     return { error: "The event failed, and its dead letter was purged" };
   }
 
-  /** Other deliveries are settled by the same operation, so a failure here must not undo it. */
+  /**
+   * Copies a dead letter to the dead-letter topic. A failure is only logged, because the same
+   * operation settles other deliveries and must not be undone.
+   */
   #forward(tx: Transaction, { jobs, name, namespaceId }: Topic, failed: FailedEvent): void {
     const topic = jobs.deadLetterTopic;
     if (topic === undefined) return;

@@ -1,7 +1,7 @@
 /**
- * The effects that the end of an event has on other topics and on batches. With one shard, a
- * message is handled at once, by the operation that sends it. A message for another shard is a row
- * of that operation, and sharding/topics/outbox-sender.ts delivers it exactly once.
+ * Sends the messages by which the end of an event affects other topics and batches. With one shard,
+ * the sending operation handles a message immediately. A message for another shard is stored as a
+ * row by that operation, and sharding/topics/outbox-sender.ts delivers it exactly once.
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -12,16 +12,16 @@ import type { Catalog } from "../topics/catalog.ts";
 import { jsonValue, outboxPrefix, prefixEnd, readLastOffset } from "../topics/rows.ts";
 import type { BatchRow, ChildEnd } from "./batch-rows.ts";
 
-/** To the meta shard, which has the rows of all batches. */
+/** A message to the meta shard, which has the rows of all batches. */
 export type BatchMessage = { readonly number: number } & (
   | { readonly kind: "ended"; readonly index: number; readonly end: ChildEnd }
-  /** Children may have ended without a delivery. */
+  /** Requests a sweep, because children may have ended without a delivery. */
   | { readonly kind: "recheck" }
-  /** The answer to "probe". */
+  /** The reply to a "probe" message. */
   | { readonly kind: "probed"; readonly isKnown: boolean }
 );
 
-/** To the shard of a topic. */
+/** A message to the shard that holds a topic. */
 export type TopicMessage = { readonly namespaceId: number; readonly topic: string } &
   /** The copy of a dead letter of the topic `source`: an Event message, in base64. */
   (
@@ -31,14 +31,14 @@ export type TopicMessage = { readonly namespaceId: number; readonly topic: strin
         readonly id: string;
         readonly event: string;
       }
-    /** Makes a join due. */
+    /** Makes a batch's join event due. */
     | { readonly kind: "release"; readonly id: string; readonly at: number }
-    /** Asks whether a join is still known. */
+    /** Asks whether a batch's join event is still known. */
     | { readonly kind: "probe"; readonly id: string; readonly number: number }
     | ({ readonly kind: "sweep" } & Sweep)
   );
 
-/** Children that have not been counted: see batch-keeper.ts. */
+/** A request to check the children of a batch that are not counted yet. See batch-keeper.ts. */
 export interface Sweep extends Pick<BatchRow, "number" | "lastTopicId"> {
   readonly children: readonly (readonly [index: number, id: string])[];
   readonly cancels: boolean;
@@ -48,7 +48,7 @@ export type OutboxMessage = BatchMessage | TopicMessage;
 
 export interface OutboxParts {
   readonly catalog: Catalog;
-  /** It is the meta shard, or the only shard. */
+  /** Returns whether this is the meta shard or the only shard. */
   readonly isMeta: () => boolean;
   readonly receive: (tx: Transaction, message: OutboxMessage) => void;
 }
@@ -67,7 +67,8 @@ export class Outbox {
     const { catalog, isMeta, receive } = this.#parts;
     const ref = "topic" in message ? topicRef(message.namespaceId, message.topic) : undefined;
     const isHere = ref === undefined || catalog.find(ref)?.isWhole !== false;
-    // On other shards, a prepared transaction may hold the topic.
+    // Only the meta shard handles messages directly. Elsewhere a prepared transaction may hold the
+    // topic.
     if (isHere && isMeta()) return receive(tx, message);
     this.#last = (this.#last ?? readLastOffset(lastOutboxKey(tx) ?? keyU48(0))) + 1;
     tx.put(outboxPrefix + keyU48(this.#last), jsonValue(message));

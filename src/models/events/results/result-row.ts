@@ -1,4 +1,6 @@
-/** What handlers have reported about an event. Most events have no such row. */
+/**
+ * Stores the result and progress that handlers report for an event. Most events have no such row.
+ */
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -16,11 +18,11 @@ export interface ResultRow {
   readonly progress?: string;
   /** The number of progress reports. */
   readonly updates?: number;
-  /** The dead letter was deleted. Without this, the event would look acknowledged. */
+  /** Set if the event's dead letter was purged. Otherwise the event would look acknowledged. */
   readonly purged?: true;
 }
 
-/** Throws TOO_LARGE. */
+/** Throws TOO_LARGE if the text has more than `bytesMax` bytes as UTF-8. */
 export function checkTextSize(field: string, value: string | undefined, bytesMax: number): void {
   // A UTF-16 code unit takes at most three bytes.
   if (value === undefined || value.length * 3 <= bytesMax) return;
@@ -42,7 +44,7 @@ export function deleteResultRow(tx: Transaction, place: Place): void {
   if (tx.get(keyAt(place)) !== undefined) tx.delete(keyAt(place));
 }
 
-/** Deletes the rows of the block's events: of those at `positions`, or of all. */
+/** Deletes the result rows of the block's events at `positions`, or of all its events. */
 export function deleteResultRows(
   tx: Transaction,
   { partition, block }: { readonly partition: Partition; readonly block: Block },

@@ -1,6 +1,7 @@
 /**
- * Callers that wait for an event to change. They are indexed by offset, so that an acknowledgement
- * need not read its event. A waiter may be woken without a reason: it reads the state again.
+ * Tracks the callers that wait for an event to change. They are indexed by offset, so that an
+ * acknowledgement need not read its event. Wake-ups may be spurious, so a waiter must read the
+ * state again.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Place } from "../dedup/find-event.ts";
@@ -9,7 +10,7 @@ import type { Partition } from "../topics/partition.ts";
 export class ResultWaiters {
   readonly #waiting = new Map<Partition, Map<number, Set<() => void>>>();
 
-  /** Returns the function that removes the waiter. */
+  /** Adds a waiter, and returns a function that removes it. */
   add({ partition, offset }: Place, wake: () => void): () => void {
     const byOffset = this.#waiting.get(partition) ?? new Map<number, Set<() => void>>();
     const waiters = byOffset.get(offset) ?? new Set();
@@ -31,7 +32,7 @@ export class ResultWaiters {
     if (waiters !== undefined) tx.onApplied(() => waiters.forEach((wake) => wake()));
   }
 
-  /** For rare changes of many events: a seek, a deleted group or topic, a rollback, closing. */
+  /** Wakes all waiters, after a seek, the deletion of a group or topic, a rollback, or on close. */
   wakeAll(): void {
     for (const byOffset of this.#waiting.values()) {
       for (const waiters of byOffset.values()) waiters.forEach((wake) => wake());

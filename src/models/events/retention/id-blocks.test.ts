@@ -5,7 +5,7 @@ import { finishTimesPrefix, idChecksPrefix, prefixEnd } from "../topics/rows.ts"
 
 const hour = 3_600_000;
 
-/** Bytes of blocks, and the numbers of check rows and of rows with finish times. */
+/** Returns the size of the blocks, the number of check rows and the number of finish time rows. */
 async function leftIn(db: EngineFixture): Promise<number[]> {
   const { tip } = db.events.scope.parts.options.shard;
   const rows = [idChecksPrefix(1, 0), finishTimesPrefix(1, 0)].map((prefix) => {
@@ -14,7 +14,7 @@ async function leftIn(db: EngineFixture): Promise<number[]> {
   return [(await db.events.listPartitions("t"))[0]?.bytes ?? -1, ...rows];
 }
 
-test("retention removes the ids of late events by itself when their time is over", async (t) => {
+test("retention automatically removes the ids of late events when they expire", async (t) => {
   const db = await EngineFixture.start(t, { topic: { dedupTtlMs: hour, retentionMs: 1 } });
   await db.publish("a");
   await db.advance(10 * hour);
@@ -41,7 +41,7 @@ test("the block of a dead letter has one check, however often the database start
   assert.deepEqual(await leftIn(db), [0, 0, 0]);
 });
 
-test("all pieces of a block are removed that a cancellation has split", async (t) => {
+test("all pieces of a block that a cancellation has split are removed", async (t) => {
   const db = await EngineFixture.start(t, { topic: { dedupTtlMs: hour, retentionMs: 1 } });
   const ids = Array.from({ length: 600 }, (_, k) => String(k).padEnd(120, "x"));
   await db.events.publishBatch(ids.map((id) => db.event(id)));

@@ -1,11 +1,12 @@
 /**
- * Blocks of which retention has left only ids. The dedup index compares the id in the block, so a
- * block stays while one of its ids is known (known-id.ts), and while one of its events has a row
- * as a retry, a parked event or a dead letter.
+ * Removes blocks in which retention has left only the event ids. A duplicate check compares the id
+ * in the block, so a block must stay while any of its ids is remembered (known-id.ts), and while
+ * any of its events is a retry, a parked event or a dead letter.
  *
- * removeIds() passes each block once, a dedup time after it was created. A block that is needed
- * longer gets a *check* row. Its key has the time at which the block is examined again, its value
- * the number of events (u32, little-endian): a cancellation may split the block meanwhile.
+ * removeIds() scans each block once, `dedupTtlMs` after it was created. A block that is needed
+ * longer gets a *check* row. The row's key has the time at which to examine the block again. Its
+ * value is the number of events (u32, little-endian), because a cancellation may split the block in
+ * the meantime.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48, readKeyU48 } from "../../../base/key.ts";
@@ -18,30 +19,34 @@ import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset, idChecksPrefix, prefixEnd, readLastOffset } from "../topics/rows.ts";
 
-/** One operation examines no further block once it has seen so many events or bytes. */
+/** An operation examines no more blocks once it has seen this many events or bytes. */
 const OPERATION_EVENTS = 4096;
 const OPERATION_BYTES = 4 * 1024 * 1024;
-/** A block of an event with a row is examined once in a dedup time, or in this time if longer. */
+/**
+ * The minimum interval between checks of a block that a retry, parked event or dead letter needs.
+ */
 const CHECK_INTERVAL_MS_MIN = 3_600_000;
 
 export interface IdBlock {
   readonly partition: Partition;
   readonly block: Block;
-  /** Wall clock, Unix ms. */
+  /** The wall-clock time in Unix milliseconds. */
   readonly now: number;
 }
 
 export interface RemovedIds {
   readonly bytes: number;
-  /** Blocks of smaller offsets were examined. */
+  /** The offset at which the next call continues. */
   readonly next: number;
-  /** There is more to do at once. */
+  /** Whether more blocks can be examined immediately. */
   readonly hasMore: boolean;
-  /** When there will be more to do; Infinity: not unless events are published or removed. */
+  /**
+   * The time of the next work, or Infinity if there is none until events are published or removed.
+   */
   readonly nextAt: number;
 }
 
-/** Until when the block is needed at least, if none of its events is stored any more. */
+/** Returns the earliest time at which a block that contains only ids may be deleted. */
 export function neededUntil(view: ReadView, { partition, block, now }: IdBlock): number {
   const { dedupTtlMs } = partition.topic.settings;
   const offsets = { offset: block.firstOffset, end: block.endOffset };
@@ -55,25 +60,26 @@ export function neededUntil(view: ReadView, { partition, block, now }: IdBlock):
   }
   for (const group of partition.positions) {
     if (group.ephemeral || !group.hasRowsIn(view, offsets)) continue;
-    // A multiple of the interval: checks of one block that are added after each start become one.
+    // Round to the interval, so that the checks that each restart adds for a block share one row.
     const intervalMs = Math.max(dedupTtlMs, CHECK_INTERVAL_MS_MIN);
     return now - (now % intervalMs) + intervalMs;
   }
   return now;
 }
 
-/** Has the block examined again at `at`, unless removeIds() has yet to pass it. */
+/** Schedules another check of the block at `at`, unless removeIds() has yet to scan it. */
 export function checkLater(tx: Transaction, { partition, block, now }: IdBlock, at: number): void {
   if (passedAt(partition, block) > now) return;
-  // The dedup time may be too long for a key; such a block is examined again after each start.
+  // A very long `dedupTtlMs` does not fit in the key. Such a block is rechecked after each restart.
   if (at >= 2 ** 48) return;
   const key = checksPrefix(partition) + keyU48(at) + keyU48(block.firstOffset);
   tx.reserve(key, 4).writeUInt32LE(block.count);
 }
 
 /**
- * Removes blocks that have neither events nor needed ids: those whose checks are due, and some
- * from offset `from` on. A block that still has events is left to removeFired().
+ * Removes blocks that have neither events nor needed ids. It examines the blocks whose checks are
+ * due, and a batch of blocks starting at offset `from`. A block that still has events is left to
+ * removeFired().
  */
 export function removeIds(
   tx: Transaction,
@@ -81,7 +87,7 @@ export function removeIds(
   { from, now }: { readonly from: number; readonly now: number },
 ): RemovedIds {
   const { checks, blocks, ...progress } = blocksToExamine(tx, partition, { from, now });
-  // On a full disk, the few bytes of later checks must not stop the removal of other blocks.
+  // On a full disk, writing a few small check rows must not prevent the removal of other blocks.
   tx.useReserve();
   for (const key of checks) tx.delete(key);
   let bytes = 0;
@@ -105,7 +111,7 @@ export function removeIds(
   return { ...progress, bytes, nextAt };
 }
 
-/** Returns the blocks without events by first offset, and the check rows that led to some. */
+/** Returns the id-only blocks to examine, by first offset, and the due check rows that it read. */
 function blocksToExamine(
   view: ReadView,
   partition: Partition,
@@ -148,7 +154,9 @@ function blocksToExamine(
   return { ...found, hasMore: false, nextAt };
 }
 
-/** When removeIds() passes the block: the earliest time at which its ids can be forgotten. */
+/**
+ * Returns when removeIds() first scans the block: the earliest time at which its ids can expire.
+ */
 function passedAt(partition: Partition, block: Block): number {
   return block.createdAt + graceMs(partition) + partition.topic.settings.dedupTtlMs;
 }

@@ -8,7 +8,9 @@ import { idsKeptKey } from "../topics/rows.ts";
 
 const hour = 3_600_000;
 
-/** Leaves what earlier releases did: no entries of old ids, no blocks of the first two events. */
+/**
+ * Simulates an earlier release: old ids are not indexed, and the first two events have no blocks.
+ */
 async function asBefore(db: EngineFixture): Promise<void> {
   const { catalog, dedup } = modelOf(db);
   const partition = catalog.get("t").partition(0);
