@@ -143,7 +143,7 @@ test("DedupKeeper.start() knows the ids of stored blocks", async () => {
   assert.equal(database.publishRange(1000, 1010), 0);
 });
 
-test("DedupKeeper.start() does not advance the reach too early when the ids fill several tables", async () => {
+test("DedupKeeper.start() does not advance the coverage too early when the ids fill several tables", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   const count = TABLE_ENTRIES_MAX + 20_000;
@@ -163,7 +163,7 @@ test("DedupKeeper.start() does not advance the reach too early when the ids fill
   assert.equal(database.publish(sample), sample.length);
 });
 
-test("DedupKeeper.published() flushes ids before too many bytes accumulate after the reach", async () => {
+test("DedupKeeper.published() flushes ids before too many uncovered bytes accumulate", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   let database = await Database.open(log, clock);
@@ -195,7 +195,7 @@ test("DedupKeeper gives a duplicate the original's offset after a restart", asyn
   assert.equal(database.offset("a"), first);
 });
 
-test("DedupKeeper.published() also advances the reach over repeated ids", async () => {
+test("DedupKeeper.published() also advances the coverage over repeated ids", async () => {
   const database = await Database.open(new MemoryLog(), new SimulatedClock());
   database.publish(["a", "b", "c", "d"]);
   database.keeper.index.freeze();

@@ -1,11 +1,11 @@
 /**
  * Keeps the dedup index consistent with the stored blocks. It loads the index when the database
  * opens, and writes full tables and merges segments in the background. For each partition it stores
- * the *reach*: the offset up to which all ids are in segments. At startup, only the blocks after
- * the reach are read.
+ * the *coverage*: the offset up to which all ids are in segments. At startup, only the blocks after
+ * the coverage are read.
  *
  * To keep startup fast, a table is written before it is full if the blocks of its ids are large. A
- * checkpoint of the partition is stored with the reach, so that loading the partition skips those
+ * checkpoint of the partition is stored with the coverage, so that loading the partition skips those
  * blocks too.
  */
 import { keyU48 } from "../../../base/key.ts";
@@ -87,7 +87,7 @@ export class DedupKeeper {
       for (const partition of topic.partitions) this.#readBlocks(view, topic, partition);
     }
     this.#isFilling = false;
-    // Tables that filled up during loading do not record the reach, so freeze a last table that
+    // Tables that filled up during loading do not record the coverage, so freeze a last table that
     // does.
     const bytesMax = Math.min(FILLED_BYTES_MAX, unreachedBytesMax);
     const hasReadMuch = this.#unreachedBytes > bytesMax || this.#filledIds > FILLED_IDS_MAX;
@@ -188,7 +188,7 @@ export class DedupKeeper {
   }
 
   #freeze(): void {
-    // If only repeated ids were published, there may be no table to write, so store the reach here.
+    // If only repeated ids were published, there may be no table to write, so store the coverage here.
     if (!this.index.freeze() && this.index.backlog === 0) this.#shard.run(this.#coverage());
     this.#isFreezeDue = false;
   }
@@ -224,7 +224,7 @@ export class DedupKeeper {
       this.#addBlock(view, topic, { partition, block: new Block(row, blockKeyOffset(key)) });
       isRead = true;
     }
-    // Mark the partition last, so that a table that fills up in the loop does not record its reach.
+    // Mark the partition last, so that a table that fills up in the loop does not record its coverage.
     if (isRead) this.#touched.add(partition);
   }
 

@@ -1,10 +1,11 @@
 /**
- * Upgrades a database of an earlier release, once. Those dropped the ids of unfinished events from
- * the dedup index after the dedup time, and removed the blocks of retries, parked events and dead
- * letters. Operations by id rely on both, so this runs before the database takes requests.
+ * Performs a one-time upgrade of a database from an earlier release. Earlier releases dropped the
+ * ids of unfinished events from the dedup index after `dedupTtlMs`, and removed the blocks of
+ * retries, parked events and dead letters. Operations by id need both, so this runs before the
+ * database accepts requests.
  *
- * The row that marks the upgrade is written when the entries are in segments. Until then each
- * start repeats it.
+ * The row that marks the upgrade as complete is written once the restored entries are in segments.
+ * Until then, each startup repeats the upgrade.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { keyU48 } from "../../../base/key.ts";
@@ -32,7 +33,9 @@ export interface LostIdsParts {
   readonly reads: LongReads;
 }
 
-/** The dedup index must be started. `now` is the wall clock. */
+/**
+ * Restores the missing ids and blocks. The dedup index must be started; `now` is wall-clock time.
+ */
 export function restoreLostIds(parts: LostIdsParts, now: number): void {
   const { shard, catalog, dedup, reads } = parts;
   if (shard.tip.get(idsKeptKey) !== undefined) return;
@@ -75,7 +78,7 @@ function restoreBlocks(shard: Shard, partition: Partition): void {
   restore();
 }
 
-/** Gives each event a block with its id alone, as retention leaves it. */
+/** Writes an id-only block for each row's event, like the blocks that retention leaves. */
 function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]): void {
   // The database must open on a full disk.
   tx.useReserve();
@@ -83,7 +86,7 @@ function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]
   tx.onUndone(() => (partition.bytes = bytesBefore));
   for (const [rowKey, value] of rows) {
     const key = partition.blocksPrefix + keyU48(readLastOffset(rowKey));
-    // Several groups may have a row of the event.
+    // Several groups may have a row for the same event.
     if (tx.get(key) !== undefined) continue;
     const { event, createdAt, due } = decodeFailed(value);
     const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);

@@ -11,13 +11,13 @@ async function opened(t: { after(run: () => Promise<void>): void }) {
   const events = await EventsShard.open({ partitions: 2, dedupTtlMs: hour });
   t.after(() => events.close());
   const { index } = events.model.dedup;
-  /** What is in tables is not dropped. */
+  /** Flush the ids to a segment, because ids in the in-memory tables are never dropped. */
   const writeRuns = async (): Promise<void> => {
     index.freeze();
     while (index.step((operation) => events.shard.run(operation)));
     await quiet();
   };
-  /** Whether each is new. */
+  /** Returns, for each id, whether it was accepted as new. */
   const publish = async (ids: string, at: number): Promise<readonly boolean[]> => {
     const { model, shard } = events;
     return shard.execute((tx) => {

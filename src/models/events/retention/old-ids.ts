@@ -2,10 +2,10 @@
  * Removes old ids from the dedup index. The index drops whole segments by age, so the ids that are
  * still needed (needed-ids.ts) get new entries first:
  *
- *   find needed ids ── add what only these segments have ── write a segment ── drop them
+ *   find the needed ids ─▶ add them again ─▶ write a new segment ─▶ drop the old segments
  *
- * Segments are few and large: an id is added anew a few times within the dedup time, at most. A
- * crash on the way leaves the old segments where they are.
+ * Segments are few and large, so an id is added again at most a few times per `dedupTtlMs`. A crash
+ * in between leaves the old segments intact.
  */
 import { keyU32 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -20,8 +20,8 @@ import { blockPrefix, prefixEnd } from "../topics/rows.ts";
 import { Topic } from "../topics/topic.ts";
 
 /**
- * The next search waits so long for each id of the last one. Otherwise a short dedup time would
- * have a large backlog searched in every run of retention.
+ * The delay before the next search, per id that the last search found. Without it, a short
+ * `dedupTtlMs` would make every retention run search a large backlog.
  */
 const WAIT_MS_PER_ID = 1;
 
@@ -44,14 +44,16 @@ export class OldIds {
     this.#reads = options.reads;
   }
 
-  /** Drops the segments that are older than every topic's dedup time. `now` is the wall clock. */
+  /**
+   * Drops the segments that are older than every topic's `dedupTtlMs`. `now` is wall-clock time.
+   */
   async forget(now: number): Promise<void> {
     let ttlMs = 0;
     for (const topic of this.#catalog.topics()) ttlMs = Math.max(ttlMs, topic.settings.dedupTtlMs);
     const before = now - ttlMs;
     if (!this.#dedup.index.hasOlder(before)) return;
     if (Math.abs(now - this.#last.now) < this.#last.waitMs) return;
-    // The search reads the durable state.
+    // Wait for outstanding writes, because the search reads only the durable state.
     await this.#shard.tipDurable();
     let ids = 0;
     await this.#reads.run(async (view, pause) => {
@@ -71,7 +73,10 @@ export class OldIds {
   }
 }
 
-/** A topic that is closed for a move has its rows here, and is opened again if the move fails. */
+/**
+ * Returns the topic's partitions that have rows on this shard. This includes a topic that is closed
+ * for a move, because it is reopened if the move fails.
+ */
 function partitionsIn(view: ReadView, topic: Topic): readonly Partition[] {
   if (topic.away === undefined) return topic.partitions;
   const blocks = blockPrefix + keyU32(topic.id);

@@ -8,7 +8,7 @@ import { hasCode } from "../../../../test/support/test-shard.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { TopicSettings } from "../topics/topic.ts";
 
-/** Topics "t" and "u": in each, three events that fired and were settled, and one that waits. */
+/** Creates the topics "t" and "u", each with three settled events and one pending event. */
 async function withFired(t: TestContext, settings: Partial<TopicSettings> = {}) {
   const events = await EventsShard.open({ partitions: 1, dedupTtlMs: 0, ...settings });
   const { model, clock } = events;
@@ -32,7 +32,7 @@ async function withFired(t: TestContext, settings: Partial<TopicSettings> = {}) 
   return { runner: model.retention, partition, stored, pass };
 }
 
-test("run() removes what fired, tells how much, and keeps what waits", async (t) => {
+test("run() removes fired events, reports the totals, and keeps pending events", async (t) => {
   const { runner, partition, stored, pass } = await withFired(t);
   await pass(5);
   const before = partition("t").bytes;
@@ -47,7 +47,7 @@ test("run() removes what fired, tells how much, and keeps what waits", async (t)
   });
 });
 
-test("retention runs by the topics' settings when a minute has passed", async (t) => {
+test("retention runs with the topics' settings after a minute", async (t) => {
   const { stored, pass } = await withFired(t, { retentionMs: 1000 });
   await pass(59_999);
   assert.deepEqual([stored("t"), stored("u")], [2, 2]);
@@ -55,20 +55,20 @@ test("retention runs by the topics' settings when a minute has passed", async (t
   assert.deepEqual([stored("t"), stored("u")], [1, 1]);
 });
 
-test("a retention of 0 keeps everything, unless a run says otherwise", async (t) => {
+test("a retention of 0 keeps everything, unless a run overrides it", async (t) => {
   const { runner, stored, pass } = await withFired(t, { retentionMs: 0, retentionBytes: 0 });
   await pass(600_000);
   assert.deepEqual([stored("t"), stored("u")], [2, 2]);
   assert.equal((await runner.run({ maxBytes: 0 })).eventsRemoved, 6);
 });
 
-test("run() keeps to minOffset", async (t) => {
+test("run() respects minOffset", async (t) => {
   const { runner, pass } = await withFired(t);
   await pass(5);
   assert.equal((await runner.run({ topic: "t", maxAgeMs: 1, minOffset: 0 })).eventsRemoved, 0);
 });
 
-test("run() refuses a topic or partition that is not there, and after close()", async (t) => {
+test("run() rejects an unknown topic or partition, and any call after close()", async (t) => {
   const { runner } = await withFired(t);
   await assert.rejects(runner.run({ topic: "x" }), hasCode("NOT_FOUND"));
   await assert.rejects(runner.run({ topic: "t", partition: 1 }), hasCode("INVALID_ARGUMENT"));

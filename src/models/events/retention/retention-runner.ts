@@ -1,9 +1,9 @@
 /**
- * Runs retention over all topics when there may be something to remove, and when it is requested.
- * Works in bounded operations with turns of the event loop between them.
+ * Runs retention over all topics, automatically and on request. It works in bounded operations and
+ * yields to the event loop between them.
  *
- * The next run is when the next event or id is old enough, RUN_INTERVAL_MS after the last one at
- * the earliest; touch() reports that something fired or was settled, so that it may be sooner.
+ * The next automatic run is scheduled for the time when the next event or id expires, but at least
+ * RUN_INTERVAL_MS ahead. touch() brings it forward when events have fired or were settled.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { partlyApplied } from "../../../base/outcome.ts";
@@ -24,10 +24,10 @@ import type { NoteRows } from "../history/note-rows.ts";
 
 const RUN_INTERVAL_MS = 60_000;
 
-/** One run of retention: which partitions, and values that replace the topics' settings. */
+/** The options of one retention run: its scope, and values that override the topics' settings. */
 export interface RetentionRun {
   readonly topic?: TopicRef;
-  /** Topics of this namespace only. */
+  /** Restricts the run to the topics of this namespace. */
   readonly namespaceId?: number;
   readonly partition?: number;
   readonly maxAgeMs?: number;
@@ -38,11 +38,13 @@ export interface RetentionRun {
 export interface RetentionTotals {
   readonly eventsRemoved: number;
   readonly bytesFreed: number;
-  /** See heldBack(). */
+  /**
+   * The number of fired events that were kept because a group has not reached them. See heldBack().
+   */
   readonly eventsHeldBack: number;
 }
 
-/** Totals, and when there may be more to remove, if nothing else happens. */
+/** The totals of a run, and the earliest time at which more data expires. */
 interface Result {
   eventsRemoved: number;
   bytesFreed: number;
@@ -57,17 +59,17 @@ export class RetentionRunner implements Sleeper {
   readonly #oldIds: OldIds;
   readonly #notes: NoteRows;
   readonly #onRemoved: (events: number) => void;
-  /** Blocks of smaller offsets were looked at for ids that are too old, by this dedup time. */
+  /** How far each partition was scanned for expired ids, and with which `dedupTtlMs`. */
   readonly #seen = new WeakMap<
     Partition,
     { readonly offset: number; readonly dedupTtlMs: number }
   >();
-  /** When finish times were last examined, and some were not expired. */
+  /** The time of each partition's last scan that left unexpired finish times. */
   readonly #timesKeptAt = new WeakMap<Partition, number>();
   #running: Promise<unknown> = Promise.resolve();
-  /** Something happened since the last run began. */
+  /** Whether touch() was called since the last automatic run began. */
   #isTouched = false;
-  /** A run that the alarm started is under way. */
+  /** Whether an automatic run is in progress. */
   #isWoken = false;
   #closed = false;
 
@@ -93,7 +95,7 @@ export class RetentionRunner implements Sleeper {
     this.touch();
   }
 
-  /** There may be something to remove that was not there before. */
+  /** Schedules a run, because more data may have become removable. */
   touch(): void {
     if (this.#isTouched || this.#closed) return;
     this.#isTouched = true;
@@ -106,7 +108,7 @@ export class RetentionRunner implements Sleeper {
     this.#enqueue({})
       .then(
         ({ nextAt }) => nextAt,
-        // A shard that takes no writes now is tried again.
+        // If the shard is rejecting writes, retry after the minimum interval.
         () => Number.NEGATIVE_INFINITY,
       )
       .then((nextAt) => {
@@ -119,7 +121,7 @@ export class RetentionRunner implements Sleeper {
     this.#closed = true;
   }
 
-  /** Runs after those that are under way; resolves with what it removed. */
+  /** Runs retention after any runs in progress, and resolves with the totals. */
   async run(options: RetentionRun): Promise<RetentionTotals> {
     const { eventsRemoved, bytesFreed } = await this.#enqueue(options);
     let eventsHeldBack = 0;
@@ -166,7 +168,8 @@ export class RetentionRunner implements Sleeper {
     partition: Partition,
     run: { readonly options: RetentionRun; readonly result: Result },
   ): Promise<void> {
-    // Following a consumer event by event would rewrite the same block again and again.
+    // Fix the limit now. Following a consumer event by event would rewrite the same block
+    // repeatedly.
     const rule = { ...this.#rule(topic, run.options), sequenceMax: settledByAll(partition) };
     for (let hasMore = true; hasMore && this.#isThere(topic);) {
       const removed = await this.#shard.execute((tx) => removeFired(tx, partition, rule));
@@ -181,7 +184,7 @@ export class RetentionRunner implements Sleeper {
     }
   }
 
-  /** Looks at each block once, when its ids are old enough; at all of them after a restart. */
+  /** Removes expired id-only blocks. Each block is scanned once, and again after a restart. */
   async #removeIds(topic: Topic, partition: Partition, result: Result): Promise<void> {
     const { dedupTtlMs } = topic.settings;
     const now = this.#clock.now();
@@ -201,7 +204,9 @@ export class RetentionRunner implements Sleeper {
     }
   }
 
-  /** Examines the finish times once in a dedup time, so each row about twice. */
+  /**
+   * Removes expired finish times. It scans once per `dedupTtlMs`, so each row is read about twice.
+   */
   async #removeFinishTimes(topic: Topic, partition: Partition, result: Result): Promise<void> {
     const { dedupTtlMs } = topic.settings;
     const now = this.#clock.now();
@@ -236,7 +241,7 @@ export class RetentionRunner implements Sleeper {
     return [...this.#catalog.topics()];
   }
 
-  /** Whether to continue with the topic. */
+  /** Returns whether the topic still exists. Throws CLOSED if the database is closed. */
   #isThere(topic: Topic): boolean {
     if (this.#closed) throw new CronosError("CLOSED", "Database is closed");
     return this.#catalog.find(topic.ref) === topic;

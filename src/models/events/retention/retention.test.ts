@@ -35,7 +35,7 @@ function idAt(fixture: PartitionFixture, offset: number): string | undefined {
   return stored?.bytes.toString("utf8", stored.idStart, stored.idEnd);
 }
 
-test("removeFired() leaves what has not fired and what is not settled", () => {
+test("removeFired() keeps pending and unsettled events", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 20, 10, 30, 10]);
   fixture.publish([20, 20]);
@@ -58,7 +58,7 @@ test("removeFired() removes nothing while there is no group, or only ephemeral o
   assert.deepEqual(remove(fixture), []);
 });
 
-test("removeFired() goes by the time of firing, by bytes, and by offset", () => {
+test("removeFired() applies the limits on firing time, bytes and offset", () => {
   const fixture = new PartitionFixture();
   for (const due of [10, 20, 30, 40]) fixture.publish([due, due]);
   for (const now of [10, 20, 30, 40]) fixture.fire(now);
@@ -73,7 +73,7 @@ test("removeFired() goes by the time of firing, by bytes, and by offset", () => 
   assert.deepEqual(fixture.stored(), [7]);
 });
 
-test("removeFired() keeps ids until the dedup time is over, then removeIds() takes them", () => {
+test("removeFired() keeps ids until dedupTtlMs has passed, then removeIds() deletes them", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 10, 90]);
   fixture.fire(10);
@@ -89,7 +89,8 @@ test("removeFired() keeps ids until the dedup time is over, then removeIds() tak
   fixture.settle(3);
   remove(fixture);
   assert.deepEqual([fixture.stored(), idAt(fixture, 2)], [[], "e2"]);
-  // The dedup time and the grace period after the block was created; after its last due time.
+  // The ids expire dedupTtlMs plus the grace period after the block's creation, and after its last
+  // due time.
   assert.deepEqual([ids(1010).bytes, ids(1010).nextAt], [0, 1011]);
   assert.deepEqual([ids(1099).bytes, ids(1099).nextAt], [0, 1100]);
   const { bytes } = fixture.partition;
@@ -97,7 +98,7 @@ test("removeFired() keeps ids until the dedup time is over, then removeIds() tak
   assert.deepEqual([fixture.blocks().length, fixture.partition.bytes], [0, 0]);
 });
 
-test("removeFired() takes the whole block when its ids are not needed any more", () => {
+test("removeFired() deletes the whole block when its ids are no longer needed", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 5000]);
   fixture.fire(10);
@@ -118,7 +119,7 @@ test("removeFired() keeps offsets and sequences for a restart", () => {
   assert.deepEqual([nextOffset, nextSequence, bytes], [3, 3, 0]);
 });
 
-test("removeFired() cuts a row of the fired log at what is settled", () => {
+test("removeFired() cuts a row of the fired log at the first unsettled event", () => {
   const fixture = new PartitionFixture();
   fixture.publish([1, 2, 3, 4]);
   fixture.fire(10);
@@ -156,7 +157,7 @@ test("removeFired() is bounded by events and by the bytes of blocks it rewrites"
   assert.deepEqual(remove(small), [4100, 4100, 1800]);
 });
 
-test("removeFired() that is undone leaves the figures as they were", () => {
+test("an undone removeFired() leaves the partition's counters unchanged", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10]);
   fixture.fire(10);
@@ -172,7 +173,7 @@ test("removeFired() that is undone leaves the figures as they were", () => {
   assert.deepEqual(remove(fixture), [1]);
 });
 
-test("removeIds() looks at a part of the blocks, and goes on from there", () => {
+test("removeIds() examines a batch of blocks, and continues after it", () => {
   const fixture = new PartitionFixture();
   for (let block = 0; block < 100; block++) fixture.publish(Array.from({ length: 100 }, () => 10));
   fixture.fire(10);
@@ -194,7 +195,7 @@ test("removeIds() looks at a part of the blocks, and goes on from there", () => 
   assert.equal(fixture.blocks().length, 0);
 });
 
-test("removeFired() keeps an id whatever way its field was written", () => {
+test("removeFired() keeps an id however its field was encoded", () => {
   const fixture = new PartitionFixture();
   const { partition, store } = fixture;
   const id = Buffer.from("identity");

@@ -1,13 +1,14 @@
 /**
- * Retention: removes events that fired, that every group settled, and that are old enough or too
- * many. An event that has not fired, or that a group has not settled, is never removed; nor is one
- * of a topic without groups, which still waits for its first consumer.
+ * Removes events that have fired, that every group has settled, and that exceed the age or size
+ * limit. Pending and unsettled events are never removed, and neither are the events of a topic
+ * without groups, which still wait for their first consumer.
  *
- * It walks a partition's fired log from its oldest row. A removed event's id is kept in its block
- * while it is needed (id-blocks.ts), so that a duplicate is still known as one: the block is
- * rewritten with the ids alone. When no event of a block is left, and no id is needed, it goes.
+ * Retention walks a partition's fired log from its oldest row. The block of a removed event is
+ * rewritten with only the event's id, so that duplicates are still detected for as long as
+ * necessary (id-blocks.ts). A block is deleted when it has no events left and none of its ids is
+ * needed.
  *
- * One operation removes a bounded part; callers repeat it until it removes nothing.
+ * One operation removes a bounded number of events; callers repeat it until it removes nothing.
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -24,36 +25,37 @@ import { checkLater, neededUntil } from "./id-blocks.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
-/** Most events that one operation removes, if they are of several spans. */
+/** An operation accepts no more spans once it removes this many events. */
 const OPERATION_EVENTS = 4096;
-/** No block is added to an operation once it rewrites so many bytes of them. */
+/** An operation accepts no more blocks once it rewrites this many bytes. */
 const OPERATION_BYTES = 4 * 1024 * 1024;
 
-/** What may be removed. */
+/** The conditions under which settled events are removed. */
 export interface RetentionRule {
-  /** Wall clock, Unix ms; shard time may be ahead of it. */
+  /** The wall-clock time in Unix ms. Shard time may be ahead of it. */
   readonly now: number;
-  /** Events that fired at or before this time, Unix ms; 0: age does not matter. */
+  /** Events that fired at or before this time (Unix ms) are removed. 0 disables the age limit. */
   readonly firedBefore: number;
   /**
-   * Events are removed while the partition has more bytes than this; Infinity: size does not
-   * matter.
+   * Events are removed while the partition is larger than this. Infinity disables the size limit.
    */
   readonly bytesMax: number;
-  /** No event of this or a larger offset. */
+  /** Events at this or a higher offset are kept. */
   readonly offsetMax: number;
-  /** Nor of this or a larger sequence. */
+  /** Events at this or a higher sequence number are kept. */
   readonly sequenceMax?: number;
 }
 
 export interface Removed {
   readonly events: number;
   readonly bytes: number;
-  /** Time of firing of the oldest row that is too young to be removed. */
+  /** The firing time of the oldest row that is too recent to be removed. */
   readonly youngAt: number | undefined;
 }
 
-/** How far retention may go in the partition's fired log: everything before it is settled. */
+/**
+ * Returns the sequence number before which all groups have settled every event, or 0 for no groups.
+ */
 export function settledByAll(partition: Partition): number {
   let settled = Number.POSITIVE_INFINITY;
   for (const at of partition.positions) {
@@ -62,12 +64,14 @@ export function settledByAll(partition: Partition): number {
   return settled === Number.POSITIVE_INFINITY ? 0 : settled;
 }
 
-/** Fired events that must stay: the first that a group has not settled, and all after it. */
+/**
+ * Counts the fired events that retention must keep: the first unsettled event and all later events.
+ */
 export function heldBack(view: ReadView, partition: Partition): number {
   return partition.nextSequence - Math.max(settledByAll(partition), firstSequence(view, partition));
 }
 
-/** Removes the oldest events that the rule allows, as many as one operation may. */
+/** Removes the oldest events that the rule allows, up to the limits of one operation. */
 export function removeFired(tx: Transaction, partition: Partition, rule: RetentionRule): Removed {
   const settled = Math.min(settledByAll(partition), rule.sequenceMax ?? Number.POSITIVE_INFINITY);
   const bytesBefore = partition.bytes;
@@ -80,7 +84,8 @@ export function removeFired(tx: Transaction, partition: Partition, rule: Retenti
     let removed = 0;
     let skip = 0;
     for (const span of spans) {
-      // A batch is one span, and its finished events must not wait for its last one.
+      // Remove partial spans, so that the finished events of a batch need not wait for its last
+      // event.
       const count = Math.min(span.count, settled - span.sequence, rule.offsetMax - span.offset);
       if (count <= 0) break;
       if (!isOld && bytesBefore - removal.bytes <= rule.bytesMax) {
@@ -98,22 +103,22 @@ export function removeFired(tx: Transaction, partition: Partition, rule: Retenti
     if (removed < spans.length) break;
   }
   if (removal.events === 0) return { events: 0, bytes: 0, youngAt };
-  // On a full disk the checkpoint may be larger than what a few small events free.
+  // Use the disk reserve, because the checkpoint may be larger than a few small removed events.
   tx.useReserve();
   tx.onUndone(() => {
     partition.bytes = bytesBefore;
   });
   for (const cut of cuts) cutFiredRow(tx, partition, cut);
   removal.store();
-  // After a restart the last fired row and the checkpoint give the next sequence.
+  // The checkpoint preserves the next sequence number, even if the fired log is now empty.
   putCheckpoint(tx, partition);
   return { events: removal.events, bytes: bytesBefore - partition.bytes, youngAt };
 }
 
-/** What one operation removes. */
+/** Collects the events that one operation removes, grouped by block. */
 class Removal {
   events = 0;
-  /** About as many bytes as will be freed: what is kept of ids is not taken off. */
+  /** The approximate number of freed bytes. It ignores the space of the ids that are kept. */
   bytes = 0;
   readonly #tx: Transaction;
   readonly #partition: Partition;
@@ -128,14 +133,14 @@ class Removal {
     this.#now = place.now;
   }
 
-  /** Notes a span; false when the operation has enough. */
+  /** Adds a span to remove. Returns false if the operation is already full. */
   add({ offset, count }: FiredSpan): boolean {
     if (this.events >= OPERATION_EVENTS) return false;
     const isFull = this.#rewrittenBytes >= OPERATION_BYTES;
     if (isFull && this.#last?.holds(offset) !== true) return false;
     this.events += count;
     const end = offset + count;
-    // A span is seldom in several blocks: see edited-block.ts.
+    // A span covers several blocks if its block was split; see edited-block.ts.
     for (let at = offset; at < end;) {
       const removal = this.#removalAt(at);
       const next = Math.min(end, removal?.endOffset ?? at + 1);
@@ -150,7 +155,9 @@ class Removal {
     for (const removal of this.#blocks.values()) removal.store(this.#tx, place);
   }
 
-  /** Undefined: the block was removed already. */
+  /**
+   * Returns the entry for the block that contains `offset`, or undefined if the block was deleted.
+   */
   #removalAt(offset: number): BlockRemoval | undefined {
     if (this.#last?.holds(offset) === true) return this.#last;
     const block = findBlock(this.#tx, this.#partition, offset);
@@ -167,13 +174,13 @@ class Removal {
   }
 }
 
-/** The events of one block that are removed. */
+/** Collects the events to remove from one block, and then rewrites or deletes the block. */
 class BlockRemoval {
   readonly #block: Block;
   readonly #neededUntil: () => number;
-  /** Its result, once all events of the block are removed. */
+  /** The cached result of `#neededUntil`, computed once all events of the block are removed. */
   #keepIdsUntil: number | undefined;
-  /** How many events are in the block. */
+  /** The number of live events in the block before this removal. */
   readonly #events: number;
   readonly #positions = new Set<number>();
   #freed = 0;
@@ -194,7 +201,7 @@ class BlockRemoval {
     return offset >= this.#block.firstOffset && offset < this.#block.endOffset;
   }
 
-  /** Adds the events from one offset to before another; returns about how many bytes that frees. */
+  /** Adds the events in [offset, end), and returns approximately how many bytes that frees. */
   add(offset: number, end: number, now: number): number {
     const block = this.#block;
     const before = this.#freed;
@@ -207,7 +214,7 @@ class BlockRemoval {
     return this.#freed - before;
   }
 
-  /** The block is no longer needed. */
+  /** Returns whether the whole block can be deleted, including its ids. */
   #isWhole(now: number): boolean {
     if (this.#positions.size < this.#events) return false;
     this.#keepIdsUntil ??= this.#neededUntil();
@@ -255,7 +262,7 @@ class BlockRemoval {
   }
 }
 
-/** The message_id field of an event: tag, length and text. */
+/** Returns the byte range of an event's message_id field, including its tag and length. */
 export function idField(bytes: Buffer, start: number, end: number): { start: number; end: number } {
   const reader = new FieldReader().over(bytes, start, end);
   let id = { start, end: start };

@@ -16,7 +16,7 @@ class Fixture {
   now = start;
   failure: Error | undefined;
   computed = 0;
-  /** When the follower wants to be woken. */
+  /** The time for which the follower has set its alarm. */
   wakeAt: number | undefined;
   readonly shard = new RowShard(() => this.now);
   readonly follower = new ClockFollower({
@@ -52,7 +52,7 @@ class Fixture {
     return [...this.shard.tip.range("", undefined)].flatMap((row) => readSchedulePlace(row) ?? []);
   }
 
-  /** Wakes the follower as often as it wants; returns how often that was. */
+  /** Wakes the follower until it stops setting its alarm, and returns the number of wake-ups. */
   async settle(): Promise<number> {
     let wakes = 0;
     for (; this.wakeAt !== undefined && this.wakeAt <= this.now; wakes++) {
@@ -64,7 +64,7 @@ class Fixture {
   }
 }
 
-test("ClockFollower computes nothing while nothing can be wrong", async () => {
+test("ClockFollower computes nothing if the clock and time zone database are unchanged", async () => {
   const fixture = new Fixture();
   fixture.put("a");
   fixture.now += 3 * hour;
@@ -73,7 +73,7 @@ test("ClockFollower computes nothing while nothing can be wrong", async () => {
   assert.equal(fixture.computed, 0);
 });
 
-test("ClockFollower puts schedules where the clock was set back to, some at a time", async () => {
+test("ClockFollower recomputes schedules in batches after the clock was set back", async () => {
   const fixture = new Fixture();
   fixture.now += 8 * hour;
   for (let each = 0; each < 250; each++) fixture.put(`n${each}`);
@@ -84,7 +84,7 @@ test("ClockFollower puts schedules where the clock was set back to, some at a ti
   assert.ok(fixture.places().every(({ nextAt }) => nextAt === start + hour));
 });
 
-test("ClockFollower computes anew what another time zone database computed, once", async () => {
+test("ClockFollower recomputes a schedule once after the time zone database changed", async () => {
   const fixture = new Fixture();
   fixture.put("a");
   const key = scheduleKey(1, "a");
@@ -99,7 +99,7 @@ test("ClockFollower computes anew what another time zone database computed, once
   }
 });
 
-test("ClockFollower tries again later, and leaves out what cannot be computed", async () => {
+test("ClockFollower retries later, and skips schedules that cannot be computed", async () => {
   const fixture = new Fixture();
   fixture.now += 8 * hour;
   for (const name of ["a", "b"]) fixture.put(name);
@@ -120,7 +120,7 @@ test("ClockFollower tries again later, and leaves out what cannot be computed", 
   );
 });
 
-test("ClockFollower forgets what it is told to trust, and all when it is closed", async () => {
+test("ClockFollower cancels the check of one schedule on request, and of all on close", async () => {
   const fixture = new Fixture();
   for (const name of ["a", "b"]) fixture.put(name);
   fixture.now -= hour;

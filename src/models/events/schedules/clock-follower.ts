@@ -1,9 +1,9 @@
 /**
- * Corrects the next instants of schedules when the wall clock was wrong, or when another version of
- * the time zone database computes others. schedule-progress.ts has the rules.
+ * Recomputes the next instants of schedules after the wall clock was set back or the time zone
+ * database changed. schedule-progress.ts has the rules.
  *
- * Schedules to be checked are read some at a time, so that a hundred thousand of them do not block
- * other work.
+ * Schedules are checked in small batches, so that a hundred thousand of them do not block other
+ * work.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
@@ -13,7 +13,7 @@ import type { Sleeper } from "../timing/alarm.ts";
 import { followClock } from "./schedules.ts";
 import type { SchedulePlace } from "./schedules.ts";
 
-/** Most schedules that one operation computes: some milliseconds. */
+/** The maximum number of schedules that one operation recomputes (a few milliseconds of work). */
 const COMPUTED_MAX = 50;
 
 export interface ClockFollowerOptions {
@@ -24,34 +24,36 @@ export interface ClockFollowerOptions {
   readonly clock: Pick<Clock, "now">;
   /** Runs an operation; resolves when it is durable. */
   readonly execute: (operation: (tx: Transaction) => void) => Promise<void>;
-  /** The schedule was checked; this is its next occurrence. */
+  /** Called with the next occurrence of each schedule that was recomputed. */
   readonly onPlace: (place: SchedulePlace) => void;
-  /** An operation failed: how many ms to wait before the next one. */
+  /** Called when an operation fails. Returns the delay in ms before the next try. */
   readonly onError: (error: unknown) => number;
 }
 
 export class ClockFollower implements Sleeper {
   readonly #options: ClockFollowerOptions;
-  /** Schedules to look at, and whether their instants are of this time zone database. */
+  /**
+   * The schedules to check, each with whether it was computed with the current time zone database.
+   */
   readonly #doubtful = new Map<Key, boolean>();
 
   constructor(options: ClockFollowerOptions) {
     this.#options = options;
   }
 
-  /** Looks at these schedules from the next turn of the event loop on. */
+  /** Queues these schedules for a check, which starts in the next tick of the event loop. */
   doubt(places: Iterable<Pick<SchedulePlace, "key" | "isZoned">>): void {
     const { alarm, clock } = this.#options;
     for (const { key, isZoned } of places) this.#doubtful.set(key, isZoned);
     if (this.#doubtful.size > 0) alarm.set(this, clock.now());
   }
 
-  /** The schedule is gone, or was just computed. */
+  /** Cancels the queued check of a schedule, for example because it was deleted. */
   trust(key: Key): void {
     this.#doubtful.delete(key);
   }
 
-  /** Checks some of them now. */
+  /** Checks the next batch of queued schedules. */
   wake(): void {
     if (this.#doubtful.size > 0) void this.#lookThrough();
   }
@@ -73,16 +75,18 @@ export class ClockFollower implements Sleeper {
         });
       });
     } catch (error) {
-      // If this write is lost, the schedule is checked again when the rows are read after that.
+      // If the write was rolled back, reloading the rows queues the schedules again.
       waitMs = onError(error);
     }
     if (this.#doubtful.size > 0) alarm.set(this, clock.now() + waitMs);
   }
 
-  /** `keys` no longer need to be looked at, `places` were computed. */
+  /**
+   * Checks one batch. Returns the keys that were checked and the next runs that were recomputed.
+   */
   #followSome(tx: Transaction): { readonly keys: Key[]; readonly places: SchedulePlace[] } {
-    // Shard time is the latest wall clock time so far. Unless it is ahead, no stored instant is too
-    // late.
+    // Shard time is the highest wall-clock time so far, so it is ahead only if the clock was set
+    // back.
     const isSetBack = tx.now > this.#options.clock.now();
     const keys: Key[] = [];
     const places: SchedulePlace[] = [];
@@ -99,7 +103,7 @@ export class ClockFollower implements Sleeper {
     try {
       return followClock(tx, key, this.#options.clock.now());
     } catch (error) {
-      // A time zone that this Node does not know is reported when the schedule is to run.
+      // A time zone that this Node version does not know is reported when the schedule is due.
       if (isCronosError(error, "INVALID_ARGUMENT")) return undefined;
       throw error;
     }

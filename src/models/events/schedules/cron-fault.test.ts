@@ -43,7 +43,7 @@ test("cronFault() names the first field that is wrong, and the right spelling", 
   for (const [line, fault] of faults) assert.equal(cronFault(line), fault, line);
 });
 
-test("cronFault() finds none in what croner takes", () => {
+test("cronFault() finds no error in lines that croner accepts", () => {
   const lines = [
     "*/5 * * * *",
     "*/60 */24 ? * *",

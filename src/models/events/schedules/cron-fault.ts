@@ -1,6 +1,6 @@
 /**
- * Explains what is wrong with a rejected cron line, in terms of its fields, and how to write it if
- * that is clear. For messages only: croner decides what is valid.
+ * Explains which field of a rejected cron line is wrong, and suggests a correction if there is an
+ * obvious one. It is used only for error messages; the croner library decides what is valid.
  */
 import { nearestName } from "../../../base/nearest-name.ts";
 import { didYouMean } from "../timing/invalid-rule.ts";
@@ -9,11 +9,11 @@ interface Field {
   readonly name: string;
   readonly min: number;
   readonly max: number;
-  /** Of the values from `min` on. */
+  /** The symbolic names of the field's values, starting at `min`. */
   readonly names: readonly string[];
-  /** Of an "@every" line that steps further than the field can. */
+  /** The unit of the "@every" line that is suggested when a step is too large for the field. */
   readonly unit?: string;
-  /** Other accepted values. */
+  /** Matches the special values that the field also accepts, such as L. */
   readonly special?: RegExp;
 }
 
@@ -31,7 +31,7 @@ const fields: readonly Field[] = [
 
 const nicknames = ["@hourly", "@daily", "@midnight", "@weekly", "@monthly", "@yearly", "@annually"];
 
-/** Nicknames of other programs, and what to write here. */
+/** The nicknames that other schedulers accept, each with the equivalent cron line. */
 const foreignNicknames: Readonly<Record<string, string>> = {
   "@secondly": "* * * * * *",
   "@minutely": "* * * * *",
@@ -41,7 +41,7 @@ const foreignNicknames: Readonly<Record<string, string>> = {
   "@weekends": "0 0 * * SAT,SUN",
 };
 
-/** The first fault of the line; undefined when it is none that is known here. */
+/** Describes the first error in the line, or returns undefined if none is recognized. */
 export function cronFault(line: string): string | undefined {
   const words = line.trim() === "" ? [] : line.trim().split(/\s+/);
   const [first = ""] = words;
@@ -49,7 +49,7 @@ export function cronFault(line: string): string | undefined {
   if (words.length === 1 && /^@?[a-z]+$/i.test(first)) return nicknameFault(first);
   if (words.length !== 5 && words.length !== 6) return `Number of fields is ${words.length}`;
   for (const [at, field] of fields.slice(-words.length).entries()) {
-    // A plus before the weekday joins it with the day of the month.
+    // A plus before the weekday means that the day of the month must match too.
     const word = words[at]?.replace(field.names === weekdays ? /^\+/ : "", "") ?? "";
     for (const part of word.split(",")) {
       const fault = partFault(field, part);
@@ -98,7 +98,7 @@ function rangeFault(field: Field, from: string, to: string): string | undefined 
     const at = names.indexOf(text.toUpperCase());
     return at < 0 ? Number(text) : at + min;
   };
-  // A week may end with its Sunday.
+  // A range of weekdays may end with SUN, which then means 7.
   if (!(numberOf(from) > numberOf(to)) || to.toUpperCase() === "SUN") return undefined;
   const isNamed = names.includes(from.toUpperCase());
   const last = isNamed ? names.at(-1) : lastOf(field);
@@ -119,7 +119,7 @@ function stepFault(field: Field, step: string | undefined): string | undefined {
   return `${name} can step by 1 to ${stepMax}, not ${step}${hint}`;
 }
 
-/** The last value; Sunday is both 0 and 7. */
+/** Returns the field's highest distinct value. For weekdays that is 6, since 7 repeats Sunday. */
 function lastOf({ name, max }: Field): number {
   return name === "Weekday" ? 6 : max;
 }

@@ -1,6 +1,6 @@
 /**
- * Instants against a wall clock that is read minute by minute (Intl), around the days on which the
- * clocks of a zone change, for lines whose minutes and hours are known.
+ * Compares computed instants with the local time that Intl reports minute by minute, around the
+ * days on which a zone's clocks change. It uses cron lines whose minutes and hours are known.
  */
 import fc from "fast-check";
 import assert from "node:assert/strict";
@@ -10,7 +10,7 @@ import { lastInstant, nextInstant } from "./cron.ts";
 const minuteMs = 60_000;
 const windowMinutes = 48 * 60;
 
-/** Zones and a day before their clocks change, in UTC. */
+/** Time zones, each with a UTC day shortly before its clocks change. */
 const changes: readonly (readonly [zone: string, day: string])[] = [
   ["Europe/Berlin", "2025-03-29"],
   ["Europe/Berlin", "2025-10-25"],
@@ -38,7 +38,7 @@ const pattern: fc.Arbitrary<Pattern> = fc.record({
   ),
 });
 
-/** The hour and minute that the clocks of the zone show, for every minute of the window. */
+/** Returns the zone's local hour and minute for every minute of the window. */
 function wallClock(zone: string, start: number): readonly (readonly [number, number])[] {
   const format = new Intl.DateTimeFormat("en-GB", {
     timeZone: zone,
@@ -57,7 +57,7 @@ const clocks = changes.map(([zone, day]) => {
   return { zone, start, shown: wallClock(zone, start) };
 });
 
-test("nextInstant() and lastInstant() of intervals are what the wall clock shows", () => {
+test("nextInstant() and lastInstant() of intervals match the local time", () => {
   fc.assert(
     fc.property(fc.constantFrom(...clocks), pattern, (clock, { minuteStep, hours }) => {
       const cron = `*/${minuteStep} ${hours === undefined ? "*" : hours.join("-")} * * *`;

@@ -40,7 +40,7 @@ test("nextInstant() of lines with five fields, six fields, names and nicknames",
   ]);
 });
 
-test("nextInstant() knows leap years, decades ahead too", () => {
+test("nextInstant() handles leap years, even decades ahead", () => {
   const centuries = ["2096-02-29T00:00Z", "2104-02-29T00:00Z"];
   const mondays = ["2044-02-29T00:00Z", "2072-02-29T00:00Z", "2112-02-29T00:00Z"];
   checkCases([
@@ -64,7 +64,7 @@ test("nextInstant() of fixed times in the missing hour is the end of the gap, on
   ]);
 });
 
-test("nextInstant() of fixed times that come twice is the first of them", () => {
+test("nextInstant() of a fixed time in a repeated hour is its first occurrence", () => {
   const berlin = ["2025-10-26T00:30Z", "2025-10-27T01:30Z"];
   const lordHowe = ["2025-04-05T14:45Z", "2025-04-06T15:15Z"];
   checkCases([
@@ -172,7 +172,7 @@ test("checkCronRule() names the field, the value and the reason", () => {
   }
 });
 
-test("checkCronRule() of a pace says what one looks like", () => {
+test("checkCronRule() shows the expected form of an invalid @every line", () => {
   const message =
     'cron must be "@every" and a time from 1s to 366d, as @every 1h30m: ' +
     'got "@every 90": Did you mean "@every 90s" or "@every 90m"?';
@@ -182,7 +182,7 @@ test("checkCronRule() of a pace says what one looks like", () => {
   assert.throws(() => checkCronRule({ cron: "@every 90m", timeZone: "x" }), /timeZone must/);
 });
 
-test("nextInstant() of a pace is the same in every zone, and over changes of clocks", () => {
+test("nextInstant() of an @every line ignores time zones and clock changes", () => {
   for (const timeZone of ["UTC", "Europe/Berlin"]) {
     checkCases([
       [timeZone, "@every 90m", "2025-03-30T00:00Z", ["2025-03-30T01:30Z", "2025-03-30T03:00Z"]],
@@ -191,7 +191,7 @@ test("nextInstant() of a pace is the same in every zone, and over changes of clo
   }
 });
 
-test("nextInstant() and lastInstant() of a pace count from startAt, up to endAt", () => {
+test("nextInstant() and lastInstant() of an @every line count from startAt, up to endAt", () => {
   const at = Date.parse("2025-06-01T12:00:00.123Z");
   const rule = { cron: "@every 1m", timeZone: "UTC", startAt: at, endAt: at + 120_000 };
   assert.equal(nextInstant(rule, 0), at);
@@ -205,7 +205,7 @@ test("nextInstant() and lastInstant() of a pace count from startAt, up to endAt"
   assert.equal(nextInstant(endless, 2 ** 48 - 1), undefined);
 });
 
-test("isSameRule() looks at the meaning, not at spaces and small letters", () => {
+test("isSameRule() ignores whitespace and letter case", () => {
   const rule = { cron: "0 9 * * MON", timeZone: "Europe/Berlin" };
   assert.ok(isSameRule(rule, { cron: " 0 9  * * mon", timeZone: "europe/berlin" }));
   assert.ok(!isSameRule(rule, { ...rule, cron: "0 9 * * TUE" }));
@@ -214,7 +214,7 @@ test("isSameRule() looks at the meaning, not at spaces and small letters", () =>
   assert.ok(!isSameRule(rule, { ...rule, endAt: 5 }));
 });
 
-test("nextInstant() is right for more lines than are kept compiled", () => {
+test("nextInstant() is correct for more lines than the cache holds", () => {
   const from = Date.parse("2025-06-01T00:00:00Z");
   for (let each = 0; each < 1200; each++) {
     const minute = each % 1100;

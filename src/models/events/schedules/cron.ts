@@ -1,22 +1,22 @@
 /**
- * Recurrence rules: which instants a cron line means. The calendar arithmetic is croner's; only
- * this file uses croner, and only it turns a Date into Unix ms. Nothing runs here: no function is
- * passed to croner, so it starts no timer.
+ * Computes the instants of a cron line. The croner library does the calendar arithmetic; only this
+ * file uses it, and only this file converts its Dates to Unix ms. No callback is passed to croner,
+ * so it never starts a timer.
  *
  * A line has five fields (minute hour day month weekday), or six with seconds first, or is a
- * nickname (@hourly, @daily, …), or has a fixed pace (@every 90m, see every-line.ts). Fields and
- * nicknames are read in an IANA time zone; their instants are whole seconds.
- * Where the clocks of the zone change:
+ * nickname (@hourly, @daily, …), or has a fixed period (@every 90m, see every-line.ts). Fields and
+ * nicknames are interpreted in an IANA time zone, and their instants are whole seconds. When the
+ * zone's clocks change, these rules apply:
  *
  *   fixed times (no wildcard and no step in seconds, minutes and hours: 30 2,14 * * *)
  *     forward, 02:30 is missing   runs at the end of the gap, 03:00: once for all times in the gap
  *     back, 02:30 comes twice     runs the first time only
  *   intervals (any other line: 0,30 * * * *)
- *     forward                     what is in the gap is left out
+ *     forward                     times in the gap are skipped
  *     back                        runs both times
  *
- * So a daily job runs once on every day, and one that runs every n minutes keeps its pace. (One
- * exception: where a gap reaches midnight, as in Greenland, the fixed times in it are left out.)
+ * So a daily job runs once every day, and a job that runs every n minutes keeps its interval. One
+ * exception: if a gap reaches midnight, as in Greenland, the fixed times in it are skipped.
  */
 import { Cron } from "croner";
 import { isError } from "../../../base/any-realm.ts";
@@ -28,26 +28,26 @@ import { everyLineForm, isEveryLine, meantEveryLines, nextBeat, paceOf } from ".
 import { didYouMean, invalidRule } from "../timing/invalid-rule.ts";
 import { checkTimeZone } from "../timing/time-zone.ts";
 
-/** When something recurs. */
+/** A recurrence rule: a cron line, its time zone and optional bounds. */
 export interface CronRule {
   readonly cron: string;
-  /** IANA name; without effect on a fixed pace. */
+  /** The IANA name of the time zone. It has no effect on an @every line. */
   readonly timeZone: string;
-  /** No instant before / at or after, Unix ms. */
+  /** The bounds of the instants in Unix ms. `startAt` is inclusive and `endAt` is exclusive. */
   readonly startAt?: number | undefined;
   readonly endAt?: number | undefined;
 }
 
-/** Longest line. */
+/** The maximum length of a cron line. */
 export const CRON_CHARACTERS_MAX = 256;
-/** Most instants of one preview. */
+/** The maximum number of instants in one preview. */
 export const PREVIEW_COUNT_MAX = 1000;
 
-/** Compiled lines that are kept; the one not used for longest is dropped. */
+/** The capacity of the LRU cache of compiled lines. */
 const compiledMax = 1024;
 const compiled = new Map<string, Cron>();
 
-/** Throws INVALID_ARGUMENT unless line, time zone and times are right and some day matches. */
+/** Throws INVALID_ARGUMENT if the line, time zone or bounds are invalid, or if no date matches. */
 export function checkCronRule({ cron, timeZone, startAt, endAt }: CronRule): void {
   if (startAt !== undefined) checkInteger("startAt", startAt, { min: 0, max: keyU48Max });
   const endMin = (startAt ?? -1) + 1;
@@ -57,7 +57,7 @@ export function checkCronRule({ cron, timeZone, startAt, endAt }: CronRule): voi
   if (paceOf(cron) === undefined) compile(cron, timeZone);
 }
 
-/** Whether both recur at the same instants. */
+/** Returns whether two rules are equal, ignoring whitespace and letter case. */
 export function isSameRule(a: CronRule, b: CronRule): boolean {
   return (
     plain(a.cron) === plain(b.cron) &&
@@ -67,14 +67,14 @@ export function isSameRule(a: CronRule, b: CronRule): boolean {
   );
 }
 
-/** Without what makes no difference in lines and names of zones. */
+/** Normalizes the whitespace and letter case of a cron line or zone name. */
 function plain(text: string): string {
   return text.trim().replaceAll(/\s+/g, " ").toUpperCase();
 }
 
 /**
- * The first instant of the rule later than `after`, Unix ms; undefined when there is none before
- * the end of the rule or of the year 9998. The rule must be one that checkCronRule() accepts.
+ * Returns the rule's first instant after `after` (Unix ms), or undefined if there is none before
+ * the end of the rule or of the year 9998. The rule must have passed checkCronRule().
  */
 export function nextInstant(rule: CronRule, after: number): number | undefined {
   const from = Math.max(after, (rule.startAt ?? -Infinity) - 1);
@@ -89,7 +89,9 @@ export function nextInstant(rule: CronRule, after: number): number | undefined {
   return instant;
 }
 
-/** The last instant of the rule at or before `until`, Unix ms; undefined when there is none. */
+/**
+ * Returns the rule's last instant at or before `until` (Unix ms), or undefined if there is none.
+ */
 export function lastInstant(rule: CronRule, until: number): number | undefined {
   const before = Math.min(until + 1, rule.endAt ?? Infinity);
   const paceMs = paceOf(rule.cron);
@@ -100,7 +102,7 @@ export function lastInstant(rule: CronRule, until: number): number | undefined {
   return instant === undefined || instant < (rule.startAt ?? -Infinity) ? undefined : instant;
 }
 
-/** The next `count` instants of the rule later than `from`; fewer when it ends. Checks all. */
+/** Validates its arguments, and returns up to `count` instants of the rule after `from`. */
 export function previewInstants(
   rule: CronRule,
   { count, from }: { readonly count: number; readonly from: number },
@@ -131,7 +133,8 @@ function parse(cron: string, timeZone: string): Cron {
   let first: Date | null;
   try {
     pattern = new Cron(cron, {
-      // The same instants, ten times as fast as by the time zone database.
+      // For UTC, a fixed offset gives the same instants ten times as fast as the time zone
+      // database.
       ...(timeZone.toUpperCase() === "UTC" ? { utcOffset: 0 } : { timezone: timeZone }),
       mode: "5-or-6-parts",
       fixedTimeRule: "no-wildcard",
@@ -141,7 +144,7 @@ function parse(cron: string, timeZone: string): Cron {
   } catch (error) {
     throw invalidLine(cron, cronFault(cron) ?? reasonOf(error));
   }
-  // A line repeats itself every 400 years, and sooner if it names no weekday.
+  // The calendar repeats every 400 years, so a line that has no match after 1970 never matches.
   if (first === null) throw invalidLine(cron, "This date never occurs");
   return pattern;
 }
@@ -171,7 +174,7 @@ function checkInteger(
   throw invalidRule(field, value, { expected: `an integer from ${min} to ${max}` });
 }
 
-/** Croner's words without its prefix and period. */
+/** Returns croner's error message without its prefix and final period. */
 function reasonOf(error: unknown): string {
   const text = isError(error) ? error.message : String(error);
   return text.replace(/^Cron\w+: /, "").replace(/\.$/, "");

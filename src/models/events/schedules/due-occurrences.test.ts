@@ -14,7 +14,7 @@ function schedule(fields: Partial<ScheduleInput>, nextAt: number | undefined = s
   return { ...scheduleDefinition(input), ...progress };
 }
 
-test("dueOccurrences() is nothing before the next instant, and without one", () => {
+test("dueOccurrences() returns nothing before the next instant, or if there is none", () => {
   for (const missed of policies) {
     const before = dueOccurrences(schedule({ missed }), start - 1);
     assert.deepEqual(before, { occurrences: [], next: start });
@@ -23,7 +23,7 @@ test("dueOccurrences() is nothing before the next instant, and without one", () 
   }
 });
 
-test("dueOccurrences() on time is the instant, whatever the policy", () => {
+test("dueOccurrences() returns an instant that is on time, whatever the policy", () => {
   for (const missed of policies) {
     for (const late of [0, 1, 999]) {
       const due = dueOccurrences(schedule({ missed }), start + late);
@@ -62,7 +62,7 @@ test("dueOccurrences() of many missed occurrences: none, the newest, all", () =>
   });
 });
 
-test("dueOccurrences() runs the instant that comes just when what was missed is looked at", () => {
+test("dueOccurrences() runs an instant that becomes due exactly when it catches up", () => {
   const now = start + 5 * minute + 10;
   for (const missed of ["skip", "fire-once"] as const) {
     const due = dueOccurrences(schedule({ missed }), now);
@@ -70,7 +70,7 @@ test("dueOccurrences() runs the instant that comes just when what was missed is 
   }
 });
 
-test("dueOccurrences() of fire-all is bounded in count, and goes on where it stopped", () => {
+test("dueOccurrences() of fire-all is bounded in count, and resumes where it stopped", () => {
   const now = start + 249 * minute;
   const found: number[] = [];
   let at: number | undefined = start;

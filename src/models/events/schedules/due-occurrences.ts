@@ -1,16 +1,16 @@
 /**
- * Which occurrences of a schedule are to be published now, and when the next one is.
+ * Decides which occurrences of a schedule to publish now, and when the next occurrence is.
  *
- * An instant is *missed* when it is late: the database was not running when it came. What happens
- * then is the schedule's choice; the newest instant that has come is N, those before it are older.
+ * An instant is *missed* if the database was not running at that time. The schedule's policy
+ * decides what happens then. In this table, N is the newest instant that has passed:
  *
  *   policy      older than N   N
  *   skip        dropped        runs if it is less than MISSED_AFTER_MS late, else dropped
  *   fire-once   dropped        runs
  *   fire-all    run            runs
  *
- * On time, all three publish every occurrence. The work does not grow with how long the database
- * was down, except for fire-all, which is done in steps.
+ * If nothing is missed, all three publish every occurrence. The work does not grow with the
+ * downtime, except for fire-all, which catches up in steps.
  */
 import { lastInstant, nextInstant } from "./cron.ts";
 import type { ScheduleDefinition } from "./schedule.ts";
@@ -18,11 +18,13 @@ import type { ScheduleDefinition } from "./schedule.ts";
 /** An occurrence of a `skip` schedule that is this late is dropped. */
 export const MISSED_AFTER_MS = 1000;
 /**
- * No database is down for so long: the clock had not been set yet, as on a board without a battery.
- * So the instants since 1970 were not missed.
+ * A gap this long is not treated as downtime. It means that the clock had not been set, as on a
+ * board without a battery, so the instants since 1970 were not missed.
  */
 export const UNSET_CLOCK_MS = 10 * 366 * 86_400_000;
-/** Most occurrences, and (beyond the first) most bytes of payload, that one step publishes. */
+/**
+ * The limits on the occurrences and payload bytes of one step, which always publishes at least one.
+ */
 export const OCCURRENCES_PER_STEP_MAX = 100;
 export const PAYLOAD_BYTES_PER_STEP_MAX = 4 * 1024 * 1024;
 
@@ -34,17 +36,18 @@ interface SchedulePlace extends ScheduleDefinition {
 export interface DueOccurrences {
   /** The occurrences to publish, oldest first. */
   readonly occurrences: readonly number[];
-  /** The instant after them: at or before now when there is another step to do. */
+  /** The following instant. It is at or before `now` if another step is needed. */
   readonly next: number | undefined;
 }
 
-/** What is due of the schedule at `now`, wall clock, Unix ms. */
+/** Returns the schedule's occurrences that are due at the wall-clock time `now`. */
 export function dueOccurrences(schedule: SchedulePlace, now: number): DueOccurrences {
   const { nextAt } = schedule;
   if (nextAt === undefined || nextAt > now) return { occurrences: [], next: nextAt };
   const isClockSet = now - nextAt < UNSET_CLOCK_MS;
   if (schedule.missed === "fire-all" && isClockSet) return everyMissed(schedule, nextAt, now);
-  // Not the last instant of the rule when the time zone's rules changed since nextAt was stored.
+  // `nextAt` may be later than the rule's last instant if the zone's rules changed since it was
+  // stored.
   const newest = Math.max(nextAt, lastInstant(schedule, now) ?? nextAt);
   const isDropped = schedule.missed === "skip" && now - newest >= MISSED_AFTER_MS;
   return { occurrences: isDropped ? [] : [newest], next: nextInstant(schedule, now) };

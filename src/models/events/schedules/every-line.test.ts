@@ -26,7 +26,7 @@ test("paceOf() reads days, hours, minutes and seconds, any of them, in this orde
   for (const [line, paceMs] of lines) assert.equal(paceOf(line), paceMs, line);
 });
 
-/** A wrong line and what is offered instead. */
+/** Each case is an invalid line and the suggested corrections. */
 const wrongLines: readonly (readonly [line: string, meant: readonly string[]])[] = [
   ["@every 90", ["@every 90s", "@every 90m"]],
   ["@every 1000000", ["@every 1000000s"]],
@@ -53,7 +53,7 @@ const wrongLines: readonly (readonly [line: string, meant: readonly string[]])[]
   ["@every PT5M", []],
 ];
 
-test("meantEveryLines() offers the nearest right spelling of a wrong line", () => {
+test("meantEveryLines() suggests the closest valid spelling of an invalid line", () => {
   for (const [line, meant] of wrongLines) {
     assert.ok(isEveryLine(line), line);
     assert.equal(paceOf(line), undefined, line);
@@ -62,14 +62,14 @@ test("meantEveryLines() offers the nearest right spelling of a wrong line", () =
   }
 });
 
-test("isEveryLine() is about no other line", () => {
+test("isEveryLine() is false for other kinds of line", () => {
   for (const line of ["* * * * *", "@daily", "everyday", "0 9 * * *"]) {
     assert.equal(isEveryLine(line), false, line);
     assert.equal(paceOf(line), undefined, line);
   }
 });
 
-test("nextBeat() is later than `after`, on multiples behind the anchor", () => {
+test("nextBeat() is later than `after`, at a multiple of the period after the anchor", () => {
   assert.equal(nextBeat(90 * minute, 0, 0), 90 * minute);
   assert.equal(nextBeat(90 * minute, 0, 90 * minute - 1), 90 * minute);
   assert.equal(nextBeat(90 * minute, 0, 90 * minute), 180 * minute);

@@ -1,10 +1,11 @@
 /**
- * Lines such as "@every 1h30m": runs at a fixed pace, whatever day or hour it is.
+ * Parses schedule lines such as "@every 1h30m", which run with a fixed period regardless of the
+ * calendar.
  *
  *   @every 1d2h3m4s     days, hours, minutes, seconds: any of them, in this order
  *
- * The instants are an anchor and every multiple of the pace after it. The anchor is the rule's
- * startAt, else the start of 1970 in UTC: both stay where they are over restarts, so the pace does.
+ * The instants are an anchor plus every multiple of the period. The anchor is the rule's startAt,
+ * or else the Unix epoch, so a restart does not shift the instants.
  */
 const units = [
   ["d", 86_400_000],
@@ -13,41 +14,41 @@ const units = [
   ["s", 1000],
 ] as const;
 
-/** Shortest and longest pace. */
+/** The shortest and the longest period. */
 export const PACE_MS_MIN = 1000;
 export const PACE_MS_MAX = 366 * 86_400_000;
 
-/** The form of such lines, for messages. */
+/** The description of a valid @every line, for error messages. */
 export const everyLineForm = '"@every" and a time from 1s to 366d, as @every 1h30m';
 
-/** Whether the line is meant to be one of these, rightly written or not. */
+/** Returns whether the line is meant as an @every line, even if it is invalid. */
 export function isEveryLine(line: string): boolean {
   return /^\s*@?every(?![a-z])/i.test(line);
 }
 
-/** The pace of the line, ms; undefined unless it is a valid line of this kind. */
+/** Returns the period in ms, or undefined unless the line is a valid @every line. */
 export function paceOf(line: string): number | undefined {
   const [name = "", time = "", more] = line.trim().split(/\s+/, 3);
   if (name.toLowerCase() !== "@every" || more !== undefined) return undefined;
-  // Small letters only: M is a month elsewhere.
+  // Accept only lower-case units, because M means a month in other tools.
   const parts = /^(?=\d)(?:(\d+)d)?(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(time);
   if (parts === null) return undefined;
   const paceMs = units.reduce((sum, [, ms], at) => sum + Number(parts[at + 1] ?? 0) * ms, 0);
   return paceMs >= PACE_MS_MIN && paceMs <= PACE_MS_MAX ? paceMs : undefined;
 }
 
-/** The first instant later than `after` of a pace that continues from `anchor`. */
+/** Returns the first instant after `after` that is a whole number of periods from `anchor`. */
 export function nextBeat(paceMs: number, anchor: number, after: number): number {
   return anchor + (Math.floor((after - anchor) / paceMs) + 1) * paceMs;
 }
 
-/** What a mistaken line probably means; nothing when that is unclear. */
+/** Suggests corrections for an invalid @every line. Returns none if its meaning is unclear. */
 export function meantEveryLines(line: string): readonly string[] {
   const text = line
     .replace(/^\s*@?every/i, "")
     .trim()
     .toLowerCase();
-  // Seconds and minutes are equally likely, and sixty times apart.
+  // A bare number may equally mean seconds or minutes, so suggest both.
   if (/^0*[1-9]\d*$/.test(text)) {
     return [`@every ${text}s`, `@every ${text}m`].filter((each) => paceOf(each) !== undefined);
   }
@@ -56,7 +57,7 @@ export function meantEveryLines(line: string): readonly string[] {
   let isRead = false;
   for (const [part, count, unit] of text.matchAll(/(\d+(?:\.\d+)?)?\s*([a-z]*)/g)) {
     if (part.trim() === "") continue;
-    // A number at the end counts what is smaller than the one before it: 1h30.
+    // A number without a unit uses the next smaller unit, so 1h30 means 1h30m.
     unitMs = unit === "" ? smallerUnit(unitMs) : unitOf(unit ?? "");
     if (unitMs === undefined) return [];
     paceMs += Number(count ?? 1) * unitMs;
@@ -69,7 +70,7 @@ function smallerUnit(unitMs = Infinity): number | undefined {
   return unitMs === Infinity ? 1000 : units.find(([, ms]) => ms < unitMs)?.[1];
 }
 
-/** Ms of a unit as people write it. */
+/** Returns the length in ms of an informally written unit, such as "mins". */
 function unitOf(unit: string): number | undefined {
   if (/^(?:ms|milli(?:second)?s?)$/.test(unit)) return 1;
   if (/^w(?:eeks?)?$/.test(unit)) return 7 * 86_400_000;
@@ -77,7 +78,7 @@ function unitOf(unit: string): number | undefined {
   return isKnown.test(unit) ? units.find(([letter]) => letter === unit[0])?.[1] : undefined;
 }
 
-/** The nearest pace that is allowed, as a line has it. */
+/** Formats the nearest allowed period in the syntax of an @every line. */
 function paceText(paceMs: number): string {
   let rest = Math.min(Math.max(Math.round(paceMs / 1000) * 1000, PACE_MS_MIN), PACE_MS_MAX);
   let text = "";

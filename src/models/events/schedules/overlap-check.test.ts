@@ -9,7 +9,7 @@ const remedy = "Start a worker for the group, or delete the group if it is no lo
 const skips = "Schedule s of topic t skips runs:";
 const skipsForOld = `${skips} its previous run waits for group old, which has no worker. ${remedy}`;
 
-/** A schedule that runs every minute, and groups without workers. */
+/** Creates a schedule that runs every minute, and groups without workers. */
 async function scheduled(t: TestContext, groups: readonly string[]) {
   const node = new SimulatedNode(1);
   let db = await node.open();
@@ -25,7 +25,7 @@ async function scheduled(t: TestContext, groups: readonly string[]) {
       await db.close();
       db = await node.open();
     },
-    /** The number of runs until so many minutes from now. */
+    /** Advances the clock by this many minutes, and returns the number of runs. */
     async runsAfter(minutes: number): Promise<number | undefined> {
       await node.clock.advance(minutes * minute);
       return (await db.events.listSchedules(topic))[0]?.runs;

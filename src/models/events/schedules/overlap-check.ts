@@ -16,27 +16,30 @@ import type { Delivery, Group } from "../groups/group.ts";
 import { scheduleKeyName, scheduleKeyTopic } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 
-/** A group without workers for so long is abandoned. Longer than an ordinary deployment takes. */
+/** A group without workers for this long is abandoned. An ordinary deployment takes less time. */
 export const ABANDONED_MS = 10 * 60_000;
-/** Workers that start or poll are missing for a moment, which is not worth a warning. */
+/** Shorter absences cause no warning, because workers that restart or poll are briefly absent. */
 const ABSENT_MS = 60_000;
-/** Between two warnings about a group or topic: it may have thousands of schedules. */
+/**
+ * The minimum time between warnings about one group or topic, which may have thousands of
+ * schedules.
+ */
 const WARN_INTERVAL_MS = 3_600_000;
 
 export interface OverlapCheckOptions {
   readonly clock: Pick<Clock, "now">;
   readonly topicOf: (id: number) => Topic | undefined;
   readonly groupsOf: (topic: Topic) => Iterable<Group>;
-  /** Where the events with this id are. */
+  /** Returns the locations of the events with this id. */
   readonly placesOf: (topic: Topic, id: string) => readonly Place[];
-  /** The deliveries in progress. */
+  /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   readonly warn: (message: string) => void;
 }
 
 /** The previous run of a schedule. */
 interface Run {
-  /** "Schedule crm of topic sync". */
+  /** The schedule's description in warnings, such as "Schedule crm of topic sync". */
   readonly title: string;
   readonly topic: Topic;
   readonly place: Place;
@@ -50,7 +53,7 @@ interface Warning {
 
 export class OverlapCheck {
   readonly #options: OverlapCheckOptions;
-  /** Workers could not connect before this time. */
+  /** The time at which the database was opened. Workers could not connect earlier. */
   readonly #openedAt: number;
   readonly #warnedAt = {
     skips: new WeakMap<Group | Topic, number>(),
@@ -62,7 +65,7 @@ export class OverlapCheck {
     this.#openedAt = options.clock.now();
   }
 
-  /** `key` is the schedule's, `id` that of the event of its previous run. */
+  /** Returns whether the schedule with this row key must wait for its previous event, `id`. */
   mustWait(tx: Transaction, key: Key, id: string): boolean {
     const topic = this.#options.topicOf(scheduleKeyTopic(key));
     if (topic === undefined) return false;
@@ -87,7 +90,7 @@ export class OverlapCheck {
     if (behind.length === 0 && this.#msSince(this.#openedAt) >= ABSENT_MS) {
       this.#warn(tx, skipsWithoutGroup(run));
     }
-    // A process may be too short-lived for either time to pass, but its other group does work.
+    // Warn immediately if another group has finished the run, since the process may be short-lived.
     const absentMsMin = isDoneElsewhere ? 0 : ABSENT_MS;
     for (const group of behind) {
       const isStopped = group.isPaused || this.#absentMs(group) >= absentMsMin;
@@ -96,7 +99,7 @@ export class OverlapCheck {
     return true;
   }
 
-  /** The groups that have not finished the run, and how many have. */
+  /** Returns the groups that have not finished the run, and the number of groups that have. */
   #progressOf(tx: Transaction, { topic, place }: Run): { behind: Group[]; finished: number } {
     const states = new FiredStates(tx, this.#options.open);
     const event = states.find(place);
@@ -111,10 +114,10 @@ export class OverlapCheck {
     return { behind, finished };
   }
 
-  /** How long the group has had no worker; negative if it has one. */
+  /** Returns how long the group has had no worker, or -1 if it has one. */
   #absentMs(group: Group): number {
     if (group.members.size > 0) return -1;
-    // A client of EVENT.TAKE is not a member while it works.
+    // A delivered event implies a worker, because an EVENT.TAKE client is no member while it works.
     for (const at of group.partitions.values()) if (at.lag > at.waiting) return -1;
     const { lastRebalanceAt, acknowledgedAt = 0 } = group;
     return this.#msSince(Math.max(this.#openedAt, lastRebalanceAt, acknowledgedAt));

@@ -34,7 +34,7 @@ test("the latest notes are kept in a few rows, however many come at a time", asy
   assert.equal(rowCount(), 0);
 });
 
-test("missed instants are computed, but not by another rule than theirs", async () => {
+test("missed instants are computed only with the rule that applied to them", async () => {
   const { note, times, rowCount } = await open();
   await note({ kind: "other rule", at: 0, value: 0 });
   assert.equal(rowCount(), 0);

@@ -1,6 +1,6 @@
 /**
- * What became of the latest occurrences of a schedule: at least 112 notes, in rows of 16. A run
- * rewrites the newest row, about 100 bytes, and every 16th deletes the oldest.
+ * Stores the outcomes of a schedule's latest occurrences: at least 112 notes, in rows of 16. Each
+ * run rewrites the newest row (about 100 bytes), and every 16th run deletes the oldest row.
  *
  *   row key   topic id, name text, number of the row u32
  *   note      0  1  kind: the index in `kinds`
@@ -8,8 +8,9 @@
  *             7  6  ran, late: ms until it was published. missed: ms until the first instant that
  *                   was not missed. extra: the number in its id
  *
- * Missed instants are one note, however many they are: a start after a long stop computes none of
- * them. A reader does, by the schedule's rule, unless a later note says that it has changed.
+ * Any number of missed instants is stored as one note, so a startup after a long downtime need not
+ * compute them. A reader computes them from the schedule's rule, unless a later note records that
+ * the rule has changed.
  */
 import { keyU32, keyU48Max, readKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -35,12 +36,12 @@ export const runOutcomes = ["ran", "late", "missed", "skipped", "refused", "plan
 export interface Run {
   readonly at: number;
   readonly outcome: (typeof runOutcomes)[number];
-  /** Of its event. */
+  /** The id of the run's event, if it was published. */
   readonly id?: string;
   readonly publishedAt?: number;
 }
 
-/** `key` is that of the schedule; the notes are oldest first. */
+/** Appends the notes, which must be oldest first, to the history of the schedule with this key. */
 export function noteRuns(tx: Transaction, key: Key, notes: readonly RunNote[]): void {
   if (notes.length === 0) return;
   const prefix = pastRunsPrefix(key);
@@ -73,7 +74,7 @@ export interface RunningSchedule extends CronRule {
   readonly key: Key;
 }
 
-/** The runs before a time, the latest first. Returns whether older ones have been forgotten. */
+/** Yields the runs before a time, newest first. Returns whether older runs have been discarded. */
 export function* pastRuns(
   view: ReadView,
   schedule: RunningSchedule,

@@ -8,10 +8,10 @@ const hour = 3_600_000;
 const half = hour / 2;
 const noon = Date.parse("2025-06-01T12:00:00Z");
 
-/** Hours after noon as Unix ms. */
+/** Converts hours after noon to Unix ms. */
 const at = (hours: number): number => noon + hours * hour;
 
-/** An hourly schedule that exists. */
+/** Returns a stored hourly schedule. */
 function hourly(
   progress: Partial<ScheduleProgress>,
   fields: Partial<ScheduleInput> = {},
@@ -20,7 +20,7 @@ function hourly(
   return { ...scheduleDefinition(input), progress: { runs: 3, ...progress } };
 }
 
-/** The progress without the fields that are undefined. */
+/** Returns the progress without its undefined fields. */
 function plain(progress: ScheduleProgress): unknown {
   return JSON.parse(JSON.stringify(progress));
 }
@@ -28,9 +28,9 @@ function plain(progress: ScheduleProgress): unknown {
 test("progressAt() changes nothing while the clock is right", () => {
   const schedules = [
     hourly({ nextAt: at(1), ranFrom: at(-5) }),
-    // Has come, and waits to be run.
+    // The next instant is due and has not run yet.
     hourly({ nextAt: at(-2), ranFrom: at(-5) }),
-    // Has ended.
+    // The schedule has ended.
     hourly({ ranFrom: at(-5) }, { endAt: at(0) }),
     { ...hourly({}), paused: true },
   ];
@@ -39,20 +39,20 @@ test("progressAt() changes nothing while the clock is right", () => {
   }
 });
 
-test("progressAt() sets a schedule back with the clock, and keeps what was run", () => {
+test("progressAt() moves a schedule back with the clock, and remembers which instants ran", () => {
   const now = at(0) + half;
   const ahead = hourly({ nextAt: at(9), ranFrom: at(8) });
   const back = progressAt(ahead, { now, latest: at(8) + half });
   const expected = { ranFrom: at(8), until: at(9), at: at(8) + half };
   assert.deepEqual(plain(back), { runs: 3, nextAt: at(1), ranFrom: at(1), ahead: expected });
-  // Set back once more: what it ran since does not meet what it ran before.
+  // The clock is set back again, and the two ranges of instants that ran are not adjacent.
   const again = progressAt(hourly({ ...back, nextAt: at(3) }), { now: at(-5), latest: at(8) });
   assert.deepEqual(plain(again), { runs: 3, nextAt: at(-4), ranFrom: at(-4), ahead: expected });
   const met = progressAt(hourly({ ...back, nextAt: at(8) }), { now: at(-5), latest: at(8) });
   assert.deepEqual(met.ahead, { ...expected, ranFrom: at(1) });
 });
 
-test("progressAt() wakes a schedule that ended only by the wrong clock", () => {
+test("progressAt() revives a schedule that ended only because the clock was wrong", () => {
   const ended = hourly({ ranFrom: at(2) }, { endAt: at(5) });
   const back = progressAt(ended, { now: at(0), latest: at(6) });
   assert.equal(back.nextAt, at(1));
@@ -61,7 +61,7 @@ test("progressAt() wakes a schedule that ended only by the wrong clock", () => {
   assert.deepEqual([again.occurrences, again.progress.nextAt], [[], undefined]);
 });
 
-test("progressAt() takes a row of an early version", () => {
+test("progressAt() accepts a row from an early version", () => {
   const back = progressAt(hourly({ nextAt: at(9) }), { now: at(0), latest: at(8) });
   assert.deepEqual(back.ahead, { ranFrom: at(9), until: at(9), at: at(8) });
 });
@@ -73,7 +73,7 @@ test("progressAt() follows another time zone database, both ways", () => {
   }
 });
 
-test("progressBy() runs what comes again, except what was run", () => {
+test("progressBy() runs repeated instants only if they did not run before", () => {
   const ahead = { ranFrom: at(2), until: at(4), at: at(3) + half };
   let schedule = hourly({ nextAt: at(1), ranFrom: at(1), ahead });
   const runs: number[] = [];
@@ -88,7 +88,7 @@ test("progressBy() runs what comes again, except what was run", () => {
   assert.equal(schedule.progress.ranFrom, at(1));
 });
 
-test("progressBy() goes on from where it had been when the clock is there again", () => {
+test("progressBy() resumes at its earlier position when the clock jumps forward again", () => {
   const ahead = { ranFrom: at(2), until: at(4), at: at(3) + half };
   for (const missed of ["skip", "fire-once", "fire-all"] as const) {
     const schedule = hourly({ nextAt: at(-50), ranFrom: at(-50), ahead }, { missed });
@@ -99,7 +99,7 @@ test("progressBy() goes on from where it had been when the clock is there again"
   }
 });
 
-test("progressBy() knows from where on nothing was left out", () => {
+test("progressBy() tracks since when no instant was skipped", () => {
   const progress = { nextAt: at(1), ranFrom: at(-5) };
   const ranFrom = (missed: "skip" | "fire-once" | "fire-all", now: number): number | undefined => {
     return progressBy(hourly(progress, { missed }), now).progress.ranFrom;

@@ -1,32 +1,32 @@
 /**
- * The progress of a schedule, and how it is corrected when the wall clock was wrong.
+ * Tracks the progress of a schedule, and corrects it when the wall clock was wrong.
  *
- * The rule: the next instant is the first one after the present wall clock, unless an earlier one
- * has come and waits to be run. So a schedule is set back with the clock, and comes through some
- * instants again. It knows which of them it ran, and runs none twice:
+ * The next instant is always the first instant after the current wall-clock time, unless an earlier
+ * instant is due and has not run yet. So when the clock is set back, the schedule passes through
+ * some instants again. It remembers which of them it ran, and runs none twice:
  *
  *   before    ranFrom ═══════════════ nextAt       ═ every instant was run
  *   after     nextAt ─ ─ ─ ─ ─ ─ ─ ─ ahead.ranFrom ═══════════════ ahead.until
  *
- * Whether the clock is right now or was right before cannot be known. If time passes normally,
- * every occurrence is published that was not published before. If the clock is set forward to where
- * it had been (ahead.at), the schedule continues from where it had been, too: the occurrences
- * between are done, not missed.
+ * There is no way to know whether the clock is right now or was right before. If time passes
+ * normally, every occurrence that was not published before is published. If the clock is set
+ * forward to its earlier value (ahead.at), the schedule also resumes at its earlier position, and
+ * the occurrences in between count as done, not as missed.
  */
 import { keyU48Max } from "../../../base/key.ts";
 import { nextInstant } from "./cron.ts";
 import { MISSED_AFTER_MS, dueOccurrences } from "./due-occurrences.ts";
 import type { ScheduleProgress, StoredSchedule } from "./schedule.ts";
 
-/** Instants from the first time on, before the second. */
+/** A range of instants that all ran, from `ranFrom` (inclusive) to `until` (exclusive). */
 interface Span {
   readonly ranFrom: number;
   readonly until: number;
 }
 
 /**
- * Where a schedule is by the present wall clock; the same object when that changes nothing.
- * `latest` is the latest time that was seen, whatever the clock says now.
+ * Returns the schedule's progress corrected for the wall-clock time `now`, or the same object if
+ * nothing changes. `latest` is the highest time seen so far.
  */
 export function progressAt(
   schedule: StoredSchedule,
@@ -37,7 +37,7 @@ export function progressAt(
   if (schedule.paused || (nextAt !== undefined && nextAt <= now)) return progress;
   const first = nextInstant(schedule, now);
   if (first === nextAt) return progress;
-  // Only another version of the time zone database moves an instant on.
+  // Only a change of the time zone database can make the next instant later.
   const isLater = nextAt !== undefined && nextAt < (first ?? Infinity);
   if (first === undefined || isLater) return { ...progress, nextAt: first };
   const until = nextAt ?? endOf(schedule);
@@ -46,7 +46,9 @@ export function progressAt(
   return { ...progress, nextAt: first, ranFrom: first, ahead: { ...ran, at } };
 }
 
-/** The occurrences to publish at `now`, and the progress after them. Does not count them. */
+/**
+ * Returns the occurrences to publish at `now` and the resulting progress. `runs` is not updated.
+ */
 export function progressBy(
   schedule: StoredSchedule,
   now: number,
@@ -68,7 +70,9 @@ export function progressBy(
   };
 }
 
-/** Where the schedule had been, if the clock is there again. */
+/**
+ * Returns the progress from before the clock was set back, if the clock has jumped forward again.
+ */
 function returned(schedule: StoredSchedule, now: number): ScheduleProgress {
   const { progress } = schedule;
   const { ahead, nextAt = Infinity, ranFrom = nextAt } = progress;
@@ -81,7 +85,10 @@ function returned(schedule: StoredSchedule, now: number): ScheduleProgress {
   };
 }
 
-/** One span of both if they meet; else the later one: the ids of events know the other. */
+/**
+ * Merges two ranges if they touch. Otherwise returns the later range; deduplication by event id
+ * still protects the earlier range.
+ */
 function joined(a: Span, b: Span = a): Span {
   const [early, late] = a.until <= b.until ? [a, b] : [b, a];
   const doMeet = early.until >= late.ranFrom;
@@ -89,7 +96,7 @@ function joined(a: Span, b: Span = a): Span {
   return { ranFrom, until: late.until };
 }
 
-/** No instant of the schedule is at this time or later. */
+/** Returns the exclusive upper bound of the schedule's instants. */
 function endOf({ endAt = keyU48Max }: StoredSchedule): number {
   return endAt;
 }

@@ -1,6 +1,7 @@
 /**
- * Schedules under kills, clock steps and failures: no instant is published twice, none early, and
- * with fire-all none is missing; the next one is never later than the first by the present clock.
+ * Runs schedules under random crashes, clock steps and write failures. No instant may be published
+ * twice or early, and with fire-all none may be missing. The stored next instant must never be
+ * later than the first instant after the current time.
  */
 import fc from "fast-check";
 import assert from "node:assert/strict";
@@ -66,7 +67,8 @@ function property(missed: MissedPolicy) {
     simulated.now = latest;
     await simulated.advance(3_600_000);
     assert.equal(simulated.read("n")?.runs, instantsOf(simulated).length);
-    // It knows one span of what it ran; what ran before a gap is known only from the ids of events.
+    // A schedule remembers only one range of past runs. Earlier runs are known only by their event
+    // ids.
     const setBacks = played.filter((each) => each.kind === "jump" && each.ms < 0);
     if (missed === "fire-all" && setBacks.length < 2) assert.equal(simulated.repeated, 0);
     // While the clock was set back, there were runs from before the schedule was created.

@@ -21,7 +21,7 @@ test("ScheduleRunner publishes each instant when it comes, once", async () => {
   assert.equal(simulated.read("n")?.runs, 4);
 });
 
-test("ScheduleRunner.load() goes on with what was missed, by each schedule's policy", async () => {
+test("ScheduleRunner.load() handles missed instants according to each schedule's policy", async () => {
   const simulated = new SimulatedSchedules();
   for (const missed of ["skip", "fire-once", "fire-all"] as const) {
     await simulated.put({ ...input, name: missed, missed });
@@ -52,7 +52,7 @@ test("ScheduleRunner catches up in steps, each durable before the next", async (
   assert.equal(simulated.repeated, 0);
 });
 
-test("ScheduleRunner keeps a fixed pace over restarts and declarations", async () => {
+test("ScheduleRunner keeps a fixed period across restarts and redeclarations", async () => {
   const simulated = new SimulatedSchedules();
   const startAt = simulated.start - 10_000;
   const paced = { ...input, cron: "@every 1m7s", startAt, jitterMs: 500 };
@@ -66,7 +66,7 @@ test("ScheduleRunner keeps a fixed pace over restarts and declarations", async (
   assert.deepEqual(simulated.published(), expected);
 });
 
-test("ScheduleRunner publishes again what a kill took back, and nothing else", async () => {
+test("ScheduleRunner republishes only the runs that were lost in a crash", async () => {
   const simulated = new SimulatedSchedules();
   await simulated.put(input);
   await simulated.advance(minute);
@@ -81,7 +81,7 @@ test("ScheduleRunner publishes again what a kill took back, and nothing else", a
   assert.equal(simulated.repeated, 0);
 });
 
-test("ScheduleRunner tries again a second after nothing could be written", async () => {
+test("ScheduleRunner retries a second after a rejected write", async () => {
   const simulated = new SimulatedSchedules();
   await simulated.put(input);
   simulated.failure = new CronosError("DISK_FULL", "Disk is full");
@@ -107,7 +107,7 @@ test("ScheduleRunner reports a fault and tries again a minute later", async () =
   assert.deepEqual(simulated.published(), [`n@${simulated.start + 2 * minute}`]);
 });
 
-test("ScheduleRunner heeds a change that comes while a run is under way", async () => {
+test("ScheduleRunner applies a change that arrives during a run", async () => {
   const simulated = new SimulatedSchedules();
   await simulated.put({ ...input, cron: "0 * * * *" });
   simulated.now += 60 * minute;
@@ -120,7 +120,7 @@ test("ScheduleRunner heeds a change that comes while a run is under way", async 
   assert.deepEqual(simulated.published(), ids);
 });
 
-test("ScheduleRunner neither runs what is paused nor what is deleted", async () => {
+test("ScheduleRunner does not run paused or deleted schedules", async () => {
   const simulated = new SimulatedSchedules();
   await simulated.put(input);
   await simulated.put({ ...input, name: "gone" });
@@ -163,7 +163,7 @@ test("ScheduleRunner runs many schedules that are due together, a few at once", 
   assert.equal(simulated.published().length, count);
 });
 
-test("ScheduleRunner.close() lets nothing run any more", async () => {
+test("ScheduleRunner.close() stops all further runs", async () => {
   const simulated = new SimulatedSchedules();
   await simulated.put(input);
   simulated.runner.close();

@@ -1,16 +1,17 @@
 /**
- * Runs the recurring schedules of a shard: sleeps until the next occurrence, then publishes what is
- * due and stores the time of the one after it, both in one operation. So a kill at any moment
- * leaves either both or neither, and every occurrence becomes one event.
+ * Runs the recurring schedules of a shard. It sleeps until a schedule's next occurrence, and then
+ * publishes the due events and stores the following instant in one operation. So a crash leaves
+ * either both changes or neither, and every occurrence becomes exactly one event.
  *
- * Runs on the shard's leader only. In memory it keeps when to look at which schedule. The rows
- * decide what happens then, so an extra look does no harm.
+ * It runs only on the shard's leader. Only the wake-up time of each schedule is kept in memory. The
+ * rows decide what to publish, so a spurious wake-up is harmless. A schedule goes through these
+ * states:
  *
- * states of a schedule:   sleeping ──its time comes──> waiting ──a place is free──> running
- *                            ^                                                        │
- *                            └──────────── durable, or failed: again later ───────────┘
+ *   sleeping ──it is due──> waiting ──below RUNNING_MAX──> running
+ *      ^                                                      │
+ *      └──────── durable, or failed and retried later ────────┘
  *
- * Stored instants are checked when the database is opened and when the clock was set back; see
+ * Stored instants are checked when the database is opened and when the clock is set back; see
  * clock-follower.ts.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
@@ -32,16 +33,20 @@ import {
 } from "./schedules.ts";
 import type { ExtraOccurrence, RefusedRuns, ScheduleName, SchedulePlace } from "./schedules.ts";
 
-/** Most schedules of a shard. */
+/** The maximum number of schedules on a shard. */
 export const SCHEDULES_MAX = 100_000;
-/** Most schedules whose operations are under way at once: midnight must not hold the event loop. */
+/**
+ * The maximum number of concurrent runs, so that a burst at midnight does not block the event loop.
+ */
 const RUNNING_MAX = 32;
-/** How long to wait after an operation failed for the time being, and after it failed otherwise. */
+/** The retry delays after a temporary error and after any other error. */
 const RETRY_MS = 1000;
 const FAULT_RETRY_MS = 60_000;
 
 export interface ScheduleRunnerOptions {
-  /** Wakes a sleeper at a time, wall clock, or soon after; a new time takes the old one's place. */
+  /**
+   * Wakes a sleeper at or soon after a wall-clock time. Setting a new time replaces the old time.
+   */
   readonly alarm: {
     set(sleeper: Sleeper, at: number): void;
     cancel(sleeper: Sleeper): void;
@@ -55,30 +60,32 @@ export interface ScheduleRunnerOptions {
     events: readonly OccurrenceEvent[],
     topicId: number,
   ) => OccurrencesOutcome;
-  /** Whether the schedule of this key must wait for its run with this id; see overlap-check.ts. */
+  /** Returns whether a schedule must wait for its previous event, `id`. See overlap-check.ts. */
   readonly isUnfinished: (tx: Transaction, key: Key, id: string) => boolean;
-  /** The topic moves between shards, or has moved: its rows here must not be used. */
+  /** Returns whether the topic is moving or has moved, so that its local rows must not be used. */
   readonly isClosed?: (topicId: number) => boolean;
-  /** So many occurrences were published durably. */
+  /** Called with the number of published occurrences once they are durable. */
   readonly onPublished: (runs: number) => void;
-  /** `publish` has thrown LIMIT_EXCEEDED. The schedule continues with its next occurrence. */
+  /**
+   * Called when `publish` has thrown LIMIT_EXCEEDED. The schedule continues with its next
+   * occurrence.
+   */
   readonly onRefused?: (topicId: number, refusal: RefusedRuns) => void;
   /**
-   * The operation of a schedule failed, and not because nothing can be written now, which is
-   * reported elsewhere. It is tried again.
+   * Called when a schedule's operation fails and will be retried. Temporary write errors are
+   * reported elsewhere instead.
    */
   readonly onError: (error: unknown) => void;
 }
 
-/** A schedule as the runner sees it. */
+/** The in-memory state of one schedule. */
 class Entry implements Sleeper {
   readonly key: Key;
   nextAt: number | undefined;
-  /** Waiting or running: it is not to be woken. */
+  /** Whether the schedule is waiting or running, in which case its alarm must not be set. */
   isAwake = false;
   /**
-   * When it was woken: the lateness of an occurrence depends on that, not on the time it waited
-   * since.
+   * The time of the wake-up. Lateness is measured here, so time spent in the queue does not count.
    */
   wokenAt = 0;
   readonly #onWake: (entry: Entry) => void;
@@ -97,11 +104,11 @@ class Entry implements Sleeper {
 export class ScheduleRunner {
   readonly #options: ScheduleRunnerOptions;
   readonly #entries = new Map<Key, Entry>();
-  /** Those whose time has come, in order; a set, because one may leave it. */
+  /** The queue of due schedules. It is a set, so that a deleted schedule can be removed from it. */
   readonly #waiting = new Set<Entry>();
   #running = 0;
   readonly #follower: ClockFollower;
-  /** There while there are schedules. */
+  /** The subscription to backward clock steps. It exists only while there are schedules. */
   #watch: Timer | undefined;
 
   constructor(options: ScheduleRunnerOptions) {
@@ -113,17 +120,17 @@ export class ScheduleRunner {
     });
   }
 
-  /** How many schedules there are. */
+  /** The number of schedules. */
   get size(): number {
     return this.#entries.size;
   }
 
-  /** The keys of their rows, in no order. */
+  /** The row keys of all schedules, in no particular order. */
   get keys(): Iterable<Key> {
     return this.#entries.keys();
   }
 
-  /** How many there are of these topics. */
+  /** Returns the number of schedules of these topics. */
   countIn(topicIds: readonly number[]): number {
     const prefixes = new Set(topicIds.map((id) => schedulesPrefix(id)));
     const { length } = schedulesPrefix(0);
@@ -131,18 +138,18 @@ export class ScheduleRunner {
     return keys.filter((key) => prefixes.has(key.slice(0, length))).length;
   }
 
-  /** To be called once, after load(): nothing sleeps until an instant that is too late. */
+  /** Starts correcting stored instants that may be too late. Call it once, after load(). */
   start(): void {
     this.#follower.wake();
   }
 
-  /** Loads the state from the rows: at the start, and when the tip rolled back. */
+  /** Loads all schedules from their rows, at startup and after a rollback. */
   load(view: ReadView): void {
     for (const key of this.#entries.keys()) this.#forget(key);
     this.loadTopic(view, undefined);
   }
 
-  /** Adds the schedules of a topic, or of all. */
+  /** Loads the schedules of a topic, or of all topics if `topicId` is undefined. */
   loadTopic(view: ReadView, topicId: number | undefined): void {
     const prefix = schedulesPrefix(topicId);
     const places: SchedulePlace[] = [];
@@ -166,7 +173,7 @@ export class ScheduleRunner {
     return schedule;
   }
 
-  /** Stops a schedule, or resumes it. NOT_FOUND if there is none. */
+  /** Pauses or resumes a schedule. Throws NOT_FOUND if it does not exist. */
   setPaused(tx: Transaction, name: ScheduleName, paused: boolean): Schedule {
     const schedule = setSchedulePaused(tx, name, { paused, now: this.#options.clock.now() });
     const key = scheduleKey(name.topicId, name.name);
@@ -175,7 +182,8 @@ export class ScheduleRunner {
   }
 
   /**
-   * Publishes an event now, whatever the rule or a pause says. NOT_FOUND if there is no schedule.
+   * Publishes an extra event now, even if the schedule is paused. Throws NOT_FOUND if it is
+   * unknown.
    */
   runNow(tx: Transaction, name: ScheduleName): ExtraOccurrence {
     const { clock, onPublished: onRuns, publish } = this.#options;
@@ -194,13 +202,13 @@ export class ScheduleRunner {
     return isDeleted;
   }
 
-  /** The topic is deleted or closed. */
+  /** Stops running the schedules of a topic that was deleted or closed. */
   forgetTopic(topicId: number): void {
     const prefix = schedulesPrefix(topicId);
     for (const key of this.#entries.keys()) if (key.startsWith(prefix)) this.#forget(key);
   }
 
-  /** Publishes nothing more, except in operations that are under way. */
+  /** Stops all schedules. Operations that have already started still complete. */
   close(): void {
     for (const key of this.#entries.keys()) this.#forget(key);
     this.#follower.close();
@@ -221,7 +229,10 @@ export class ScheduleRunner {
     this.#follower.doubt(Array.from(this.#entries.keys(), (key) => ({ key, isZoned: true })));
   }
 
-  /** Sets the entry's alarm, unless it is running (then that follows the run) or forgotten. */
+  /**
+   * Sets the entry's alarm, unless the entry was removed, or is awake and will set it after its
+   * run.
+   */
   #sleep(entry: Entry, at: number | undefined): void {
     if (entry.isAwake || this.#entries.get(entry.key) !== entry) return;
     if (at === undefined) this.#options.alarm.cancel(entry);
@@ -273,20 +284,20 @@ export class ScheduleRunner {
     this.#runWaiting();
   }
 
-  /** How long to wait after this error; reports it unless nothing can be written now. */
+  /** Returns the retry delay for this error, and reports the error unless it is temporary. */
   #retryMs(error: unknown): number {
     const isForNow = isCronosError(error) && (error.kind === "retry" || error.kind === "closed");
     if (!isForNow) this.#options.onError(error);
     return isForNow ? RETRY_MS : FAULT_RETRY_MS;
   }
 
-  /** Publishes what is due and stores the progress; returns the number of events. */
+  /** Publishes the due occurrences and stores the progress. Returns the number of events. */
   #step(tx: Transaction, entry: Entry): number {
     const { clock, publish, isUnfinished, onRefused } = this.#options;
     const topicId = scheduleKeyTopic(entry.key);
     if (this.#options.isClosed?.(topicId) === true) return 0;
     const taken = publishDueOccurrences(tx, entry.key, {
-      // The clock may have been set back since.
+      // The clock may have been set back since the wake-up.
       now: Math.min(entry.wokenAt, clock.now()),
       publishedAt: clock.now(),
       publish: (events) => publish(tx, events, topicId),

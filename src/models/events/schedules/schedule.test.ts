@@ -6,7 +6,7 @@ import type { ScheduleInput } from "./schedule.ts";
 
 const input: ScheduleInput = { topic: "t", name: "n", cron: "* * * * *", payload: "hello" };
 
-/** Inputs that JavaScript without types may pass. */
+/** Builds an input with arbitrary types, as a JavaScript caller may pass it. */
 type Fields = Readonly<Record<string, unknown>>;
 
 function asInput(fields: Fields): ScheduleInput {
@@ -14,7 +14,7 @@ function asInput(fields: Fields): ScheduleInput {
   return given as ScheduleInput;
 }
 
-test("scheduleDefinition() fills in what is not given", () => {
+test("scheduleDefinition() fills in the defaults", () => {
   assert.deepEqual(scheduleDefinition(input), {
     topic: "t",
     name: "n",
@@ -28,7 +28,7 @@ test("scheduleDefinition() fills in what is not given", () => {
   });
 });
 
-test("scheduleDefinition() keeps what is given, and copies it", () => {
+test("scheduleDefinition() copies the given values", () => {
   const payload = Uint8Array.of(1, 2, 3);
   const meta = { tag: "a" };
   const times = { startAt: 5, endAt: 6, jitterMs: 7 };
@@ -70,7 +70,7 @@ test("scheduleDefinition() names the field that is wrong", () => {
   }
 });
 
-test("scheduleDefinition() tells that a payload is too large", () => {
+test("scheduleDefinition() reports that a payload is too large", () => {
   const large = { ...input, payload: new Uint8Array(4 * 1024 * 1024 + 1) };
   const message = "Schedule payload must have at most 4194304 bytes: got 4194305";
   assert.throws(() => scheduleDefinition(large), { code: "TOO_LARGE", message });
@@ -88,7 +88,7 @@ test("occurrenceEvent() is the same for the same instant, and due then without j
   });
 });
 
-test("extraRunEvent() has an id of its own, the longest that events may have", () => {
+test("extraOccurrenceEvent() has a distinct id, which fits the length limit", () => {
   const schedule = scheduleDefinition({ ...input, name: "x".repeat(100), jitterMs: 9 });
   const now = 1_750_000_000_000;
   const { id, at } = extraOccurrenceEvent(schedule, { now, number: 1e13 - 1 });

@@ -1,9 +1,9 @@
 /**
- * A recurring schedule: its fields, their limits, and the events of its occurrences.
+ * Defines and validates a recurring schedule, and builds the events of its occurrences.
  *
- * An occurrence becomes an ordinary event with the id `<name>@<instant>`, so that one that is
- * published again after a crash is a duplicate like any other. Its schedule time is the instant
- * plus a jitter computed from the id: the same occurrence is always due at the same time.
+ * An occurrence becomes an ordinary event with the id `<name>@<instant>`, so publishing it again
+ * after a crash is an ordinary duplicate. Its schedule time is the instant plus a jitter computed
+ * from the id, so the same occurrence is always due at the same time.
  */
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -24,10 +24,10 @@ import {
  */
 export type MissedPolicy = "skip" | "fire-once" | "fire-all";
 
-/** Whether an occurrence is published while the event of the last one is unfinished. */
+/** Whether an occurrence is published while the previous occurrence's event is unfinished. */
 export type OverlapPolicy = "allow" | "skip";
 
-/** See engine/events/events-api.ts ScheduleInput. */
+/** A schedule as a caller declares it. See ScheduleInput in engine/events/events-api.ts. */
 export interface ScheduleInput {
   readonly topic: string;
   readonly name: string;
@@ -55,18 +55,18 @@ export interface ScheduleDefinition {
   readonly endAt?: number;
   readonly jitterMs: number;
   readonly missed: MissedPolicy;
-  /** Absent: "allow". */
+  /** The overlap policy. It is omitted if it is "allow". */
   readonly overlap?: OverlapPolicy;
-  /** Absent: 0. */
+  /** The priority of the events. It is omitted if it is 0. */
   readonly priority?: number;
   readonly paused: boolean;
 }
 
-/** A schedule as others see it; see engine/events/events-api.ts Schedule. */
+/** A schedule as it is returned to callers. See Schedule in engine/events/events-api.ts. */
 export interface Schedule extends ScheduleDefinition {
   /** The next occurrence; absent when there are no more, and while paused. */
   readonly nextAt?: number;
-  /** Occurrences published so far. */
+  /** The number of occurrences published so far. */
   readonly runs: number;
 }
 
@@ -75,17 +75,17 @@ export interface ScheduleProgress {
   readonly nextAt?: number | undefined;
   readonly runs: number;
   /**
-   * Every occurrence from this one on, before nextAt, was published. Rows of early versions have
-   * none.
+   * Every occurrence from this instant until `nextAt` was published. Rows of early versions lack
+   * it.
    */
   readonly ranFrom?: number | undefined;
   /** The occurrences published before the clock was set back, and the latest time known then. */
   readonly ahead?:
     | { readonly ranFrom: number; readonly until: number; readonly at: number }
     | undefined;
-  /** Id of the last event, if overlapping occurrences are skipped. */
+  /** The id of the latest event. It is stored only if `overlap` is "skip". */
   readonly lastRun?: string;
-  /** Version of the time zone database that nextAt was computed with. */
+  /** The version of the time zone database with which `nextAt` was computed. */
   readonly zones?: string;
 }
 
@@ -103,28 +103,30 @@ export interface OccurrenceEvent {
   readonly priority: number;
 }
 
-/** The outcome of publishing occurrences; a PublishOutcome is one. */
+/** The outcome of publishing occurrences: the fields of PublishOutcome that schedules use. */
 export interface OccurrencesOutcome {
-  /** Those whose id was new. */
+  /** The number of events that were stored, excluding duplicates. */
   readonly published: number;
-  /** Of each occurrence. */
+  /** The partition and the offset of each occurrence's event. */
   readonly partition: ArrayLike<number>;
   readonly offset: ArrayLike<number>;
 }
 
-/** Longest name: with the instant after it, it is an event's id. */
+/** The maximum length of a schedule name. It leaves space for the instant in the event id. */
 export const NAME_CHARACTERS_MAX = 100;
-/** Longest jitter: a day. */
+/** The maximum jitter: one day. */
 export const JITTER_MS_MAX = 86_400_000;
-/** What the id and the framing of an event need at most beside topic and meta. */
+/** An upper bound of the bytes that an event's id and protobuf framing take. */
 const idBytesMax = 1024;
-/** Upper bound of the framing of a meta entry, in bytes. */
+/** An upper bound of the bytes of protobuf framing for one meta entry. */
 const metaEntryBytes = 16;
 
 const missedPolicies: readonly MissedPolicy[] = ["skip", "fire-once", "fire-all"];
 const overlapPolicies: readonly OverlapPolicy[] = ["allow", "skip"];
 
-/** The definition of `input`; throws INVALID_ARGUMENT naming the first field that is wrong. */
+/**
+ * Validates the input and applies defaults. Throws INVALID_ARGUMENT for the first invalid field.
+ */
 export function scheduleDefinition(input: ScheduleInput): ScheduleDefinition {
   checkText("topic", input.topic, TOPIC_CHARACTERS_MAX);
   checkText("name", input.name, NAME_CHARACTERS_MAX);
@@ -156,7 +158,7 @@ export function scheduleDefinition(input: ScheduleInput): ScheduleDefinition {
   };
 }
 
-/** The event of the occurrence at `instant`. */
+/** Returns the event of the occurrence at `instant`. */
 export function occurrenceEvent(schedule: ScheduleDefinition, instant: number): OccurrenceEvent {
   const { topic, name, payload, meta, jitterMs, priority = 0 } = schedule;
   const id = `${name}@${instant}`;
@@ -165,8 +167,8 @@ export function occurrenceEvent(schedule: ScheduleDefinition, instant: number): 
 }
 
 /**
- * The event that runSchedule() publishes at `now`. Its id is that of no instant; `number`
- * distinguishes events of the same millisecond.
+ * Returns the event that runSchedule() publishes at `now`. Its id cannot collide with a regular
+ * occurrence, and `number` distinguishes events of the same millisecond.
  */
 export function extraOccurrenceEvent(
   { topic, name, payload, meta, priority = 0 }: ScheduleDefinition,
@@ -175,7 +177,7 @@ export function extraOccurrenceEvent(
   return { topic, id: `${name}@${now}-${number}`, at: now, payload, meta, priority };
 }
 
-/** 32 well-mixed bits of a text (FNV-1a over UTF-16 units, then murmur3's finish). */
+/** Returns a 32-bit hash of the text: FNV-1a over UTF-16 units, then murmur3's finalizer. */
 function spread(text: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) {

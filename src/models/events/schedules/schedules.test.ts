@@ -44,7 +44,7 @@ function newShard() {
     pause: (paused: boolean, now: number): Schedule => {
       return run((tx) => setSchedulePaused(tx, { topicId: 1, name: "n" }, { paused, now }));
     },
-    /** What is published at `now`, and what publishDueOccurrences() says. */
+    /** Calls publishDueOccurrences() at `now`, and returns its result and the published events. */
     take: (now: number, name = "n", isUnfinished = (_id: string) => false) => {
       const events: OccurrenceEvent[] = [];
       const publish = (due: readonly OccurrenceEvent[]): OccurrencesOutcome => {
@@ -69,7 +69,7 @@ test("putSchedule() stores what readSchedule() and listSchedules() give back", (
   assert.deepEqual(listSchedules(shard.tip), [expected]);
 });
 
-test("listSchedules() of a topic and of all, whatever the names", () => {
+test("listSchedules() lists one topic or all topics, whatever the names", () => {
   const { put, shard } = newShard();
   const names = ["b", "a", "a\x00", "a\x00\x01", "ab", "日本", "a\x00\x01\x00"];
   for (const name of names) put({ name });
@@ -110,13 +110,13 @@ test("putSchedule() again keeps a missed run and the count when the rule is the 
   assert.equal(changed.runs, 1);
 });
 
-test("putSchedule() of one that is over has no next run", () => {
+test("putSchedule() of a schedule that has ended has no next run", () => {
   const { put } = newShard();
   assert.equal(put({ endAt: start }).nextAt, undefined);
   assert.equal(put({ endAt: start + minute + 1 }).nextAt, start + minute);
 });
 
-test("setSchedulePaused() stops, and goes on from now", () => {
+test("setSchedulePaused() pauses a schedule, and resumes it from the current time", () => {
   const { put, pause, take } = newShard();
   put({ missed: "fire-all" });
   const paused = pause(true, start + 1);
@@ -139,7 +139,7 @@ test("setSchedulePaused() of an unknown schedule is NOT_FOUND", async () => {
   await assert.rejects(attempt, /Schedule n does not exist/);
 });
 
-test("deleteSchedule() removes every row, and says whether there was one", () => {
+test("deleteSchedule() removes every row, and returns whether the schedule existed", () => {
   const { put, run, shard } = newShard();
   put({});
   put({ name: "n\x00" });
@@ -199,6 +199,6 @@ test("a schedule that skips overlap has one run at a time", () => {
   assert.deepEqual(asked, [], "There was no run before");
   assert.equal(take(first + minute, "n", busy(true)).events.length, 0);
   assert.deepEqual(asked, [`n@${first}`]);
-  // Of those that were missed one is run, too.
+  // Only one of the missed occurrences runs.
   assert.equal(take(first + 9 * minute, "n", busy(false)).events.length, 1);
 });

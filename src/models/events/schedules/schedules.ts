@@ -1,13 +1,14 @@
 /**
- * The rows of recurring schedules, and the operations on them.
+ * Reads and writes the rows of recurring schedules.
  *
  *   schedule key             JSON { topic, name, cron, timeZone, payload (base64), meta, startAt?,
  *                            endAt?, jitterMs, missed, overlap?, priority?, paused }
  *   schedule key + 00        JSON { nextAt?, runs, ranFrom?, ahead?, lastRun?, zones }, see
  *                            schedule-progress.ts
  *
- * Two rows, so that an occurrence rewrites a few bytes and not the payload. The leader of the shard
- * computes nextAt and stores it: other nodes need no calendar. `now` is the wall clock, Unix ms.
+ * There are two rows so that an occurrence rewrites only a few bytes and not the payload. The
+ * shard's leader computes and stores nextAt, so other nodes need no calendar. `now` is always
+ * wall-clock time in Unix ms.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
@@ -32,7 +33,7 @@ import type {
   StoredSchedule,
 } from "./schedule.ts";
 
-/** Which schedule an operation is about. */
+/** Identifies a schedule by its topic and name. */
 export interface ScheduleName {
   readonly topicId: number;
   readonly name: string;
@@ -40,14 +41,16 @@ export interface ScheduleName {
 
 type DefinitionRow = Omit<ScheduleDefinition, "payload"> & { readonly payload: string };
 
-/** Behind a schedule's key, which ends in 00 01: no key of another schedule starts like this. */
+/**
+ * The suffix of a progress row's key. Schedule keys end in 00 01, so it cannot cause a collision.
+ */
 const progressSuffix = keyU8(0);
 const progressEnding: Key = `\x00\x01${progressSuffix}`;
 
 /**
- * Creates or replaces a schedule. One that is replaced stays paused if it was, keeps counting its
- * runs and, if it still recurs at the same occurrences, its next run: what was missed is not
- * forgotten because a program that starts declares its schedules again.
+ * Creates or replaces a schedule. A replaced schedule keeps its paused state and its run count. If
+ * its rule is unchanged, it also keeps its next run, so that a program that declares its schedules
+ * at startup does not lose missed runs.
  */
 export function putSchedule(
   tx: Transaction,
@@ -70,7 +73,9 @@ export function putSchedule(
   return writeSchedule(tx, key, { ...definition, paused, progress });
 }
 
-/** Stops the schedule, or resumes it with the first instant after `now`. NOT_FOUND. */
+/**
+ * Pauses the schedule, or resumes it at its first instant after `now`. Throws NOT_FOUND if unknown.
+ */
 export function setSchedulePaused(
   tx: Transaction,
   { topicId, name }: ScheduleName,
@@ -84,7 +89,7 @@ export function setSchedulePaused(
   return writeSchedule(tx, key, { ...before, paused, progress });
 }
 
-/** Removes the schedule; returns whether there was one. What it published stays. */
+/** Removes the schedule, and returns whether it existed. Its published events are kept. */
 export function deleteSchedule(tx: Transaction, { topicId, name }: ScheduleName): boolean {
   const key = scheduleKey(topicId, name);
   if (tx.get(key) === undefined) return false;
@@ -94,13 +99,13 @@ export function deleteSchedule(tx: Transaction, { topicId, name }: ScheduleName)
   return true;
 }
 
-/** The schedule with this key; undefined when there is none. */
+/** Returns the schedule with this key, or undefined if there is none. */
 export function readSchedule(view: ReadView, key: Key): Schedule | undefined {
   const schedule = readStored(view, key);
   return schedule === undefined ? undefined : seen(schedule);
 }
 
-/** The schedules of a topic, or of all topics, in order of topic id and name. */
+/** Returns the schedules of a topic, or of all topics, ordered by topic id and name. */
 export function listSchedules(view: ReadView, topicId?: number): Schedule[] {
   const prefix = schedulesPrefix(topicId);
   const schedules: Schedule[] = [];
@@ -116,11 +121,11 @@ export function listSchedules(view: ReadView, topicId?: number): Schedule[] {
 export interface SchedulePlace {
   readonly key: Key;
   readonly nextAt: number | undefined;
-  /** Computed with the time zone database of this process. */
+  /** Whether `nextAt` was computed with the time zone database of this process. */
   readonly isZoned: boolean;
 }
 
-/** The schedule of a row that holds a schedule's progress; undefined for other rows. */
+/** Reads a schedule's next occurrence from its progress row. Returns undefined for other rows. */
 export function readSchedulePlace([key, value]: Row): SchedulePlace | undefined {
   if (!key.endsWith(progressEnding)) return undefined;
   const { nextAt, zones } = readJson<ScheduleProgress>(value);
@@ -132,10 +137,12 @@ type PublishOccurrences = (events: readonly OccurrenceEvent[]) => OccurrencesOut
 
 interface TakeOptions {
   readonly now: number;
-  /** Later than `now` if the schedule had to wait for its turn. */
+  /**
+   * The actual time of publishing, which is later than `now` if the schedule waited in the queue.
+   */
   readonly publishedAt?: number;
   readonly publish: PublishOccurrences;
-  /** Whether a consumer still works on the event with this id, or could. */
+  /** Returns whether the event with this id is still running or waiting to run. */
   isUnfinished(id: string): boolean;
 }
 
@@ -146,15 +153,16 @@ export interface PublishedOccurrences {
   readonly refusal?: RefusedRuns;
 }
 
-/** A quota has rejected the occurrences of a schedule. */
+/** The schedule's name and the error, when a quota has rejected its occurrences. */
 export interface RefusedRuns {
   readonly name: string;
   readonly error: CronosError;
 }
 
 /**
- * Publishes the occurrences of a schedule that are due at `now`, and stores its progress. Undefined
- * when there is no such schedule. Occurrences that a quota rejects are recorded and not retried.
+ * Publishes the occurrences of a schedule that are due at `now`, and stores its progress. Returns
+ * undefined if there is no such schedule. Occurrences that a quota rejects are recorded and not
+ * retried.
  */
 export function publishDueOccurrences(
   tx: Transaction,
@@ -194,13 +202,15 @@ export function publishDueOccurrences(
   return { published: runs, nextAt: progress.nextAt, ...refused };
 }
 
-/** The instants from the next one on that were left out; none if the clock was wrong. */
+/**
+ * Returns a note for the instants missed between `nextAt` and `end`, unless the clock was wrong.
+ */
 function missedBefore(end: number, { nextAt: at = end, ahead }: ScheduleProgress): RunNote[] {
   const isMissed = at < end && end - at < UNSET_CLOCK_MS && ahead === undefined;
   return isMissed ? [{ kind: "missed", at, value: end - at }] : [];
 }
 
-/** An event published by runSchedule(), and its place. */
+/** The id, time and location of an event published by runSchedule(). */
 export interface ExtraOccurrence {
   readonly id: string;
   readonly at: number;
@@ -208,7 +218,9 @@ export interface ExtraOccurrence {
   readonly offset: number;
 }
 
-/** Publishes an event at `now`, beside those of the schedule's occurrences. NOT_FOUND. */
+/**
+ * Publishes an extra event of the schedule at `now`. Throws NOT_FOUND if the schedule is unknown.
+ */
 export function publishExtraOccurrence(
   tx: Transaction,
   { topicId, name }: ScheduleName,
@@ -218,7 +230,7 @@ export function publishExtraOccurrence(
   const schedule = getStored(tx, key, name);
   const { progress } = schedule;
   const runs = progress.runs + 1;
-  // The number is taken only if a schedule of this name was deleted in the same millisecond.
+  // The id is already in use only if a schedule of this name was deleted in the same millisecond.
   for (let number = runs; ; number++) {
     const event = extraOccurrenceEvent(schedule, { now, number });
     const { published, partition, offset } = publish([event]);
@@ -231,8 +243,8 @@ export function publishExtraOccurrence(
 }
 
 /**
- * Corrects the progress of a schedule for the present clock and time zone database; returns its
- * next occurrence. Undefined when there is no such schedule.
+ * Corrects a schedule's progress for the current clock and time zone database. Returns its next
+ * occurrence, or undefined if there is no such schedule.
  */
 export function followClock(tx: Transaction, key: Key, now: number): SchedulePlace | undefined {
   const schedule = readStored(tx, key);
@@ -271,12 +283,12 @@ function writeSchedule(tx: Transaction, key: Key, schedule: StoredSchedule): Sch
   return seen(schedule);
 }
 
-/** In JSON, fields that are undefined are left out. */
+/** Stores the progress with the time zone database's version. Undefined fields are omitted. */
 function writeProgress(tx: Transaction, key: Key, progress: ScheduleProgress): void {
   tx.put(key + progressSuffix, jsonValue({ ...progress, zones: zoneRules }));
 }
 
-/** The schedule as others see it. */
+/** Converts a stored schedule to the form that is returned to callers. */
 function seen({ progress: { nextAt, runs }, ...definition }: StoredSchedule): Schedule {
   return nextAt === undefined ? { ...definition, runs } : { ...definition, runs, nextAt };
 }

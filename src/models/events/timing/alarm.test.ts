@@ -33,7 +33,7 @@ test("Alarm wakes each sleeper at its time, in order", async () => {
   assert.deepEqual(woken[2], ["year", 1_000_000 + 365 * 86_400_000]);
 });
 
-test("Alarm.set() moves the alarm a sleeper has, cancel() takes it", async () => {
+test("Alarm.set() replaces a sleeper's alarm, and cancel() removes it", async () => {
   const { clock, alarm, woken, sleeper } = setUp();
   const moved = sleeper("moved");
   const cancelled = sleeper("cancelled");
@@ -45,7 +45,7 @@ test("Alarm.set() moves the alarm a sleeper has, cancel() takes it", async () =>
   assert.deepEqual(woken, [["moved", 1_000_020]]);
 });
 
-test("Alarm: who is woken may set alarms, also ones that are due", async () => {
+test("Alarm lets a woken sleeper set alarms, even alarms that are already due", async () => {
   const { clock, alarm, woken, sleeper } = setUp();
   let left = 3;
   const again: Sleeper = sleeper("again", () => {
@@ -70,7 +70,7 @@ test("Alarm on the wall clock follows its steps", async () => {
   assert.equal(woken.length, 2);
 });
 
-test("Alarm on elapsed time does not", async () => {
+test("Alarm on elapsed time ignores steps of the wall clock", async () => {
   const { clock, alarm, woken, sleeper } = setUp(elapsedTime);
   alarm.setAfter(sleeper("a"), 1000);
   clock.step(3_600_000);
@@ -81,7 +81,7 @@ test("Alarm on elapsed time does not", async () => {
   assert.deepEqual(woken, [["a", 1000]]);
 });
 
-test("Alarm.close() wakes nobody any more", async () => {
+test("Alarm wakes no sleeper after close()", async () => {
   const { clock, alarm, woken, sleeper } = setUp();
   alarm.set(sleeper("a"), 1_000_010);
   alarm.close();

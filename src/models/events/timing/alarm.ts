@@ -5,20 +5,20 @@
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import { TimingWheel } from "./timing-wheel.ts";
 
-/** The clock that an alarm goes by. */
+/** The time source of an alarm. */
 export interface AlarmTime {
-  /** Ms, an integer. */
+  /** Returns the current time in whole milliseconds. */
   now(): number;
   at(at: number, fire: () => void): Timer;
 }
 
-/** Time that passes at the same pace whatever is done to the wall clock: for time-outs. */
+/** Returns a monotonic time source for timeouts, which changes of the wall clock do not affect. */
 export function elapsedTime(clock: Clock): AlarmTime {
   const now = (): number => Math.floor(clock.monotonic());
   return { now, at: (at, fire) => clock.after(at - clock.monotonic(), fire) };
 }
 
-/** Something that can be woken. It has at most one alarm. */
+/** An object that an `Alarm` can wake. It has at most one wake-up time per alarm. */
 export interface Sleeper {
   wake(now: number): void;
 }
@@ -36,14 +36,14 @@ export class Alarm {
     this.#wheel = new TimingWheel<Sleeper>({ ...wheel, now: clock.now() });
   }
 
-  /** Wakes `sleeper` once at `at` or soon after, instead of when it was set before. */
+  /** Wakes `sleeper` once, at or soon after `at`. This replaces its previous wake-up time. */
   set(sleeper: Sleeper, at: number): void {
     if (this.#closed) return;
     this.#wheel.schedule(sleeper, at);
     if (at < this.#timerAt && !this.#ringing) this.#arm(at);
   }
 
-  /** Wakes `sleeper` when `ms` have passed, instead of when it was set before. */
+  /** Wakes `sleeper` after `ms` milliseconds. This replaces its previous wake-up time. */
   setAfter(sleeper: Sleeper, ms: number): void {
     this.set(sleeper, this.#clock.now() + ms);
   }

@@ -29,7 +29,7 @@ test("DueHeap gives entries in order, whichever are removed from the middle", ()
   );
 });
 
-test("DueHeap.remove() of an entry that is not in it is an assertion", () => {
+test("DueHeap.remove() fails an assertion for an entry that is not in the heap", () => {
   const heap = new DueHeap<HeapEntry>();
   heap.push({ at: 1, index: -1 });
   assert.throws(() => heap.remove({ at: 1, index: 0 }), /Heap entry must be where it says/);

@@ -1,13 +1,13 @@
 /**
- * A binary heap of things with a due time, each of which knows its place: removing one from the
- * middle costs O(log n) and leaves nothing after. The overflow of the timing wheel.
+ * A binary min-heap by due time, which holds the overflow of the timing wheel. Each entry stores
+ * its own index, so removing any entry takes O(log n) and leaves no tombstone.
  */
 import { assert } from "../../../base/assert.ts";
 
-/** Something the heap can hold; in at most one heap at a time. */
+/** An entry of the heap. It can be in only one heap at a time. */
 export interface HeapEntry {
   readonly at: number;
-  /** Place in the heap; the heap's own, meaningless outside. */
+  /** The entry's index in the heap's array, which the heap maintains. */
   index: number;
 }
 
@@ -18,7 +18,7 @@ export class DueHeap<E extends HeapEntry> {
     return this.#heap.length;
   }
 
-  /** The entry with the smallest `at`. */
+  /** Returns the entry with the smallest `at`. */
   peek(): E | undefined {
     return this.#heap[0];
   }
@@ -38,7 +38,7 @@ export class DueHeap<E extends HeapEntry> {
     else this.#sink(last, index);
   }
 
-  /** Puts `entry` at the free place `index`, or above it. */
+  /** Sifts `entry` up, starting at the free position `index`. */
   #rise(entry: E, index: number): void {
     let at = index;
     while (at > 0) {
@@ -51,7 +51,7 @@ export class DueHeap<E extends HeapEntry> {
     this.#put(entry, at);
   }
 
-  /** Puts `entry` at the free place `index`, or below it. */
+  /** Sifts `entry` down, starting at the free position `index`. */
   #sink(entry: E, index: number): void {
     let at = index;
     for (;;) {

@@ -1,10 +1,12 @@
-/** The error for a field of a recurring rule that is wrong. */
+/** Creates the errors for invalid fields of a recurrence rule. */
 import { CronosError } from "../../../base/errors.ts";
 
-/** Longest value that a message repeats, with its quotes. */
+/** The maximum length of a value quoted in an error message, including the quotes. */
 const shownCharactersMax = 258;
 
-/** An INVALID_ARGUMENT that names the field, its value, what was expected and, if known, why. */
+/**
+ * Returns an INVALID_ARGUMENT error with the field, its value, the expected form and any reason.
+ */
 export function invalidRule(
   field: string,
   value: unknown,
@@ -17,7 +19,7 @@ export function invalidRule(
   });
 }
 
-/** A hint at what was probably meant; none when that is unclear. */
+/** Formats suggestions as "Did you mean …?". Returns undefined if there are none. */
 export function didYouMean(...names: readonly (string | undefined)[]): string | undefined {
   const meant = names.filter((name) => name !== undefined).map((name) => JSON.stringify(name));
   return meant.length === 0 ? undefined : `Did you mean ${meant.join(" or ")}?`;

@@ -1,6 +1,5 @@
 /**
- * One bit per slot of the timing wheel, set while the slot holds something: an empty wheel of any
- * size is passed over 32 slots at a step.
+ * A bitmap of the occupied slots of the timing wheel, with which it skips 32 empty slots per step.
  */
 export class SlotBits {
   readonly #words: Uint32Array;
@@ -17,7 +16,7 @@ export class SlotBits {
     this.#words[slot >>> 5] = this.#word(slot >>> 5) & ~(1 << (slot & 31));
   }
 
-  /** The first set slot of from <= slot < to; -1 if there is none. */
+  /** Returns the first occupied slot in [from, to), or -1 if there is none. */
   first(from: number, to: number): number {
     if (from >= to) return -1;
     const lastWord = (to - 1) >>> 5;

@@ -20,7 +20,7 @@ test("checkTimeZone() takes the names of the IANA database, in any case", () => 
   for (const name of names) checkTimeZone(name);
 });
 
-/** A wrong name and what is offered instead, if anything. */
+/** Each case is an invalid name and the suggested zone, if any. */
 const wrongNames: readonly (readonly [name: unknown, meant?: string])[] = [
   ["Berlin", "Europe/Berlin"],
   [" Europe/Berlin", "Europe/Berlin"],
@@ -46,7 +46,7 @@ const wrongNames: readonly (readonly [name: unknown, meant?: string])[] = [
   [7],
 ];
 
-test("checkTimeZone() refuses the rest, with the zone that was probably meant", () => {
+test("checkTimeZone() rejects other names, and suggests the zone that was probably meant", () => {
   for (const [name, meant] of wrongNames) {
     assert.throws(
       () => checkTimeZone(name),

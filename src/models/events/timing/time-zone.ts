@@ -1,17 +1,19 @@
 /**
- * Names of time zones, as rules have them: those of the IANA database, upper and lower case alike.
+ * Validates the time zone of a rule, which must be an IANA name in any letter case.
  *
- * The libraries of some Nodes know more: offsets, and abbreviations that are not what people think
- * (BST is Bangladesh there). These are rejected, because a rule must mean the same everywhere.
+ * Some Node versions also accept offsets and misleading abbreviations (their BST is Bangladesh).
+ * These are rejected, because a rule must mean the same everywhere.
  */
 import { editDistance } from "../../../base/nearest-name.ts";
 import { namedZone, townOf } from "../../../base/time-zone.ts";
 import { didYouMean, invalidRule } from "./invalid-rule.ts";
 
-/** The names of three letters that the IANA database has. */
+/** The three-letter names that exist in the IANA database. */
 const abbreviations = /^(?:CET|EET|EST|GMT|HST|MET|MST|PRC|ROC|ROK|UCT|UTC|WET)$/i;
 
-/** Throws INVALID_ARGUMENT, with the zone that was probably meant. */
+/**
+ * Throws INVALID_ARGUMENT for an unknown time zone, and suggests the zone that was probably meant.
+ */
 export function checkTimeZone(timeZone: unknown): void {
   if (typeof timeZone === "string" && isTimeZone(timeZone)) return;
   throw invalidRule("timeZone", timeZone, {
@@ -26,18 +28,18 @@ function isTimeZone(name: string): boolean {
   return namedZone(name) !== undefined;
 }
 
-/** The zone that a wrong name most likely stands for. */
+/** Returns the zone that an invalid name most likely means. */
 function meantZone(text: string): string | undefined {
   const offset = /^\s*(?:UTC|GMT)?\s*([+-])0?(\d{1,2})(?::?00)?\s*$/i.exec(text);
   if (offset !== null) return zoneOfOffset(offset[1] === "+", Number(offset[2]));
   const letters = lettersOf(text);
   if (letters === "z") return "UTC";
-  // Summer times of Europe: the zones are named after the winter.
+  // European zones are named after their winter time, so CEST means CET.
   if (/^[cew]est$/.test(letters)) return `${letters[0]}et`.toUpperCase();
   if (/^\s*[a-z]{3}\s*$/i.test(text)) return namedZone(letters)?.name;
   if (letters.length < 4) return undefined;
   const zones = Intl.supportedValuesOf("timeZone");
-  // With more than one wrong letter it may well be another town.
+  // Allow only one wrong letter. With more, the name may well be another town.
   const isNear = (name: string): boolean => {
     const isAsLong = Math.abs(name.length - letters.length) <= 1;
     return isAsLong && letters.length > 4 && editDistance(name, letters) === 1;
@@ -49,7 +51,7 @@ function meantZone(text: string): string | undefined {
   );
 }
 
-/** The signs of these names are turned round: Etc/GMT-2 is two hours ahead of UTC. */
+/** Returns the zone for a UTC offset. The sign is inverted: Etc/GMT-2 is two hours ahead of UTC. */
 function zoneOfOffset(isAhead: boolean, hours: number): string | undefined {
   if (hours === 0) return "UTC";
   const zone = `Etc/GMT${isAhead ? "-" : "+"}${hours}`;

@@ -1,4 +1,6 @@
-/** A wheel of any shape does what a plain list of (item, at) does, whatever the clock does. */
+/**
+ * Checks that a wheel of any size behaves like a plain list of (item, at), however the clock moves.
+ */
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +15,7 @@ type Step =
   | { readonly kind: "expire"; readonly step: number };
 
 const item = fc.integer({ min: 0, max: items - 1 });
-/** Mostly about a turn of the wheel, sometimes far away in either direction. */
+/** Most times are within about one revolution of the wheel; some are far in the past or future. */
 const distance = fc.oneof(
   { weight: 6, arbitrary: fc.integer({ min: -20, max: 150 }) },
   { weight: 2, arbitrary: fc.integer({ min: -3_000, max: 10_000 }) },
@@ -29,7 +31,7 @@ const shape = fc.record({
   slots: fc.constantFrom(1, 2, 8, 33, 64),
 });
 
-/** What the wheel must do: all items in a list, looked through each time. */
+/** The reference implementation: a list of all items, which is searched on every call. */
 class SortedList {
   readonly #due = new Map<number, number>();
 

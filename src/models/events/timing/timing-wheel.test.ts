@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TimingWheel } from "./timing-wheel.ts";
 
-/** A Tuesday; a multiple of no tick used here. */
+/** A start time that is not a multiple of any tick length used here. */
 const start = 1_750_000_000_123;
 const yearMs = 365 * 24 * 3600 * 1000;
 
@@ -29,7 +29,7 @@ test("TimingWheel fires nothing before its millisecond, inside a slot too", () =
   assert.equal(wheel.size, 0);
 });
 
-test("TimingWheel fires in order of time, equals in order of schedule()", () => {
+test("TimingWheel fires in time order, and equal times in the order of schedule()", () => {
   const { wheel, expire } = wheelAt(start);
   wheel.schedule("late", start + yearMs);
   wheel.schedule("third", start + 70);
@@ -54,7 +54,7 @@ test("TimingWheel.schedule() moves an item, between ring and overflow both ways"
   assert.deepEqual(expire(start + 2 * yearMs), []);
 });
 
-test("TimingWheel.cancel() forgets the item and says whether it waited", () => {
+test("TimingWheel.cancel() removes the item and returns whether it was scheduled", () => {
   const { wheel, expire } = wheelAt(start);
   wheel.schedule("near", start + 5);
   wheel.schedule("far", start + yearMs);
@@ -92,7 +92,7 @@ test("TimingWheel fires nothing and loses nothing when the clock goes back", () 
   }
 });
 
-test("TimingWheel.expire() heeds what a fired item cancels, moves and schedules", () => {
+test("TimingWheel.expire() lets a callback cancel, move and schedule items", () => {
   const { wheel } = wheelAt(start);
   for (const item of ["a", "b", "c", "d"]) wheel.schedule(item, start + 1);
   const fired: string[] = [];
@@ -119,14 +119,14 @@ test("TimingWheel.expire() keeps the rest waiting when a fired item throws", () 
   assert.deepEqual(expire(start + 1), ["b", "c"]);
 });
 
-test("TimingWheel.expire() inside a fired item is an assertion", () => {
+test("TimingWheel.expire() fails an assertion when called from its callback", () => {
   const { wheel } = wheelAt(start);
   wheel.schedule("a", start);
   const nested = (): void => wheel.expire(start, () => wheel.expire(start, () => {}));
   assert.throws(nested, /must not call expire/);
 });
 
-test("TimingWheel.nextTime() is exact after the earliest of a slot left", () => {
+test("TimingWheel.nextTime() is exact after the earliest item of a slot was removed", () => {
   const { wheel } = wheelAt(start, { tickMs: 1000, slots: 4 });
   const at = Math.ceil(start / 1000) * 1000;
   for (const ms of [5, 3, 9]) wheel.schedule(`at ${ms}`, at + ms);

@@ -1,8 +1,8 @@
 /**
- * Items by due time: the scheduler's memory of what to wake when.
+ * A timing wheel, which holds items by due time so that the scheduler knows what to wake when.
  *
- * The near future, `slots` ticks from the base tick on, is a ring of slots; what is later waits in
- * an overflow heap and moves into the ring as the base tick advances.
+ * The near future, `slots` ticks from the base tick, is a ring of slots. Later items wait in an
+ * overflow heap and move into the ring as the base tick advances.
  *
  *   tick = floor(at / tickMs)      slot = tick mod slots
  *
@@ -10,14 +10,15 @@
  *   ring     ├──────────────────────────────────┤
  *   overflow                                    ├───────────────────────────────>
  *
- * Invariants: every item of the ring has base <= tick < base + slots, except that items from before
- * the base tick (scheduled in the past, or while the clock is set back) are in the base slot; every
- * item of the overflow is later than all of the ring. Positions come from the absolute time only:
- * expire() jumps to its `now` in one step, however far, and compares each item's own `at`, so that
- * the width of a slot never makes an item early or late.
+ * Invariants: every item in the ring has base <= tick < base + slots, except that items from before
+ * the base tick (scheduled in the past, or while the clock is set back) are in the base slot. Every
+ * item in the overflow is later than all items in the ring. Positions depend only on absolute time:
+ * expire() jumps to `now` in one step, however far, and compares each item's own `at`, so the width
+ * of a slot never makes an item early or late.
  *
- * schedule, cancel and nextTime are O(1) for near items (nextTime looks through one slot after its
- * earliest item left), O(log n) for the overflow; expire is O(fired) and a bit per slot passed.
+ * schedule(), cancel() and nextTime() are O(1) in the ring and O(log n) in the overflow; nextTime()
+ * rescans a slot after its earliest item was removed. expire() is O(fired items), plus one bit test
+ * per passed slot.
  */
 import { assert } from "../../../base/assert.ts";
 import { DueHeap } from "./due-heap.ts";
@@ -25,21 +26,23 @@ import type { HeapEntry } from "./due-heap.ts";
 import { SlotBits } from "./slot-bits.ts";
 
 export interface TimingWheelOptions {
-  /** Width of a slot, ms. */
+  /** The width of a slot in milliseconds. */
   readonly tickMs: number;
   readonly slots: number;
-  /** Where the ring starts, Unix ms; a wrong value costs speed until the first expire(). */
+  /**
+   * The start time of the ring in Unix ms. A wrong value only costs speed until the first expire().
+   */
   readonly now: number;
 }
 
-/** Values of Entry.slot beside the slots of the ring. */
+/** The special values of Entry.slot for entries that are not in the ring. */
 const inOverflow = -1;
 const inFiring = -2;
 
 interface Entry<T> extends HeapEntry {
   readonly item: T;
   at: number;
-  /** Order among items of the same time: that of their schedule() calls. */
+  /** A counter that orders items with the same time by their schedule() calls. */
   sequence: number;
   slot: number;
 }
@@ -47,7 +50,9 @@ interface Entry<T> extends HeapEntry {
 export class TimingWheel<T> {
   readonly #tickMs: number;
   readonly #ring: readonly Entry<T>[][];
-  /** Per slot the smallest `at`; infinite when empty, NaN when that item left. */
+  /**
+   * The smallest `at` of each slot: Infinity if the slot is empty, NaN if it must be recomputed.
+   */
   readonly #earliest: Float64Array;
   readonly #occupied: SlotBits;
   readonly #overflow = new DueHeap<Entry<T>>();
@@ -67,12 +72,12 @@ export class TimingWheel<T> {
     this.#baseTick = this.#tickOf(options.now);
   }
 
-  /** Items that wait. */
+  /** The number of scheduled items. */
   get size(): number {
     return this.#entries.size;
   }
 
-  /** Makes `item` due at `at`, Unix ms, instead of when it was due before. */
+  /** Schedules `item` for `at` (Unix ms), replacing its previous due time. */
   schedule(item: T, at: number): void {
     assert(Number.isSafeInteger(at), "Due time must be a safe integer");
     const sequence = this.#sequence++;
@@ -89,7 +94,7 @@ export class TimingWheel<T> {
     this.#place(entry);
   }
 
-  /** Forgets when `item` is due; returns whether it was waiting. */
+  /** Removes `item`, and returns whether it was scheduled. */
   cancel(item: T): boolean {
     const entry = this.#entries.get(item);
     if (entry === undefined) return false;
@@ -97,12 +102,12 @@ export class TimingWheel<T> {
     return this.#entries.delete(item);
   }
 
-  /** When `item` is due; undefined when it is not waiting. */
+  /** Returns the due time of `item`, or undefined if it is not scheduled. */
   timeOf(item: T): number | undefined {
     return this.#entries.get(item)?.at;
   }
 
-  /** The earliest due time: expire() has nothing to do before it. Undefined when nothing waits. */
+  /** Returns the earliest due time, or undefined if the wheel is empty. */
   nextTime(): number | undefined {
     const baseSlot = this.#slotOf(this.#baseTick);
     const ahead = this.#occupied.first(baseSlot, this.#ring.length);
@@ -111,9 +116,9 @@ export class TimingWheel<T> {
   }
 
   /**
-   * Calls `fire` with every item with at <= now, in order of `at`; it waits no more then. `fire`
-   * may schedule and cancel items: one that is cancelled or moved before its turn is not fired, and
-   * one that is scheduled, whenever, waits for the next expire(). A throw leaves the rest waiting.
+   * Removes every item with at <= now and passes it to `fire`, in time order. `fire` may schedule
+   * and cancel items. An item that it cancels or moves is not fired by this call, and an item that
+   * it schedules waits for the next expire(). If `fire` throws, the remaining items stay scheduled.
    */
   expire(now: number, fire: (item: T) => void): void {
     assert(!this.#isFiring, "A fired item must not call expire()");
@@ -134,12 +139,14 @@ export class TimingWheel<T> {
     }
   }
 
-  /** Whether the entry was taken to be fired and neither fired, moved nor cancelled since. */
+  /**
+   * Returns whether the entry was selected for firing and has not been fired, moved or cancelled.
+   */
   #waitsToFire(entry: Entry<T>): boolean {
     return entry.slot === inFiring && this.#entries.get(entry.item) === entry;
   }
 
-  /** Moves the ring to `now` and takes out what is due. */
+  /** Moves the ring to `now`, and removes and returns the due entries. */
   #takeDue(now: number): Entry<T>[] {
     const due: Entry<T>[] = [];
     const tick = this.#tickOf(now);
@@ -184,7 +191,7 @@ export class TimingWheel<T> {
     }
   }
 
-  /** The clock was set back by more than the ring: lets the ring start at `tick` again. */
+  /** Rebuilds the ring to start at `tick`, after the clock was set back by a revolution or more. */
   #turnBack(tick: number): void {
     const entries: Entry<T>[] = [];
     this.#emptySlots(0, this.#ring.length, entries);
@@ -204,7 +211,7 @@ export class TimingWheel<T> {
     entry.slot = slot;
     entry.index = entries.push(entry) - 1;
     this.#occupied.set(slot);
-    // Math.min keeps NaN, which says that the smallest is to be looked for.
+    // Math.min preserves NaN, which means that the minimum must be recomputed.
     this.#earliest[slot] = Math.min(this.#earliest[slot] ?? NaN, entry.at);
   }
 
@@ -241,7 +248,7 @@ export class TimingWheel<T> {
     return Math.floor(at / this.#tickMs);
   }
 
-  /** The slot of a tick, of one before 1970 too. */
+  /** Returns the slot of a tick, which may be negative for times before 1970. */
   #slotOf(tick: number): number {
     const slots = this.#ring.length;
     return ((tick % slots) + slots) % slots;

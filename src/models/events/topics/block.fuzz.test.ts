@@ -63,7 +63,7 @@ test("Block reads what writeBlock() wrote, in any order", () => {
   );
 });
 
-test("spansOf() covers every event that waits, once, in spans as long as can be", () => {
+test("spansOf() covers every pending event once, with spans of maximal length", () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: -1, max: 2 }), { maxLength: 30 }), (dues) => {
       const covered = dues.map(() => -1);

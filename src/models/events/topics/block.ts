@@ -1,17 +1,18 @@
 /**
- * A block: events of one partition with consecutive offsets, stored as one row. A published batch
- * makes one block per partition, so that a publish costs a few rows whatever the batch's size.
+ * Encodes and reads blocks. A block is one row that holds events of one partition with consecutive
+ * offsets. A published batch makes one block per partition, so a publish writes only a few rows
+ * whatever its size.
  *
  *   0   1      flags: bit 0 = every event has the same due time
- *   1   4      count of events
- *   5   6      created at: shard time of the publish, Unix ms
- *   11  6 × d  due times, d = 1 (flag set) or count
- *   …   4 × n  lengths of the events; 0 = cancelled (its offset stays taken); bit 31 = removed by
+ *   1   4      number of events, n
+ *   5   6      creation time: shard time of the publish, Unix ms
+ *   11  6 × d  due times, d = 1 (flag set) or n
+ *   …   4 × n  lengths of the events; 0 = cancelled (its offset is not reused); bit 31 = removed by
  *              retention: only the message_id field is kept, for deduplication
- *   …          the events, one behind the other: Event messages as they were published
+ *   …          the events, concatenated: Event messages as they were published
  *
- * All little-endian. A block's events that wait in the due index are there as the spans that
- * spansOf() gives. Checksums are the store's and the log's.
+ * All numbers are little-endian. The due index lists a block's pending events as the spans that
+ * spansOf() returns. Blocks need no checksum, because the store and the log have their own.
  */
 import { assert } from "../../../base/assert.ts";
 
@@ -24,23 +25,26 @@ export interface BlockSource {
   readonly bytes: Buffer;
   readonly createdAt: number;
   readonly count: number;
-  /** Of the k-th event of the block. A cancelled one has start = end. */
+  /** Returns where the k-th event starts in `bytes`. A cancelled event has start = end. */
   start(k: number): number;
   end(k: number): number;
   due(k: number): number;
-  /** The event was removed by retention: what is kept is its id. Absent: no event was. */
+  /**
+   * Returns whether retention has reduced the k-th event to its id. If omitted, no event was
+   * reduced.
+   */
   removed?(k: number): boolean;
 }
 
 /** A set of live events with consecutive positions and the same due time. */
 export interface BlockSpan {
-  /** Position of the first one in the block. */
+  /** The position of the span's first event in the block. */
   readonly position: number;
   readonly count: number;
   readonly due: number;
 }
 
-/** Bytes a block will take. */
+/** Returns the encoded size of a block. */
 export function blockSize(count: number, sameDue: boolean, eventBytes: number): number {
   return DUES_AT + 6 * (sameDue ? 1 : count) + 4 * count + eventBytes;
 }
@@ -66,7 +70,9 @@ export function writeBlock(into: Buffer, source: BlockSource, sameDue: boolean):
   assert(eventAt === into.length, "A block must fill the bytes reserved for it");
 }
 
-/** A block as read from its row. Finding an event walks the lengths in front of it once. */
+/**
+ * A read-only view of a block's row. Locating an event sums the lengths of the preceding events.
+ */
 export class Block {
   readonly bytes: Buffer;
   readonly firstOffset: number;
@@ -74,9 +80,7 @@ export class Block {
   readonly createdAt: number;
   readonly sameDue: boolean;
   readonly #lengthsAt: number;
-  /**
-   * Where event #cursor starts: spans are read in order, so the next look-up continues from here.
-   */
+  /** The last located event and its byte position, from which the next lookup continues. */
   #cursor = 0;
   #cursorAt: number;
 
@@ -99,22 +103,22 @@ export class Block {
     return this.bytes.readUIntLE(this.sameDue ? DUES_AT : DUES_AT + 6 * position, 6);
   }
 
-  /** Bytes of what is stored of the event; 0 when it was cancelled. */
+  /** Returns the stored size of the event, which is 0 if it was cancelled. */
   length(position: number): number {
     return this.bytes.readUInt32LE(this.#lengthsAt + 4 * position) & ~REMOVED;
   }
 
-  /** Retention removed the event; its id is still there. */
+  /** Returns whether retention has removed the event and left only its id. */
   isRemoved(position: number): boolean {
     return this.bytes.readUInt32LE(this.#lengthsAt + 4 * position) >= REMOVED;
   }
 
-  /** There is no event to deliver: cancelled or removed. */
+  /** Returns whether the event was cancelled or removed, so that it cannot be delivered. */
   isGone(position: number): boolean {
     return this.length(position) === 0 || this.isRemoved(position);
   }
 
-  /** Where the event starts in `bytes`. */
+  /** Returns the position in `bytes` at which the event starts. */
   start(position: number): number {
     if (position < this.#cursor) {
       this.#cursor = 0;
@@ -124,14 +128,14 @@ export class Block {
     return this.#cursorAt;
   }
 
-  /** The event's bytes, a view of the block's. */
+  /** Returns the event's bytes without copying them. */
   event(position: number): Buffer {
     const start = this.start(position);
     return this.bytes.subarray(start, start + this.length(position));
   }
 }
 
-/** The due spans of `count` events; `dueOf` is -1 for a cancelled one. */
+/** Groups `count` events into due spans. Events for which `dueOf` returns -1 are skipped. */
 export function spansOf(count: number, dueOf: (position: number) => number): BlockSpan[] {
   const spans: BlockSpan[] = [];
   for (let k = 0; k < count;) {

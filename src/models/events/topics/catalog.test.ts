@@ -49,7 +49,7 @@ test("ensure() creates a topic with the defaults, once", () => {
   assert.throws(() => catalog.get("c"), hasCode("NOT_FOUND"));
 });
 
-test("configure() changes what is given, never the number of partitions", () => {
+test("configure() changes the given settings, but never the number of partitions", () => {
   const { store, catalog, undo } = newCatalog();
   const topic = store.run((tx) => catalog.configure(tx, "a", { partitions: 4, maxAttempts: 7 }));
   const settings = { ...defaults, partitions: 4, maxAttempts: 7 };
@@ -73,7 +73,7 @@ test("an operation that is undone leaves the topics as they were", () => {
   assert.deepEqual(told, ["created a"]);
 });
 
-test("remove() removes every row of the topic and no other one's", () => {
+test("remove() deletes every row of the topic and no row of other topics", () => {
   const { store, catalog, told } = newCatalog();
   const [a, b] = store.run((tx) => [catalog.ensure(tx, "a"), catalog.ensure(tx, "b")]);
   const keysOf = (id: number) => [
@@ -102,11 +102,11 @@ test("remove() removes every row of the topic and no other one's", () => {
     store.run((tx) => catalog.remove(tx, "a")),
     false,
   );
-  // A topic of the same name is another one.
+  // A new topic with the same name is a different topic.
   assert.equal(store.run((tx) => catalog.ensure(tx, "a")).id, 3);
 });
 
-test("load() brings the topics to what the rows say and keeps the objects", () => {
+test("load() updates the topics from the rows and keeps the same objects", () => {
   const { store, catalog } = newCatalog();
   const topic = store.run((tx) => catalog.ensure(tx, "a"));
   store.sync();

@@ -1,6 +1,6 @@
 /**
- * The topics of a database, by namespace and name. A topic that is published to for the first time
- * is created with the database's default settings.
+ * Keeps the topics of a database by namespace and name. The first publish to a topic creates it
+ * with the database's default settings.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { keyU32 } from "../../../base/key.ts";
@@ -33,25 +33,28 @@ interface Counters {
 export interface CatalogHooks {
   onCreated(topic: Topic): void;
   onRemoved(topic: Topic): void;
-  /** The operation is about to delete the topic's rows. */
+  /** Called in the operation that deletes the topic, before its rows are deleted. */
   onRemoving?(tx: Transaction, topic: Topic): void;
-  /** The operation gives the topic partitions for a new priority. */
+  /** Called in the operation that adds partitions for a new priority to the topic. */
   onPartitions(tx: Transaction, topic: Topic, partitions: readonly Partition[]): void;
 }
 
 export class Catalog {
-  /** For the topics that are created from now on. */
+  /** The settings of newly created topics. A change does not affect existing topics. */
   defaults: TopicSettings;
-  /** On a shard other than the meta shard, which makes no topics: its lowest id of a group. */
+  /**
+   * The lowest group id that this shard assigns. It is set only on shards other than the meta
+   * shard, which cannot create topics.
+   */
   firstGroupId: number | undefined;
   /** Called before an operation is refused because the topic is closed. */
   onAway: (topic: Topic) => void = () => {};
-  /** Those of "global". */
+  /** The topics of the namespace "global", by name. */
   readonly #topics = new Map<string, Topic>();
-  /** Those of other namespaces, by the namespace's id; no empty maps. */
+  /** The topics of the other namespaces, by namespace id and name. Empty maps are removed. */
   readonly #scoped = new Map<number, Map<string, Topic>>();
   readonly #byId = new Map<number, Topic>();
-  /** Namespaces of the topics of others than "global", by the topic's id. */
+  /** The namespace id of each topic outside "global", by topic id. */
   readonly #namespaces = new Map<number, number>();
   readonly #onCreated: (topic: Topic) => void;
   readonly #onRemoved: (topic: Topic) => void;
@@ -71,13 +74,13 @@ export class Catalog {
     return this.#topics.size + this.#namespaces.size;
   }
 
-  /** Those of all namespaces. */
+  /** Yields the topics of all namespaces. */
   *topics(): Iterable<Topic> {
     yield* this.#topics.values();
     for (const topics of this.#scoped.values()) yield* topics.values();
   }
 
-  /** Those of one namespace. */
+  /** Returns the topics of one namespace. */
   topicsIn(namespaceId: number): Iterable<Topic> {
     return this.#named(namespaceId)?.values() ?? [];
   }
@@ -86,7 +89,7 @@ export class Catalog {
     return this.#byId.get(topicId);
   }
 
-  /** The namespace of the topic with this id. */
+  /** Returns the namespace id of the topic with this id. */
   namespaceOf(topicId: number): number {
     return this.#namespaces.get(topicId) ?? globalTopics;
   }
@@ -96,20 +99,20 @@ export class Catalog {
     return this.#named(topic.namespaceId)?.get(topic.name);
   }
 
-  /** The topic, or NOT_FOUND. */
+  /** Returns the topic, or throws NOT_FOUND. */
   get(ref: TopicRef): Topic {
     const topic = this.find(ref);
     if (topic !== undefined) return topic;
     throw new CronosError("NOT_FOUND", `Topic ${nameOf(ref)} does not exist`);
   }
 
-  /** Whether the topic is open on this shard, or would be created here. */
+  /** Returns whether the topic is open on this shard, or would be created here. */
   isHere(ref: TopicRef): boolean {
     const topic = this.find(ref);
     return topic === undefined ? this.firstGroupId === undefined : topic.away === undefined;
   }
 
-  /** As find(), but throws UNAVAILABLE if another shard has the topic, or may have it. */
+  /** Works like find(), but throws UNAVAILABLE if another shard has the topic or may have it. */
   findOpen(ref: TopicRef): Topic | undefined {
     const topic = this.find(ref);
     if (topic === undefined ? this.firstGroupId === undefined : topic.away === undefined) {
@@ -119,7 +122,7 @@ export class Catalog {
     throw movedAway(nameOf(ref));
   }
 
-  /** The same, but also if another shard has a part of it. */
+  /** Works like findOpen(), but also throws if the topic is divided among shards. */
   findWhole(ref: TopicRef): Topic | undefined {
     const topic = this.findOpen(ref);
     if (topic?.isDivided !== true) return topic;
@@ -127,7 +130,7 @@ export class Catalog {
     throw movedAway(topic.name);
   }
 
-  /** The topic, created if it is new. */
+  /** Returns the topic, creating it if it does not exist. */
   ensure(tx: Transaction, ref: TopicRef): Topic {
     const topic = this.findOpen(ref);
     if (topic === undefined) return this.#create(tx, ref, this.defaults);
@@ -135,13 +138,15 @@ export class Catalog {
     return topic;
   }
 
-  /** The same, but throws UNAVAILABLE if another shard has a part of it. */
+  /** Works like ensure(), but throws UNAVAILABLE if the topic is divided among shards. */
   ensureWhole(tx: Transaction, ref: TopicRef): Topic {
     this.findWhole(ref);
     return this.ensure(tx, ref);
   }
 
-  /** The topic for a consumer, which may be the first to name it. */
+  /**
+   * Returns the topic for a subscription, creating it provisionally if needed. See `AwaitedTopic`.
+   */
   await(tx: Transaction, ref: TopicRef, awaited: AwaitedTopic): Topic {
     const topic = this.findOpen(ref);
     if (topic === undefined) return this.#create(tx, ref, { ...this.defaults, awaited });
@@ -172,7 +177,9 @@ export class Catalog {
     return topic;
   }
 
-  /** The first partition for events of the topic with this priority, made if there is none. */
+  /**
+   * Returns the number of the first partition for this priority, creating the partitions if needed.
+   */
   ensurePriority(tx: Transaction, topic: Topic, priority: number): number {
     const first = topic.firstPartition(priority);
     if (first >= 0) return first;
@@ -186,7 +193,7 @@ export class Catalog {
     return length;
   }
 
-  /** Partitions of an open topic have moved between two other shards. */
+  /** Records the shard of each partition, after partitions moved between two other shards. */
   setHomes(tx: Transaction, topic: Topic, homes: Topic["homes"]): void {
     const before = topic.homes;
     topic.homes = homes;
@@ -194,7 +201,7 @@ export class Catalog {
     this.#put(tx, topic);
   }
 
-  /** The topic gets an event with a partition_key. */
+  /** Records that the topic has received an event with a partition_key. */
   setKeyed(tx: Transaction, topic: Topic): void {
     topic.isKeyless = false;
     tx.onUndone(() => (topic.isKeyless = true));
@@ -220,7 +227,7 @@ export class Catalog {
     this.#put(tx, topic);
   }
 
-  /** Removes the topic with all its rows; returns whether it was there. */
+  /** Removes the topic with all its rows, and returns whether it existed. */
   remove(tx: Transaction, ref: TopicRef): boolean {
     const topic = this.find(ref);
     if (topic === undefined) return false;
@@ -233,7 +240,9 @@ export class Catalog {
     return true;
   }
 
-  /** Puts a new object in the place of a topic that is closed or opened. It may be new here. */
+  /**
+   * Replaces a topic's row and object when a move closes or opens it. It may be new to this shard.
+   */
   replace(tx: Transaction, ref: TopicRef, row: TopicRow): Topic {
     const before = this.find(ref);
     const topic = new Topic(ref, row);
@@ -252,7 +261,7 @@ export class Catalog {
     return readCounters(view).nextTopicId - 1;
   }
 
-  /** A new number for a group; never given twice. */
+  /** Allocates a group id. Ids are never reused. */
   nextGroupId(tx: Transaction): number {
     const counters = readCounters(tx);
     const id = Math.max(counters.nextGroupId, this.firstGroupId ?? 0);
@@ -260,14 +269,14 @@ export class Catalog {
     return id;
   }
 
-  /** Groups from now on get no smaller number. */
+  /** Ensures that future groups get ids of at least `nextGroupId`. */
   skipGroupIds(tx: Transaction, nextGroupId: number): void {
     const counters = readCounters(tx);
     if (counters.nextGroupId >= nextGroupId) return;
     tx.put(countersKey, jsonValue({ ...counters, nextGroupId }));
   }
 
-  /** Brings everything to what the rows say; a topic that is still there stays the same object. */
+  /** Reloads all topics from their rows. A topic that still exists here keeps its object. */
   load(view: ReadView): void {
     const known = new Map(Array.from(this.topics(), (topic) => [topic.id, topic]));
     this.#topics.clear();
@@ -353,7 +362,7 @@ function isInPlace({ away, held }: Topic, row: TopicRow): boolean {
   return away === row.away && String(held) === String(row.held);
 }
 
-/** All but the topic's own row. */
+/** Deletes all rows of a topic except for its catalog row. */
 export function deleteTopicRows(tx: Transaction, topicId: number): void {
   for (const prefix of perTopicPrefixes) {
     const start = prefix + keyU32(topicId);
@@ -361,7 +370,7 @@ export function deleteTopicRows(tx: Transaction, topicId: number): void {
   }
 }
 
-/** Throws INVALID_ARGUMENT unless `name` can be a topic's. */
+/** Throws INVALID_ARGUMENT unless `name` is a valid topic name. */
 export function checkTopicName(name: string): void {
   checkWellFormed("Topic", name);
   if (typeof name === "string" && name.length >= 1 && name.length <= TOPIC_CHARACTERS_MAX) return;

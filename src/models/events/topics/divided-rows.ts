@@ -1,9 +1,9 @@
-/** The rows of a topic that is divided among shards, when this one gets or loses partitions. */
+/** Cleans up the rows of a divided topic after this shard has gained or lost partitions. */
 import { keyU32, readKeyU16 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { perPartitionPrefixes, prefixEnd } from "./rows.ts";
 
-/** Deletes the rows of all partitions but these. */
+/** Deletes the rows of all partitions that are not listed in `held`. */
 export function deleteOtherPartitions(
   tx: Transaction,
   topicId: number,

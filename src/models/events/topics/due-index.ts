@@ -1,6 +1,6 @@
 /**
- * The due index: the spans that wait for their time, in the order of their due times. An event is
- * pending if and only if a span here holds it.
+ * Reads and writes the due index, which lists the spans of pending events by due time. An event is
+ * pending if and only if a span of this index contains it.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48 } from "../../../base/key.ts";
@@ -10,7 +10,7 @@ import type { Partition } from "./partition.ts";
 import { dueKeyOffset, dueKeyTime } from "./rows.ts";
 import type { DueSpan } from "./due-span.ts";
 
-/** Writes the value of a due span's row. */
+/** A scratch buffer for the value of a due span's row. */
 const countBytes = Buffer.alloc(4);
 
 export function dueSpanKey(partition: Partition, due: number, offset: number): Key {
@@ -32,8 +32,8 @@ export function deleteDueSpan(tx: Transaction, partition: Partition, span: DueSp
 }
 
 /**
- * Deletes these spans, which are the first ones. From the start of the index: such deletions melt
- * into one in the memtable.
+ * Deletes the given spans, which must be the first in the index. The deleted range begins at the
+ * start of the index, so that the memtable can merge successive deletions.
  */
 export function deleteFirstSpans(
   tx: Transaction,
@@ -47,13 +47,15 @@ export function deleteFirstSpans(
   for (const span of spans) dueTally.changed(tx, { key: keyOf(span), item: span }, -1);
 }
 
-/** The span of a row of the index. */
+/** Decodes a row of the due index. */
 export function dueSpanOf([key, value]: Row): DueSpan {
   const count = Buffer.from(value.buffer, value.byteOffset, 4).readUInt32LE(0);
   return { due: dueKeyTime(key), offset: dueKeyOffset(key), count };
 }
 
-/** The span that holds the event; undefined when it is not pending with this due time. */
+/**
+ * Returns the span that contains the event, or undefined if it is not pending with this due time.
+ */
 export function findDueSpan(
   view: ReadView,
   partition: Partition,

@@ -34,7 +34,7 @@ function blockOf(events: readonly Buffer[], dueOf: (k: number) => number): Block
   return new Block(into, 500);
 }
 
-/** Every event of the block after the change: bytes, due time and whether it was removed. */
+/** Returns the bytes, due time and removed flag of every event after the change. */
 function changed(
   block: Block,
   positions: readonly number[],

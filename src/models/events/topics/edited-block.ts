@@ -1,8 +1,8 @@
 /**
- * A block with some of its events changed: cancelled, or given another schedule time.
+ * Rewrites a block in which some events are cancelled or rescheduled.
  *
- * A large block becomes several when it is rewritten, so that changing the events of a large batch
- * one after the other does not write the whole batch for each of them.
+ * A large block is split when it is rewritten, so that changing the events of a large batch one by
+ * one does not rewrite the whole batch each time.
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -11,7 +11,7 @@ import { blockSize, writeBlock } from "./block.ts";
 import type { Partition } from "./partition.ts";
 import { withScheduleTime } from "../messages/schedule-time.ts";
 
-/** A block with more bytes is cut into pieces of about so many. */
+/** A block larger than BLOCK_BYTES_MAX is split into pieces of about PIECE_BYTES. */
 const BLOCK_BYTES_MAX = 64 * 1024;
 const PIECE_BYTES = 32 * 1024;
 
@@ -25,16 +25,16 @@ export type BlockChange =
       readonly due: number;
     };
 
-/** A new block that takes the place of consecutive events of the old one. */
+/** A new block that replaces a range of the old block's events. */
 export interface Piece extends BlockSource {
-  /** Position of its first event in the old block. */
+  /** The position of the piece's first event in the old block. */
   readonly first: number;
   readonly sameDue: boolean;
-  /** Bytes of the block. */
+  /** The encoded size of the new block. */
   readonly size: number;
 }
 
-/** The blocks that take the place of `block`; `isChanged` is 1 per position that changes. */
+/** Returns the blocks that replace `block`. `isChanged` is 1 at each position to change. */
 export function changedBlock(block: Block, isChanged: Uint8Array, change: BlockChange): Piece[] {
   const layout = layOut(block, isChanged, change);
   const dueOf = (k: number): number => {
@@ -70,7 +70,7 @@ export function changedBlock(block: Block, isChanged: Uint8Array, change: BlockC
   return pieces;
 }
 
-/** Puts what changedBlock() gives in the place of the block. */
+/** Applies the change to a block and stores the resulting blocks. */
 export function replaceBlock(
   tx: Transaction,
   partition: Partition,
@@ -98,7 +98,9 @@ export function replaceBlock(
   tx.onDurable(rewritten);
 }
 
-/** Where the events are in a buffer of the old block with the new events after it. */
+/**
+ * The positions of the events in a buffer that holds the old block followed by the changed events.
+ */
 interface Layout {
   readonly bytes: Buffer;
   readonly eventBytes: number;

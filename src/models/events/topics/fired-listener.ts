@@ -1,43 +1,43 @@
 /**
- * The parts of a consumer group that partitions and changes of events use: its position in the
+ * Defines the interface through which partitions and event changes access a group's state in a
  * partition.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { FiredSpan } from "./due-span.ts";
 
-/** Receives what fires in a partition: the place of a consumer group in it. */
+/** A consumer group's state in one partition, which receives the events that fire there. */
 export interface FiredListener {
-  /** The spans are durable; spans of one partition come in the order of their sequences. */
+  /** Receives fired spans once they are durable, in the order of their sequence numbers. */
   offer(spans: readonly FiredSpan[]): void;
-  /** Sequence before which everything is settled. */
+  /** The sequence number before which all events are settled. */
   readonly settledSequence: number;
-  /** Events that fired and wait to be delivered (again). */
+  /** The number of fired events that wait for a delivery or a retry. */
   readonly waiting: number;
-  /** Its group ends with a subscription: retention does not wait for it. */
+  /** Whether the group ends with its subscription. Retention does not wait for such a group. */
   readonly ephemeral: boolean;
-  /** The state of a fired event in its group. */
+  /** Returns the state of a fired event in this group. */
   whereIs(view: ReadView, event: FiredPlace): GroupEventState;
-  /** The event was cancelled by `tx`: it is not delivered (again). */
+  /** Stops further deliveries of an event that `tx` cancels. */
   cancel(tx: Transaction, event: FiredPlace): void;
   /**
-   * The event will come again, at another offset. The group is done with it, unless it only began
-   * after it.
+   * Makes the group skip the rescheduled copy, at `offset`, of an event that it has finished. If
+   * the original was before the group's start position, the copy is still delivered.
    */
   leaveOut(tx: Transaction, event: FiredPlace, offset: number): void;
-  /** Events that have rows of their own: see retry-queue.ts. */
+  /** Yields the rows of the group's retries and parked events. */
   rowsIn(view: ReadView): Iterable<{ readonly offset: number; readonly value: Uint8Array }>;
-  /** Whether an event from `offset` to before `end` has such a row, or is a dead letter. */
+  /** Returns whether any event in [offset, end) is a retry, a parked event or a dead letter. */
   hasRowsIn(view: ReadView, offsets: { readonly offset: number; readonly end: number }): boolean;
-  /** The event of such a row; undefined when there is none. */
+  /** Returns the encoded event from its retry or parked row, or undefined if it has neither. */
   eventOfRow(view: ReadView, offset: number): Uint8Array | undefined;
 }
 
-/** A fired event; the span is undefined when only a retry row is left of it. */
+/** The location of a fired event. `span` is undefined if the event was removed from its block. */
 export interface FiredPlace {
   readonly span: FiredSpan | undefined;
   readonly offset: number;
 }
 
-/** `out`: a delivery has it, which may be with a handler or in a buffer. */
+/** An event's state in one group. "out" means delivered, and either running or buffered. */
 export type GroupEventState = "ready" | "out" | "retrying" | "dead" | "acknowledged";

@@ -16,7 +16,7 @@ test("findFiredSpan() skips a backlog that fired between an event's due time and
   };
   for (let offset = 0; offset < count; offset++) {
     fire(100 + (offset >> 3), offset);
-    // Published meanwhile, and due at once.
+    // This event is published while the backlog fires, and is due immediately.
     if (offset % 10 === 0) fire(9000, count + offset);
   }
   // The clock was set back.

@@ -1,6 +1,6 @@
 /**
- * Finding a fired event's place in the fired log, which is in the order of firing: what is known of
- * an event is its offset and when it was due.
+ * Finds an event in the fired log, given only its offset and due time. This takes a search, because
+ * the log is in firing order.
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -15,13 +15,13 @@ import type { Partition } from "./partition.ts";
 import { firedKeySequence } from "./rows.ts";
 import type { FiredSpan } from "./due-span.ts";
 
-/** Rows that are read in sequence before the search skips ahead. */
+/** The number of rows that are read sequentially before the search skips ahead. */
 const ROWS_BEFORE_SKIP = 2;
 const FIRST_REACH = 16;
 
 type FiredEventKey = Pick<FiredSpan, "due" | "offset">;
 
-/** The span of the fired log that holds the event; undefined when it did not fire. */
+/** Returns the span of the fired log that contains the event, or undefined if it has not fired. */
 export function findFiredSpan(
   view: ReadView,
   partition: Partition,
@@ -32,7 +32,7 @@ export function findFiredSpan(
   const from = firstSequenceSince(view, partition, { ...log, time: event.due });
   const found = searchBacklog(view, partition, { event, from });
   if (found !== undefined) return found;
-  // After a step of the clock the log may be in any order.
+  // Fall back to a full scan, because after a clock step the due times may be in any order.
   for (const row of view.range(partition.firedPrefix + keyU48(from), partition.firedEnd)) {
     const span = firedRowSpanOf(row, event.offset);
     if (span !== undefined) return span;
@@ -40,7 +40,7 @@ export function findFiredSpan(
   return undefined;
 }
 
-/** The span with this offset if it is `near`, or in the row of the span after it. */
+/** Returns the span that contains `offset`, if that is `near` or is in the row of the next span. */
 export function findFiredSpanNear(
   view: ReadView,
   partition: Partition,
@@ -52,9 +52,10 @@ export function findFiredSpanNear(
 }
 
 /**
- * A million events may fire between the event's due time and the event: after a downtime, or when
- * they are due at once. They fire in the order of (due time, offset), so a binary search skips
- * them. Events that are published meanwhile are out of that order, and may end a skip early.
+ * Searches forward from the sequence number `from`. After a downtime or a burst, a million events
+ * may fire between an event's due time and the event itself. They fire in the order of (due time,
+ * offset), so a binary search skips them. Events published in the meantime break that order, and
+ * may end a skip early.
  */
 function searchBacklog(
   view: ReadView,
@@ -88,7 +89,9 @@ function startsAfter(row: Row, event: FiredEventKey): boolean {
   return due > event.due || (due === event.due && offset > event.offset);
 }
 
-/** Sequence of the first row that fired at `time` or later, which is from `low` to `high`. */
+/**
+ * Returns the sequence number, within [low, high], of the first row that fired at or after `time`.
+ */
 export function firstSequenceSince(
   view: ReadView,
   partition: Partition,
@@ -106,7 +109,7 @@ export function firstSequenceSince(
   return low;
 }
 
-/** The last row that starts at or before `sequence`. */
+/** Returns the last row that starts at or before `sequence`. */
 function rowUpTo(view: ReadView, partition: Partition, sequence: number): Row | undefined {
   const end = partition.firedPrefix + keyU48(sequence + 1);
   for (const row of view.range(partition.firedPrefix, end, { reverse: true, limit: 1 })) return row;

@@ -50,7 +50,7 @@ test("appendFired() numbers events in the order in which they fire", () => {
   assert.deepEqual([firedRowTime(row(0)), firedRowScheduledFrom(row(0))], [77, 0]);
 });
 
-test("appendFired() that is undone gives its sequences back", () => {
+test("an undone appendFired() releases its sequence numbers", () => {
   const { append, partition, rows, store } = newLog();
   append();
   assert.throws(() =>
@@ -104,6 +104,6 @@ test("readFired() cuts spans at both ends of the range", () => {
     [3, 3, []],
   ];
   for (const [from, to, expected] of cases) assert.deepEqual(read(from, to), expected);
-  // Whole rows until there are enough.
+  // Whole rows are read until there are enough events.
   assert.deepEqual(read(0, 9, 1), ["0:10+3", "3:2+2"]);
 });

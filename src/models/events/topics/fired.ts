@@ -1,14 +1,15 @@
 /**
- * The fired log of a partition: which events fired, in order. One row holds the spans that fired
- * together:
+ * Reads and writes a partition's fired log, which lists events in the order in which they fired.
+ * One row holds the spans that fired together:
  *
- *   0   6   when they fired, shard time, Unix ms
- *   6   6   0: each event's schedule time is its span's due time. Else some were published after
- *           their schedule time, and are due when published: the smallest schedule time
- *   12  4   count of events in the row
+ *   0   6   firing time, in shard time (Unix ms)
+ *   6   6   0 if each event's schedule time is its span's due time. Otherwise the smallest schedule
+ *           time: an event that is published after its schedule time is due when it is published
+ *   12  4   number of events in the row
  *   16  16  per span: due time u48, first offset u48, count u32
  *
- * All little-endian. The key holds the sequence of the row's first event; sequences are dense.
+ * All numbers are little-endian. The key holds the sequence number of the row's first event.
+ * Sequence numbers have no gaps.
  */
 import { assert } from "../../../base/assert.ts";
 import { keyU48 } from "../../../base/key.ts";
@@ -22,8 +23,8 @@ const SPANS_AT = 16;
 const SPAN_BYTES = 16;
 
 /**
- * Appends the spans to the partition's fired log as one row; returns them with their sequences.
- * `scheduledFrom`: the smallest schedule time, when it is not the due time of every event.
+ * Appends the spans to the fired log as one row, and returns them with their sequence numbers. Pass
+ * the smallest schedule time as `scheduledFrom` if any schedule time differs from its due time.
  */
 export function appendFired(
   tx: Transaction,
@@ -56,7 +57,9 @@ export function appendFired(
   return fired;
 }
 
-/** Removes the row, or all but its last `keep` spans, and the first `skip` events of these. */
+/**
+ * Trims a row to its last `keep` spans, minus their first `skip` events. Deletes it if `keep` is 0.
+ */
 export function cutFiredRow(tx: Transaction, partition: Partition, cut: FiredRowCut): void {
   const [key, value] = cut.row;
   tx.delete(key);
@@ -80,12 +83,14 @@ export interface FiredRowCut {
   readonly skip?: number;
 }
 
-/** The sequence after a fired row's last event. */
+/** Returns the sequence number after the row's last event. */
 export function firedRowEnd([key, value]: Row): number {
   return firedKeySequence(key) + asBuffer(value).readUInt32LE(12);
 }
 
-/** Sequence of the first event of the fired log; the next one to be given when it is empty. */
+/**
+ * Returns the first sequence number in the fired log, or the next to be assigned if it is empty.
+ */
 export function firstSequence(view: ReadView, partition: Partition): number {
   for (const [key] of view.range(partition.firedPrefix, partition.firedEnd, { limit: 1 })) {
     return firedKeySequence(key);
@@ -93,23 +98,23 @@ export function firstSequence(view: ReadView, partition: Partition): number {
   return partition.nextSequence;
 }
 
-/** When the events of a fired row fired. */
+/** Returns the time at which the row's events fired. */
 export function firedRowTime([, value]: Row): number {
   return asBuffer(value).readUIntLE(0, 6);
 }
 
-/** The smallest schedule time of a fired row; 0: schedule times are the due times. */
+/** Returns the row's smallest schedule time, or 0 if its schedule times equal its due times. */
 export function firedRowScheduledFrom([, value]: Row): number {
   return asBuffer(value).readUIntLE(6, 6);
 }
 
-/** Due time and offset of a fired row's first event. */
+/** Returns the due time and offset of the row's first event. */
 export function firedRowStart([, value]: Row): Pick<DueSpan, "due" | "offset"> {
   const bytes = asBuffer(value);
   return { due: bytes.readUIntLE(SPANS_AT, 6), offset: bytes.readUIntLE(SPANS_AT + 6, 6) };
 }
 
-/** The span of a fired row that has this offset. */
+/** Returns the row's span that contains the offset `wanted`, if there is one. */
 export function firedRowSpanOf([key, value]: Row, wanted: number): FiredSpan | undefined {
   const bytes = asBuffer(value);
   let sequence = firedKeySequence(key);
@@ -124,7 +129,7 @@ export function firedRowSpanOf([key, value]: Row, wanted: number): FiredSpan | u
   return undefined;
 }
 
-/** The spans of a fired row. */
+/** Decodes the spans of a fired log row. */
 export function firedRowSpans([key, value]: Row): FiredSpan[] {
   const bytes = asBuffer(value);
   const spans: FiredSpan[] = [];
@@ -139,8 +144,8 @@ export function firedRowSpans([key, value]: Row): FiredSpan[] {
 }
 
 /**
- * Spans of the fired log from sequence `from` (cut to start there) to before `to`, until they hold
- * at least `eventsMax` events.
+ * Returns the spans with sequence numbers in [from, to), trimmed to that range. It stops after the
+ * row with which it has at least `eventsMax` events.
  */
 export function readFired(
   view: ReadView,
@@ -161,7 +166,9 @@ export function readFired(
   return spans;
 }
 
-/** Key of the row that holds `sequence`, or of where it would be. */
+/**
+ * Returns the key of the row that contains `sequence`, or the key at which such a row would start.
+ */
 export function rowKeyOf(view: ReadView, partition: Partition, sequence: number): string {
   const key = partition.firedPrefix + keyU48(sequence);
   const upTo = partition.firedPrefix + keyU48(sequence + 1);
@@ -171,7 +178,7 @@ export function rowKeyOf(view: ReadView, partition: Partition, sequence: number)
   return key;
 }
 
-/** The part of a span with from <= sequence < to. */
+/** Returns the part of a span with from <= sequence < to. */
 function cutSpan(span: FiredSpan, from: number, to: number): FiredSpan | undefined {
   const skip = Math.max(0, from - span.sequence);
   const count = Math.min(span.count, to - span.sequence) - skip;

@@ -1,24 +1,25 @@
 /**
- * The events model's reports for metrics. Called on hot paths; must never throw.
+ * Defines the callbacks through which the events model reports metrics and warnings. They run on
+ * hot paths and must never throw.
  */
 export interface EventsListener {
   delivered(events: number): void;
   acknowledged(events: number): void;
-  /** Given back by a consumer, or timed out. */
+  /** Counts events that a consumer rejected or that timed out. */
   failed(events: number): void;
   timedOut(events: number): void;
-  /** Attempts used up. */
+  /** Counts events that became dead letters. */
   died(events: number): void;
-  /** Occurrences of recurring schedules were published. */
+  /** Counts the published occurrences of recurring schedules. */
   scheduleRuns(runs: number): void;
-  /** A schedule could not publish; it is tried again. */
+  /** Reports that a schedule could not publish. It will be retried. */
   scheduleFailed(error: unknown): void;
-  /** A quota has rejected a run of a schedule. */
+  /** Reports that a quota has rejected a run of a schedule. */
   scheduleRefused(message: string): void;
-  /** Something that an operator should know, and that fails no request. */
+  /** Reports a problem that an operator should know about, but that fails no request. */
   warn(message: string): void;
-  /** Removed by retention. */
+  /** Counts events that retention removed. */
   removed(events: number): void;
-  /** `count` events were delivered for the first time, so many ms after they were due. */
+  /** Reports that `count` events were first delivered `lagMs` after they were due. */
   fireLag(lagMs: number, count: number): void;
 }

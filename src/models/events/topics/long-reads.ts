@@ -1,13 +1,14 @@
 /**
- * Reads that take many turns of the event loop. Each has a snapshot of its own, which pins pages of
- * the base tree, so none may outlive the database or take longer than a computation.
+ * Runs reads that span many ticks of the event loop. Each read has its own snapshot, which pins
+ * pages of the base tree, so a read must not outlive the database or wait for anything but its own
+ * computation.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 
-/** Gives the event loop a turn. Rejects with CLOSED when the database is closing. */
+/** Yields to the event loop. Rejects with CLOSED if the database is closing. */
 export type Pause = () => Promise<void>;
 
 export class LongReads {
@@ -41,7 +42,7 @@ export class LongReads {
     if (this.#running > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
   }
 
-  /** The pause of reads that hold no snapshot. */
+  /** Yields to the event loop, then throws if closing. Work without a snapshot may use it too. */
   async pause(): Promise<void> {
     await new Promise<void>((resolve) => this.#clock.soon(resolve));
     this.checkOpen();

@@ -1,6 +1,4 @@
-/**
- * Finding stored events by offset.
- */
+/** Finds stored events by offset. */
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { Block } from "./block.ts";
@@ -8,10 +6,10 @@ import { blockKeyOffset } from "./rows.ts";
 import { findId } from "../messages/stored-event.ts";
 import type { Partition } from "./partition.ts";
 
-/** The block that holds `offset`; undefined when it was removed or never written. */
+/** Returns the block that contains `offset`, or undefined if it was removed or never written. */
 export function findBlock(view: ReadView, partition: Partition, offset: number): Block | undefined {
   const key = partition.blocksPrefix + keyU48(offset);
-  // A span usually starts its block: a get is cheaper than a range.
+  // The offset is usually the first of its block, and a point read is cheaper than a range read.
   const exact = view.get(key);
   if (exact !== undefined) return new Block(exact, offset);
   const newest = { reverse: true, limit: 1 };
@@ -22,7 +20,7 @@ export function findBlock(view: ReadView, partition: Partition, offset: number):
   return undefined;
 }
 
-/** Where a stored event and its id are in the bytes of its block. */
+/** The byte ranges of a stored event and its id within its block, and the event's times. */
 export interface StoredPlace {
   readonly bytes: Buffer;
   readonly start: number;
@@ -31,11 +29,11 @@ export interface StoredPlace {
   readonly idEnd: number;
   readonly createdAt: number;
   readonly due: number;
-  /** Retention has left only its id. */
+  /** Whether retention has removed the event and left only its id. */
   readonly isRemoved: boolean;
 }
 
-/** The stored event; undefined when it no longer exists. */
+/** Returns the event at `offset`, or undefined if not even its id is stored. */
 export function findStored(
   view: ReadView,
   partition: Partition,

@@ -1,19 +1,22 @@
-/** What happened to an event, as its history and those who watch its topic are told. */
+/**
+ * Defines the notes that describe what happened to an event, for its history and for topic
+ * watchers.
+ */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { PartitionOwner } from "./partition.ts";
 
-/** The end of an attempt. */
+/** A note about the outcome of one attempt. */
 export interface AttemptNote {
-  /** `dead`: it failed, and was the last one. */
+  /** The outcome. "dead" means that the last allowed attempt failed. */
   readonly kind: "acknowledged" | "failed" | "postponed" | "dead";
   readonly group: string;
   readonly attempt: number;
-  /** When a handler got the event; absent if that is not known. */
+  /** The time at which a handler started the event, if it is known. */
   readonly startedAt?: number | undefined;
   /** The id of the subscription. */
   readonly member?: string | undefined;
   readonly error?: string | undefined;
-  /** When it may be delivered again. */
+  /** The time of the next attempt. */
   readonly nextAt?: number | undefined;
 }
 
@@ -21,25 +24,28 @@ export type Note =
   | AttemptNote
   | { readonly kind: "cancelled" }
   | { readonly kind: "moved"; readonly from: number; readonly to: number }
-  /** Of a dead letter. */
+  /** A change of a dead letter. */
   | { readonly kind: "redriven" | "purged"; readonly group: string };
 
-/** With the time at which it happened, Unix ms. */
+/** A note together with its time in Unix ms. */
 export type TimedNote = Note & { readonly time: number };
 
 export interface Noted {
   readonly topic: PartitionOwner;
-  /** Its Event message. */
+  /** The encoded Event message. */
   readonly event: Uint8Array;
   readonly note: Note;
 }
 
-/** Where operations on events leave their notes. */
+/** Receives the history notes that operations on events produce. */
 export interface Notes {
   note(tx: Transaction, noted: Noted): void;
 }
 
-/** Of an event that was due at `from`: it is moved to `to`, or else cancelled. */
+/**
+ * Returns the note for a reschedule from `from` to `to`, or for a cancellation if `to` is
+ * undefined.
+ */
 export function changeNote(from: number, to: number | undefined): Note {
   return to === undefined ? { kind: "cancelled" } : { kind: "moved", from, to };
 }

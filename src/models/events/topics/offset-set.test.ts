@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { OffsetSet } from "./offset-set.ts";
 
-test("OffsetSet.next() gives what was added, in order, once", () => {
+test("OffsetSet.next() returns each added offset once, in order", () => {
   const run = fc.record({
     first: fc.oneof(fc.nat(20_000), fc.integer({ min: 2 ** 40, max: 2 ** 40 + 9000 })),
     count: fc.integer({ min: 1, max: 5000 }),

@@ -1,23 +1,23 @@
 /**
- * A set of offsets in little memory: one bit each, in chunks that exist only where something is.
- * Bulk operations collect in it, in any order, what they will visit in the order of offsets, so
- * that each block is read and written once.
+ * A sparse bitmap of offsets, whose chunks are allocated on demand. Bulk operations collect offsets
+ * in it in any order and then visit them in ascending order, so that each block is read and written
+ * once.
  */
 import { assert } from "../../../base/assert.ts";
 
-/** Offsets of a chunk: 512 bytes. Blocks are seldom larger, so sparse sets lose little. */
+/** The offsets per chunk (512 bytes). Blocks are seldom larger, so sparse sets waste little. */
 const CHUNK_OFFSETS = 4096;
-/** Chunks of a full set: 32 MiB. */
+/** The number of chunks at which the set is full (32 MiB). */
 const CHUNKS_MAX = 65_536;
 
 export class OffsetSet {
   readonly #chunks = new Map<number, Uint32Array>();
-  /** Numbers of the chunks, ascending; undefined when it must be made anew. */
+  /** The chunk numbers in ascending order, or undefined if they must be sorted again. */
   #order: Float64Array | undefined;
   #lastNumber = -1;
   #last: Uint32Array = new Uint32Array(0);
 
-  /** No more should be added: memory is bounded. */
+  /** Whether the set has reached its memory limit, so that the caller should stop adding. */
   get isFull(): boolean {
     return this.#chunks.size >= CHUNKS_MAX;
   }
@@ -31,7 +31,7 @@ export class OffsetSet {
     }
   }
 
-  /** The smallest offset in the set from `from` on; -1 when there is none. */
+  /** Returns the smallest offset in the set that is at least `from`, or -1 if there is none. */
   next(from: number): number {
     const order = (this.#order ??= Float64Array.from(this.#chunks.keys()).sort());
     const bit = from % CHUNK_OFFSETS;
@@ -60,7 +60,7 @@ export class OffsetSet {
   }
 }
 
-/** The first set bit from `from` on; -1 when there is none. */
+/** Returns the first set bit at or after `from`, or -1 if there is none. */
 function nextBit(words: Uint32Array, from: number): number {
   let index = from >>> 5;
   let word = (words[index] ?? 0) & (-1 << (from & 31));
@@ -71,7 +71,7 @@ function nextBit(words: Uint32Array, from: number): number {
   return index * 32 + 31 - Math.clz32(word & -word);
 }
 
-/** Place of the first number that is not smaller than `number`. */
+/** Returns the index of the first element that is not less than `number`. */
 function lowerBound(ascending: Float64Array, number: number): number {
   let low = 0;
   let high = ascending.length;

@@ -1,20 +1,20 @@
 /**
- * The size of a page of a listing. By default, clients of gRPC accept messages of at most 4 MiB, so
- * a page ends before its response is larger. A single event may have a payload of 4 MiB: it is a
- * page of its own, for clients that accept more.
+ * Limits the size of a page of a listing. By default, gRPC clients accept messages of at most 4
+ * MiB, so a page ends before its response gets larger. An event with a payload of 4 MiB gets a page
+ * of its own, which only clients with a higher limit can read.
  */
 import type { DecodedEvent } from "../messages/stored-event.ts";
 
-/** Bytes of a page's items; the rest of the answer is a page token. */
+/** The maximum size of a page's items. It leaves space in the response for the page token. */
 const PAGE_BYTES_MAX = 4 * 1024 * 1024 - 1024;
-/** An item's numbers, and tags and lengths of its fields. */
+/** The estimated overhead of an item: its numeric fields, and its protobuf tags and lengths. */
 const ITEM_BYTES = 64;
-/** Tags and lengths of an entry of meta. */
+/** The estimated size of the protobuf tags and lengths of one meta entry. */
 const ENTRY_BYTES = 16;
 
 type Listed = Pick<DecodedEvent, "topic" | "id" | "payload" | "meta">;
 
-/** At most so many bytes the event takes in an answer. */
+/** Returns an upper bound of the event's size in a response. */
 export function answerBytes({ topic, id, payload, meta }: Listed): number {
   let bytes = ITEM_BYTES + payload.length + Buffer.byteLength(topic) + Buffer.byteLength(id);
   for (const key of Object.keys(meta)) {
@@ -23,11 +23,13 @@ export function answerBytes({ topic, id, payload, meta }: Listed): number {
   return bytes;
 }
 
-/** The space left in a page. */
+/** Tracks how much space is left in a page. */
 export class PageRoom {
   #bytes = 0;
 
-  /** Adds an item; false when it must go to the next page. The first one always fits. */
+  /**
+   * Reserves space for an item, or returns false if it does not fit. The first item always fits.
+   */
   take(bytes: number): boolean {
     if (this.#bytes > 0 && this.#bytes + bytes > PAGE_BYTES_MAX) return false;
     this.#bytes += bytes;

@@ -1,6 +1,6 @@
 /**
- * Restores a partition's counters after a restart: from a row, and from what was stored since it
- * was written.
+ * Restores a partition's counters after a restart, from a checkpoint row and from the rows written
+ * after it.
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -11,9 +11,9 @@ import type { Partition } from "./partition.ts";
 import { blockKeyOffset, dueKeyTime, jsonValue, partitionKey, readJson } from "./rows.ts";
 
 /**
- * The value of a partition's row: a checkpoint. Everything in it was true when it was written with
- * the operation that changed `cancelled` or removed something; later publishes are found in the
- * blocks from `counted` on, later firings in the fired log.
+ * A checkpoint of a partition's counters. It is written by every operation that cancels or removes
+ * events. Later publishes are found in the blocks from offset `counted` on, and later firings in
+ * the fired log.
  */
 interface PartitionRow {
   readonly counted: number;
@@ -24,7 +24,7 @@ interface PartitionRow {
 
 const noCheckpoint: PartitionRow = { counted: 0, fired: 0, cancelled: 0, bytes: 0 };
 
-/** Reads the partition's figures from rows. */
+/** Restores the partition's counters from the stored rows. */
 export function loadPartition(view: ReadView, partition: Partition): void {
   const { topic, number } = partition;
   const value = view.get(partitionKey(topic.id, number));
@@ -50,7 +50,7 @@ export function loadPartition(view: ReadView, partition: Partition): void {
   }
 }
 
-/** The offset after the last stored event, from the rows of `view`. */
+/** Returns the offset after the last stored event, according to the rows of `view`. */
 export function endOffset(view: ReadView, partition: Partition): number {
   const { topic, number, blocksPrefix, blocksEnd } = partition;
   const value = view.get(partitionKey(topic.id, number));
@@ -61,7 +61,7 @@ export function endOffset(view: ReadView, partition: Partition): number {
   return counted;
 }
 
-/** Writes the checkpoint of now; the operation must have made all its changes to the figures. */
+/** Writes a checkpoint. Call it after the operation has made all its changes to the counters. */
 export function putCheckpoint(tx: Transaction, partition: Partition): void {
   const row: PartitionRow = {
     counted: partition.nextOffset,

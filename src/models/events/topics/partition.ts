@@ -1,6 +1,4 @@
-/**
- * A partition of a topic: the ordering unit of events, as the model keeps it in memory.
- */
+/** Holds the in-memory state of a topic's partition, which is the unit of event ordering. */
 import type { Key } from "../../../base/key.ts";
 import type { Sleeper } from "../timing/alarm.ts";
 import type { FiredListener } from "./fired-listener.ts";
@@ -9,7 +7,7 @@ import type { TopicRef } from "../messages/topic-ref.ts";
 import type { DueCounts, DueSpan } from "./due-span.ts";
 import type { RowTally } from "./row-tally.ts";
 
-/** What a partition needs to know of its topic. */
+/** The fields of a topic that its partitions use. */
 export interface PartitionOwner {
   readonly id: number;
   readonly name: string;
@@ -22,7 +20,7 @@ export class Partition implements Sleeper {
   onWake: (partition: Partition) => void = () => {};
   readonly topic: PartitionOwner;
   readonly number: number;
-  /** That of all its events; the highest one is delivered first. */
+  /** The priority of all events in the partition. Higher priorities are delivered first. */
   readonly priority: number;
   readonly blocksPrefix: Key;
   readonly blocksEnd: Key;
@@ -30,25 +28,29 @@ export class Partition implements Sleeper {
   readonly duesEnd: Key;
   readonly firedPrefix: Key;
   readonly firedEnd: Key;
-  /** Offset the next event gets: how many were ever published. */
+  /** The offset of the next event, which equals the number of events ever published. */
   nextOffset = 0;
-  /** The same, without what the running operation published. */
+  /** The value of `nextOffset` without the events that the running operation has published. */
   appliedOffset = 0;
-  /** Sequence the next event that fires gets: how many ever fired. */
+  /**
+   * The sequence number of the next event to fire, which equals the number of events ever fired.
+   */
   nextSequence = 0;
-  /** Of them, those whose firing is durable: what may be delivered. */
+  /** The number of events whose firing is durable. Only these events may be delivered. */
   durableSequence = 0;
-  /** Events that were cancelled before they fired. */
+  /** The number of events that were cancelled before they fired. */
   cancelled = 0;
-  /** Bytes of the stored blocks. */
+  /** The total size of the stored blocks. */
   bytes = 0;
-  /** Grows when stored blocks are rewritten: a reader that keeps a block must read it again. */
+  /**
+   * A counter that grows when blocks are rewritten, so that readers can invalidate cached blocks.
+   */
   rewrites = 0;
-  /** No span in the due index is due earlier; Infinity when it is empty. */
+  /** A lower bound of the due times in the due index, or Infinity if the index is empty. */
   nextDue = Number.POSITIVE_INFINITY;
-  /** Positions of consumer groups in this partition. */
+  /** The state of each consumer group in this partition. */
   readonly positions = new Set<FiredListener>();
-  /** Counts the due index, once somebody has asked what is due when. */
+  /** The counts of pending events by due time. They are built when they are first requested. */
   dueTally: RowTally<DueSpan, DueCounts> | undefined;
 
   constructor(topic: PartitionOwner, number: number, priority = 0) {
@@ -67,7 +69,7 @@ export class Partition implements Sleeper {
     this.onWake(this);
   }
 
-  /** Events not yet due. */
+  /** The number of events that have not fired yet. */
   get pending(): number {
     return this.nextOffset - this.nextSequence - this.cancelled;
   }

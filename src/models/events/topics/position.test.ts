@@ -31,7 +31,7 @@ test("encodePosition() writes the documented bytes", () => {
   assert.equal(bytes.toString("hex"), `${expected}01000000${"050000000000"}06000000`);
 });
 
-test("encodePosition() says which events a due time is about, if there is one", () => {
+test("encodePosition() stores dueMinEnd only together with a minimum due time", () => {
   const start = { sequence: 9, offset: 8, offsetMin: 0, gaps: [{ sequence: 5, count: 6 }] };
   const byTime = { ...start, dueMin: 4, dueMinEnd: 2 ** 48 - 1 };
   assert.deepEqual(decodePosition(encodePosition(byTime)), byTime);

@@ -1,17 +1,17 @@
 /**
- * The stored position of a consumer group in a partition.
+ * Encodes the stored position of a consumer group in a partition.
  *
- *   0   6       sequence: every event that fired before it is settled, except those in the gaps
- *   6   6       offset behind the last event, in fired order, up to which all are settled
- *   12  6       events of smaller offsets are left out (the group started or was moved there)
- *   18  6       events due earlier are left out
- *   24  4       count of gaps
- *   28  10      per gap: first sequence u48, count of events u32
- *   …   6       if events due earlier are left out: only those of smaller offsets than this, which
- *               were there when the group was moved
+ *   0   6       sequence: every event that fired before it is settled, except in the gaps
+ *   6   6       offset after the last event of the fully settled prefix of the fired log
+ *   12  6       offsetMin: events with lower offsets are skipped (set by a start position or seek)
+ *   18  6       dueMin: events that were due earlier are skipped
+ *   24  4       number of gaps
+ *   28  10      per gap: first sequence u48, number of events u32
+ *   …   6       dueMinEnd, if dueMin is set: dueMin applies only below this offset, that is, to
+ *               the events that existed at the time of the seek
  *
- * All little-endian. "Settled": acknowledged, waiting for a retry as a row of its own, or dead.
- * Gaps lie before `sequence`, ascending, and do not touch.
+ * All numbers are little-endian. An event is settled if it is acknowledged or has moved to a retry,
+ * parked or dead letter row. Gaps lie before `sequence`, are ascending, and do not touch.
  */
 export interface Gap {
   readonly sequence: number;
@@ -23,7 +23,9 @@ export interface Position {
   readonly offset: number;
   readonly offsetMin: number;
   readonly dueMin: number;
-  /** `dueMin` is about events of smaller offsets. Absent: about all (rows from before). */
+  /**
+   * `dueMin` applies only below this offset. Rows of earlier versions lack it, and have no limit.
+   */
   readonly dueMinEnd?: number | undefined;
   readonly gaps: readonly Gap[];
 }

@@ -4,7 +4,7 @@ import { RowStore } from "../../../../test/support/row-store.ts";
 import { keyU32 } from "../../../base/key.ts";
 import { RowTally } from "./row-tally.ts";
 
-test("RowTally counts each row once, on whichever side of its reading it changes", () => {
+test("RowTally counts each row once, whether it changes before or after the scan reaches it", () => {
   const store = new RowStore();
   const sums = { rows: 0, count: (_item: null, sign: number) => void (sums.rows += sign) };
   const tally = new RowTally("a", () => null, sums);

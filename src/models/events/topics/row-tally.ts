@@ -1,23 +1,23 @@
 /**
- * Sums over the rows of a prefix, kept in memory from the first time that somebody asks for them.
- * The rows are read in slices while they change:
+ * Maintains in-memory sums over the rows with a key prefix, starting when they are first requested.
+ * The rows are scanned in slices while they keep changing:
  *
  *   counted | not read yet
  *           next
  *
- * A change before `next` is counted when it is applied; one behind it is met by a later slice.
- * Invariant: the sums are those of the tip's rows before `next`. The owner throws the tally away
- * when the tip rolls back.
+ * A change before `next` is counted when it is applied; a later slice sees any change after `next`.
+ * Invariant: the sums cover exactly the rows before `next` in the tip (the newest state). The owner
+ * discards the tally after a rollback.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { prefixEnd } from "./rows.ts";
 
-/** Rows of a slice: about a millisecond. */
+/** The number of rows in one slice (about a millisecond of work). */
 const SLICE_ROWS = 1024;
 
-/** 1: the item is there now; -1: it is gone. */
+/** The direction of a change: 1 if an item was added, and -1 if it was removed. */
 export type Sign = 1 | -1;
 
 export interface Sums<Item> {
@@ -28,7 +28,7 @@ export class RowTally<Item, Kept extends Sums<Item>> {
   readonly sums: Kept;
   readonly #end: Key;
   readonly #itemOf: (row: Row) => Item;
-  /** Undefined: all rows are counted. */
+  /** The key at which the scan continues, or undefined once all rows are counted. */
   #next: Key | undefined;
 
   constructor(prefix: Key, itemOf: (row: Row) => Item, sums: Kept) {
@@ -54,7 +54,7 @@ export class RowTally<Item, Kept extends Sums<Item>> {
     if (rows < SLICE_ROWS) this.#next = undefined;
   }
 
-  /** The operation adds a row, or removes one. */
+  /** Records that the operation adds or removes a row. */
   changed(tx: Transaction, row: { readonly key: Key; readonly item: Item }, sign: Sign): void {
     tx.onApplied(() => {
       if (this.#next === undefined || row.key < this.#next) this.sums.count(row.item, sign);

@@ -56,7 +56,7 @@ test("every kind of row has the number it always had", () => {
   );
 });
 
-test("keys say what they were made of", () => {
+test("keys decode to the values that they were built from", () => {
   assert.equal(blockKeyOffset(blocksPrefix(7, 3) + keyU48(big)), big);
   const due = duesPrefix(7, 3) + keyU48(12) + keyU48(big);
   assert.deepEqual([dueKeyTime(due), dueKeyOffset(due)], [12, big]);
@@ -84,7 +84,7 @@ test("keys sort by topic, partition and number, inside their prefix", () => {
   assert.deepEqual(inside, keys.slice(0, 2));
 });
 
-test("a group's name is no prefix of another one's key", () => {
+test("a group's key is never a prefix of another group's key", () => {
   assert.ok(!groupKey(1, "ab").startsWith(groupKey(1, "a")));
 });
 

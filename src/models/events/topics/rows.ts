@@ -15,7 +15,7 @@
  *   9  schedule        topic id, name text, part                            JSON (schedules.ts)
  *   10 dedup segment   segment id u32                                       meta (dedup-segment.ts)
  *   11 dedup page      segment id, page u32                                 ids (dedup-segment.ts)
- *   12 dedup reach     topic id, partition                                  u48 offset: the ids of
+ *   12 dedup coverage  topic id, partition                                  u48 offset: the ids of
  *                                                                         smaller ones are indexed
  *   13 fired           topic id, partition, first sequence u48              due spans (fired.ts)
  *   14 scoped topic    namespace id u32, topic text                         JSON (topic.ts)
@@ -67,7 +67,7 @@ import {
 import { globalTopics, nameOf, namespaceOf, topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 
-/** First byte of every row of this model. */
+/** The first byte of every row key of the events model. */
 export const eventsPrefix: Key = "E";
 
 const kind = (number: number): Key => eventsPrefix + keyU8(number);
@@ -110,7 +110,7 @@ export const outboxPrefix: Key = kind(34);
 export const decidedStepPrefix: Key = kind(35);
 export const jobProgressPrefix: Key = kind(36);
 
-/** Kinds whose keys continue with the topic id: what deleting a topic removes. */
+/** The row kinds whose keys continue with the topic id. Deleting a topic deletes these rows. */
 export const perTopicPrefixes: readonly Key[] = [
   partitionPrefix,
   blockPrefix,
@@ -140,7 +140,7 @@ export const perTopicPrefixes: readonly Key[] = [
   jobProgressPrefix,
 ];
 
-/** Of these, the kinds that belong to a partition: with where its number is in their keys. */
+/** The row kinds that belong to a partition, each with the position of its number in the key. */
 export const perPartitionPrefixes: ReadonlyMap<Key, number> = new Map([
   ...[partitionPrefix, blockPrefix, duePrefix, dedupReachPrefix, firedPrefix].map((each) => {
     return [each, 6] as const;
@@ -151,12 +151,12 @@ export const perPartitionPrefixes: ReadonlyMap<Key, number> = new Map([
   ),
 ]);
 
-/** Where a partition's rows of one kind start: prefix + topic id + partition. */
+/** The length of a partition's key prefix: row kind, topic id and partition. */
 const PARTITION_KEY_LENGTH = 2 + 4 + 2;
-/** The same for a group's rows: prefix + topic id + group id. */
+/** The length of a group's key prefix: row kind, topic id and group id. */
 export const GROUP_PREFIX_LENGTH = 2 + 4 + 4;
 
-/** The smallest key after every key with this prefix. */
+/** Returns the smallest key that sorts after every key with this prefix. */
 export function prefixEnd(prefix: Key): Key {
   return keyAfterPrefix(prefix) as Key;
 }
@@ -166,7 +166,7 @@ export function topicKey(topic: TopicRef): Key {
   return scopedTopicPrefix + keyU32(namespaceOf(topic)) + keyText(nameOf(topic));
 }
 
-/** The topic whose row has this key. */
+/** Decodes the key of a topic's row. */
 export function readTopicKey(key: Key): TopicRef {
   if (key.startsWith(topicPrefix)) return readKeyText(key, topicPrefix.length).text;
   const at = scopedTopicPrefix.length;
@@ -177,37 +177,37 @@ export function partitionKey(topicId: number, partition: number): Key {
   return partitionPrefix + keyU32(topicId) + keyU16(partition);
 }
 
-/** Prefix of the partition's blocks. */
+/** Returns the key prefix of the partition's blocks. */
 export function blocksPrefix(topicId: number, partition: number): Key {
   return blockPrefix + keyU32(topicId) + keyU16(partition);
 }
 
-/** First offset of the block with this key. */
+/** Returns the first offset of the block with this key. */
 export function blockKeyOffset(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH);
 }
 
-/** Prefix of the partition's due spans. */
+/** Returns the key prefix of the partition's due index. */
 export function duesPrefix(topicId: number, partition: number): Key {
   return duePrefix + keyU32(topicId) + keyU16(partition);
 }
 
-/** Due time of the span with this key. */
+/** Returns the due time of the span with this key. */
 export function dueKeyTime(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH);
 }
 
-/** First offset of the span with this key. */
+/** Returns the first offset of the span with this key. */
 export function dueKeyOffset(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH + 6);
 }
 
-/** Topic of the schedule with this key. */
+/** Returns the topic id of the schedule with this key. */
 export function scheduleKeyTopic(key: Key): number {
   return readKeyU32(key, 2);
 }
 
-/** Prefix of the topic's groups. */
+/** Returns the key prefix of the topic's groups. */
 export function groupsPrefix(topicId: number): Key {
   return groupPrefix + keyU32(topicId);
 }
@@ -216,7 +216,7 @@ export function groupKey(topicId: number, group: string): Key {
   return groupsPrefix(topicId) + keyText(group);
 }
 
-/** Name of the group with this key. */
+/** Returns the name of the group with this key. */
 export function groupKeyName(key: Key): string {
   return readKeyText(key, 2 + 4).text;
 }
@@ -225,12 +225,11 @@ export function webhookKey(topicId: number, group: string): Key {
   return webhookPrefix + keyU32(topicId) + keyText(group);
 }
 
-/** The contents of a webhook's key. */
 export function readWebhookKey(key: Key): { topicId: number; name: string } {
   return { topicId: readKeyU32(key, 2), name: groupKeyName(key) };
 }
 
-/** Prefix of the group's positions. */
+/** Returns the key prefix of the group's positions. */
 export function positionsPrefix(topicId: number, groupId: number): Key {
   return positionPrefix + keyU32(topicId) + keyU32(groupId);
 }
@@ -239,13 +238,12 @@ export function positionKey(topicId: number, groupId: number, partition: number)
   return positionsPrefix(topicId, groupId) + keyU16(partition);
 }
 
-/** Prefix of the group's retries, in one partition or in all. */
+/** Returns the key prefix of the group's retries, in one partition or in all. */
 export function retriesPrefix(topicId: number, groupId: number, partition?: number): Key {
   const prefix = retryPrefix + keyU32(topicId) + keyU32(groupId);
   return partition === undefined ? prefix : prefix + keyU16(partition);
 }
 
-/** The contents of a retry's key. */
 export function readRetryKey(key: Key): { partition: number; retryAt: number; offset: number } {
   return {
     partition: readKeyU16(key, 10),
@@ -258,7 +256,7 @@ export function retryKey(retriesOfPartition: Key, retryAt: number, offset: numbe
   return retriesOfPartition + keyU48(retryAt) + keyU48(offset);
 }
 
-/** Prefix of the topic's dead letters, of one group or of all. */
+/** Returns the key prefix of the topic's dead letters, for one group or for all. */
 export function deadLettersPrefix(topicId: number, groupId?: number): Key {
   const prefix = deadLetterPrefix + keyU32(topicId);
   return groupId === undefined ? prefix : prefix + keyU32(groupId);
@@ -272,7 +270,6 @@ export function deadLetterKey(
   return deadLettersPrefix(topicId, groupId) + keyU16(at.partition) + keyU48(at.offset);
 }
 
-/** The contents of a dead letter's key. */
 export function readDeadLetterKey(key: Key): {
   groupId: number;
   partition: number;
@@ -285,23 +282,23 @@ export function readDeadLetterKey(key: Key): {
   };
 }
 
-/** Prefix of the rows of a kind that hold events of the topic, for all of its groups. */
+/** Returns the key prefix of the topic's retries, parked events or dead letters, for all groups. */
 export function failedRowsPrefix(rows: "retries" | "parked" | "dead", topicId: number): Key {
   const prefixes = { retries: retryPrefix, parked: parkedKind, dead: deadLetterPrefix };
   return prefixes[rows] + keyU32(topicId);
 }
 
-/** Prefix of the group's dead letters in the order in which they died. */
+/** Returns the key prefix of the index of the group's dead letters by time of death. */
 export function deadTimesPrefix(topicId: number, groupId: number): Key {
   return deadTimePrefix + keyU32(topicId) + keyU32(groupId);
 }
 
-/** Prefix of the history of the topic's events. */
+/** Returns the key prefix of the topic's event history. */
 export function notesPrefix(topicId: number): Key {
   return notePrefix + keyU32(topicId);
 }
 
-/** Prefix of the schedules of a topic, or of all topics. */
+/** Returns the key prefix of the schedules of a topic, or of all topics. */
 export function schedulesPrefix(topicId?: number): Key {
   return topicId === undefined ? schedulePrefix : schedulePrefix + keyU32(topicId);
 }
@@ -314,7 +311,7 @@ export function scheduleKeyName(key: Key): string {
   return readKeyText(key, 6).text;
 }
 
-/** Of the schedule with this key. */
+/** Returns the key prefix of the past runs of the schedule with this key. */
 export function pastRunsPrefix(schedule: Key): Key {
   return pastRunsKind + schedule.slice(schedulePrefix.length);
 }
@@ -323,7 +320,7 @@ export function dedupSegmentKey(segmentId: number): Key {
   return dedupSegmentPrefix + keyU32(segmentId);
 }
 
-/** Prefix of the segment's pages. */
+/** Returns the key prefix of the segment's pages. */
 export function dedupPagesPrefix(segmentId: number): Key {
   return dedupPagePrefix + keyU32(segmentId);
 }
@@ -352,12 +349,12 @@ export function resultKey(topicId: number, partition: number, offset: number): K
   return resultsKind + keyU32(topicId) + keyU16(partition) + keyU48(offset);
 }
 
-/** The offset of a key that ends with one. */
+/** Reads the offset from the last six bytes of a key. */
 export function readLastOffset(key: Key): number {
   return readKeyU48(key, key.length - 6);
 }
 
-/** Prefix of the leases: of a group, or of one of its partitions. */
+/** Returns the key prefix of the group's leases, in one partition or in all. */
 export function leasesPrefix(topicId: number, groupId: number, partition?: number): Key {
   const prefix = leasePrefix + keyU32(topicId) + keyU32(groupId);
   return partition === undefined ? prefix : prefix + keyU16(partition);
@@ -367,29 +364,28 @@ export function leaseKey(leasesOfPartition: Key, offset: number): Key {
   return leasesOfPartition + keyU48(offset);
 }
 
-/** The contents of a lease's key. */
 export function readLeaseKey(key: Key): { partition: number; offset: number } {
   return { partition: readKeyU16(key, 10), offset: readKeyU48(key, 12) };
 }
 
-/** Prefix of the events that a group leaves out: in all partitions, or in one of them. */
+/** Returns the key prefix of the events that the group skips, in one partition or in all. */
 export function leftOutPrefix(topicId: number, groupId: number, partition?: number): Key {
   const prefix = leftOutKind + keyU32(topicId) + keyU32(groupId);
   return partition === undefined ? prefix : prefix + keyU16(partition);
 }
 
-/** Prefix of the events that wait for the limit of their key: in all partitions, or in one. */
+/** Returns the key prefix of the group's parked events, in one partition or in all. */
 export function parkedPrefix(topicId: number, groupId: number, partition?: number): Key {
   const prefix = parkedKind + keyU32(topicId) + keyU32(groupId);
   return partition === undefined ? prefix : prefix + keyU16(partition);
 }
 
-/** Prefix of what the group's limits remember. */
+/** Returns the key prefix of the recent starts that count toward the group's rate limits. */
 export function ratesPrefix(topicId: number, groupId: number): Key {
   return ratePrefix + keyU32(topicId) + keyU32(groupId);
 }
 
-/** Prefix of the marks of dead letters that block their keys: in all partitions, or in one. */
+/** Returns the key prefix of the marks of blocking dead letters, in one partition or in all. */
 export function blockersPrefix(topicId: number, groupId: number, partition?: number): Key {
   const prefix = blockerKind + keyU32(topicId) + keyU32(groupId);
   return partition === undefined ? prefix : prefix + keyU16(partition);
@@ -411,23 +407,23 @@ export function readLeftOutOffset(key: Key): number {
   return readKeyU48(key, 12);
 }
 
-/** A row's value that is JSON. */
+/** Encodes a row value as JSON. */
 export function jsonValue(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value), "utf8");
 }
 
-/** Reads a row's value that is JSON. */
+/** Decodes a JSON row value. */
 export function readJson<T>(value: Uint8Array): T {
   const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString("utf8");
   return JSON.parse(text) as T;
 }
 
-/** Prefix of the partition's fired log. */
+/** Returns the key prefix of the partition's fired log. */
 export function firedLogPrefix(topicId: number, partition: number): Key {
   return firedPrefix + keyU32(topicId) + keyU16(partition);
 }
 
-/** First sequence of the fired row with this key. */
+/** Returns the first sequence number of the fired log row with this key. */
 export function firedKeySequence(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH);
 }

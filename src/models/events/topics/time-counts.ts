@@ -1,14 +1,14 @@
 /**
- * How many there are of something at each time, in bounded memory: to the millisecond while there
- * are few different times, then by the second, the minute and so on.
+ * A histogram over time with bounded memory. Its slots are one millisecond wide while there are few
+ * distinct times, and then widen to a second, a minute and so on.
  */
 
-/** Each divides the next. */
+/** The possible slot widths. Each width divides the next, so slots can be merged exactly. */
 const WIDTHS_MS = [1, 1e3, 6e4, 6e5, 36e5, 864e5, 864e7, 864e9] as const;
-/** A month of minutes fits. */
+/** The maximum number of slots, which is enough for a month of one-minute slots. */
 const SLOTS_MAX = 50_000;
 
-/** Times of which only the sum is known. */
+/** A time range for which only the total count is known. */
 export interface TimeSlot {
   readonly from: number;
   readonly to: number;
@@ -17,10 +17,10 @@ export interface TimeSlot {
 
 export class TimeCounts {
   #level = 0;
-  /** By time / width. */
+  /** The count of each slot, keyed by floor(time / width). */
   #counts = new Map<number, number>();
 
-  /** `count` is negative for those that are gone. */
+  /** Adds `count` at the given time. A negative count removes items. */
   add(time: number, count: number): void {
     const slot = Math.floor(time / this.#widthMs);
     const sum = (this.#counts.get(slot) ?? 0) + count;
@@ -31,8 +31,8 @@ export class TimeCounts {
   }
 
   /**
-   * Adds the counts to the bins between the edges. Returns the slots that an edge cuts: those are
-   * in no bin yet.
+   * Adds the counts to the bins between the edges. Slots that straddle an edge are not added, but
+   * are returned.
    */
   addTo(edges: readonly number[], bins: number[]): TimeSlot[] {
     const cut: TimeSlot[] = [];
@@ -64,7 +64,7 @@ export class TimeCounts {
   }
 }
 
-/** The last of the ascending edges that is not after the time; -1 if all are. */
+/** Returns the index of the last ascending edge at or before `time`, or -1 if there is none. */
 export function binOf(edges: readonly number[], time: number): number {
   let low = 0;
   let high = edges.length;
@@ -76,7 +76,7 @@ export function binOf(edges: readonly number[], time: number): number {
   return low - 1;
 }
 
-/** Shares a slot among the bins that it overlaps, as if its times were spread evenly. */
+/** Distributes a slot's count over the bins that it overlaps, assuming evenly distributed times. */
 export function shareEvenly(slot: TimeSlot, edges: readonly number[], bins: number[]): void {
   const { from, to, count } = slot;
   if (count === 0) return;

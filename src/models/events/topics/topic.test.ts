@@ -23,7 +23,7 @@ const bounds: readonly (readonly [keyof TopicSettings, number, number])[] = [
   ["retryBackoffMs", 0, 2 ** 40],
 ];
 
-test("checkTopicSettings() takes what is within bounds and names what is not", () => {
+test("checkTopicSettings() accepts values within bounds and names an invalid setting", () => {
   for (const [name, low, high] of bounds) {
     checkTopicSettings({ [name]: low });
     checkTopicSettings({ [name]: high });
@@ -62,7 +62,7 @@ test("Topic has its partitions and settings from its row", () => {
   }
 });
 
-test("Topic.pending is what was published and neither fired nor was cancelled", () => {
+test("Topic.pending counts the events that neither fired nor were cancelled", () => {
   const topic = new Topic("t", { id: 1, createdAt: 1, ...settings });
   Object.assign(topic.partition(0), { nextOffset: 10, nextSequence: 4, cancelled: 1 });
   Object.assign(topic.partition(2), { nextOffset: 3 });

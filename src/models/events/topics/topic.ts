@@ -1,9 +1,9 @@
 /**
- * A topic as the model keeps it in memory. Its row (JSON) is { id, createdAt, settings… }.
+ * Holds the in-memory state of a topic. Its row (JSON) is { id, createdAt, settings… }.
  *
- * Events with a priority are in partitions of their own, so that no event has to be passed over to
- * find the most urgent one. A topic of n partitions gets n more with the first event of each
- * priority: those of its k-th priority are n·k to n·k + n - 1.
+ * Each priority has its own partitions, so that the most urgent event is found without scanning
+ * other events. A topic with n partitions gets n more with the first event of each priority. The
+ * partitions of its k-th priority are n·k to n·k + n - 1.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { movedError } from "../../../base/outcome.ts";
@@ -12,7 +12,7 @@ import { Partition } from "./partition.ts";
 import { nameOf, namespaceOf, topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 
-/** See engine/events/events-api.ts TopicSettings. */
+/** The settings of a topic. TopicSettings in engine/events/events-api.ts describes the fields. */
 export interface TopicSettings {
   readonly partitions: number;
   readonly retentionMs: number;
@@ -23,12 +23,12 @@ export interface TopicSettings {
   readonly retryBackoffMs: number;
 }
 
-/** Most partitions a topic can have. */
+/** The maximum value of a topic's `partitions` setting. */
 export const PARTITIONS_MAX = 1024;
-/** Most topics of a database. */
+/** The maximum number of topics in a database. */
 export const TOPICS_MAX = 100_000;
 
-/** Smallest and largest value of each setting. */
+/** The minimum and maximum value of each setting. */
 const bounds: Readonly<Record<keyof TopicSettings, readonly [number, number]>> = {
   partitions: [1, PARTITIONS_MAX],
   retentionMs: [0, Number.MAX_SAFE_INTEGER],
@@ -66,9 +66,11 @@ export interface FailurePolicy {
   readonly deadLetterTopic?: string | undefined;
 }
 
-/** What jobs have added to a topic. */
+/** The topic settings that the job features (retry policies, dead-letter topics, batches) use. */
 export interface TopicJobs extends FailurePolicy {
-  /** It has had children or joins of batches. Other topics skip the search for them. */
+  /**
+   * Set once the topic has had an event of a batch. Other topics skip the lookup of batch links.
+   */
   readonly hasBatches?: true;
 }
 
@@ -76,15 +78,15 @@ export interface TopicJobs extends FailurePolicy {
 export interface TopicRow extends TopicSettings {
   readonly id: number;
   readonly createdAt: number;
-  /** Absent: false. */
+  /** Whether deliveries are paused. The default is false. */
   readonly paused?: boolean;
-  /** Priorities besides 0, in the order of their partitions. */
+  /** The priorities other than 0, in the order of their partitions. */
   readonly priorities?: readonly number[];
-  /** See AwaitedTopic. */
+  /** Set while the topic exists only because a consumer subscribed to it. */
   readonly awaited?: AwaitedTopic;
-  /** See Topic.away. */
+  /** Set while the topic is closed on this shard. See Topic.away. */
   readonly away?: number | undefined;
-  /** These three: see Topic. */
+  /** `homes`, `held` and `keyless` store the corresponding fields of `Topic`. */
   readonly homes?: readonly number[] | undefined;
   readonly held?: readonly number[] | undefined;
   readonly keyless?: boolean | undefined;
@@ -92,13 +94,14 @@ export interface TopicRow extends TopicSettings {
 }
 
 /**
- * A topic that only consumers have named: it has no events or settings, and its name may be
- * mistyped. It is removed with the last consumer, unless one began at its end and must find its
- * place.
+ * The state of a provisional topic, which only a subscription has created. It has no events or
+ * settings, and its name may be a typo. With "forget" it is removed when its last consumer leaves.
+ * With "keep" it stays, because a consumer did not start at "earliest" and needs its stored
+ * position.
  */
 export type AwaitedTopic = "forget" | "keep";
 
-/** The settings of a topic's row. */
+/** Extracts the settings from a topic's row. */
 export function settingsOf(row: TopicRow): TopicSettings {
   const { partitions, retentionMs, retentionBytes, dedupTtlMs } = row;
   const { maxAttempts, ackTimeoutMs, retryBackoffMs } = row;
@@ -120,29 +123,34 @@ export class Topic {
   readonly createdAt: number;
   readonly priorities: number[] = [];
   readonly #partitions: Partition[] = [];
-  /** The same by their numbers. */
+  /** This shard's partitions, indexed by partition number. */
   readonly #numbered: (Partition | undefined)[] = [];
   settings: TopicSettings;
   jobs: TopicJobs;
-  /** Its events are not delivered. */
+  /** Whether deliveries of the topic's events are paused. */
   isPaused: boolean;
   awaited: AwaitedTopic | undefined;
   /**
-   * With several shards: the topic is closed here, and has no partitions or groups. On the meta
-   * shard this is the shard that has its events. See docs/design/shards.md.
+   * Set if the topic is closed on this shard, and so has no partitions or groups here. On the meta
+   * shard, the value is the shard that has the topic's events. See docs/design/shards.md.
    */
   readonly away: number | undefined;
-  /** On the meta shard, if the topic is divided among shards: the shard of each partition. */
+  /** The shard of each partition of a divided topic. Only the meta shard has this list. */
   homes: readonly number[] | undefined;
-  /** If it is divided: the numbers of the partitions that this shard has, ascending. */
+  /** The ascending numbers of this shard's partitions, if the topic is divided. */
   readonly held: readonly number[] | undefined;
-  /** It has several partitions, and each event is in that of its id: none had a partition_key. */
+  /**
+   * Whether the topic has several partitions and no event ever had a partition_key, so that an
+   * event's id determines its partition.
+   */
   isKeyless: boolean;
-  /** One of its groups has `perKey.ordered`. Groups keeps this up to date. */
+  /**
+   * Whether a group of the topic has `perKey.ordered`. The `Groups` class keeps this up to date.
+   */
   hasOrderedGroup = false;
-  /** It was opened after a move: its counters did not begin here. */
+  /** Whether the topic was opened after a move, so that its counters started on another shard. */
   hasArrived = false;
-  /** Nothing is delivered, since it is about to move. */
+  /** Whether the topic is about to move to another shard, which suspends its deliveries. */
   isLeaving = false;
 
   constructor(ref: TopicRef, row: TopicRow) {
@@ -162,46 +170,51 @@ export class Topic {
     this.setPriorities(row.priorities ?? []);
   }
 
-  /** Those of all priorities that this shard has, ascending. */
+  /** This shard's partitions of all priorities, in ascending order. */
   get partitions(): readonly Partition[] {
     return this.#partitions;
   }
 
-  /** On all shards. */
+  /** The total number of partitions, across all priorities and shards. */
   get partitionCount(): number {
     return (this.priorities.length + 1) * this.settings.partitions;
   }
 
-  /** Other shards have some of its partitions. Such a topic has no priorities or limits. */
+  /** Whether other shards have some of the partitions. Such a topic has no priorities or limits. */
   get isDivided(): boolean {
     return this.held !== undefined;
   }
 
-  /** All of it is open on this shard. */
+  /** Whether all partitions of the topic are open on this shard. */
   get isWhole(): boolean {
     return this.away === undefined && this.held === undefined;
   }
 
-  /** Undefined: there is none, or not on this shard. */
+  /** Returns the partition, or undefined if it does not exist or is on another shard. */
   partitionAt(number: number): Partition | undefined {
     return this.#numbered[number];
   }
 
-  /** The first partition for events with this priority; -1 when there are none yet. */
+  /** Returns the number of the first partition for this priority, or -1 if it has none yet. */
   firstPartition(priority: number): number {
     if (priority === 0) return 0;
     const place = this.priorities.indexOf(priority);
     return place < 0 ? -1 : (place + 1) * this.settings.partitions;
   }
 
-  /** Partitions with the same keys as this one: itself and those of other priorities. */
+  /**
+   * Returns the given partition and its counterparts for the other priorities, which share its
+   * keys.
+   */
   withSameKeys(number: number): readonly Partition[] {
     const { partitions } = this.settings;
     const first = this.partition(number).number % partitions;
     return this.#partitions.filter((partition) => partition.number % partitions === first);
   }
 
-  /** Has partitions for exactly these priorities; what exists already stays. */
+  /**
+   * Adds or removes partitions to match these priorities. The remaining partitions are unchanged.
+   */
   setPriorities(priorities: readonly number[]): void {
     const known = Math.min(this.priorities.length, priorities.length);
     this.priorities.length = known;
@@ -212,7 +225,7 @@ export class Topic {
     }
   }
 
-  /** The number of attempts for an event whose own policy is this one. */
+  /** Returns the allowed number of attempts for an event with the retry policy `own`. */
   attemptsFor(own: Retry | undefined): number {
     return own?.attempts ?? this.jobs.retry?.attempts ?? this.settings.maxAttempts;
   }
@@ -243,12 +256,14 @@ export class Topic {
     }
   }
 
-  /** The name that refers to it. */
+  /** A reference to the topic by name and namespace. */
   get ref(): TopicRef {
     return topicRef(this.namespaceId, this.name);
   }
 
-  /** The partition, or INVALID_ARGUMENT when the topic has no such one. */
+  /**
+   * Returns the partition. Throws INVALID_ARGUMENT if it does not exist, or UNAVAILABLE if remote.
+   */
   partition(number: number): Partition {
     const partition = this.#numbered[number];
     if (partition !== undefined) return partition;
