@@ -2,11 +2,11 @@
  * Keeps the dedup index consistent with the stored blocks. It loads the index when the database
  * opens, and writes full tables and merges segments in the background. For each partition it stores
  * the *coverage*: the offset up to which all ids are in segments. At startup, only the blocks after
- * the coverage are read.
+ * that offset are read.
  *
  * To keep startup fast, a table is written before it is full if the blocks of its ids are large. A
- * checkpoint of the partition is stored with the coverage, so that loading the partition skips those
- * blocks too.
+ * checkpoint of the partition is stored with the coverage, so that loading the partition skips
+ * those blocks too.
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";

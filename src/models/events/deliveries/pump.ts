@@ -90,7 +90,7 @@ export class Pump {
 
   async #storeStarts(group: Group): Promise<void> {
     if (await storeStarts(this.#shard, group, this.#deliveries)) return this.request(group);
-    // The requeued deliveries request another run immediately, so block runs until the retry.
+    // Suspend the pump until the retry, or the requeued deliveries would trigger it immediately.
     group.isWriteFailing = true;
     return this.#later(group);
   }

@@ -138,7 +138,7 @@ export class Settler {
   settle(delivery: Delivery, outcome: Outcome): Promise<number> {
     if (!delivery.isOut || delivery.isSettling) return Promise.reject(notOut());
     const invalid = outcomeError(delivery, outcome);
-    // Such a delivery was taken out of the queue for a late response.
+    // A delivery with no member and no start was taken out of the queue for a late response.
     const isRecalled = delivery.member === undefined && delivery.startedAt === undefined;
     if (invalid !== undefined) {
       if (isRecalled) this.#dispatcher.giveBack(delivery);

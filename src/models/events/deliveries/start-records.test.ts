@@ -10,7 +10,7 @@ const day = 86_400_000;
 const twoPerDay = { events: 2, perMs: day };
 const meta = { k: "ann", partition_key: "ann" };
 const onePerKey = { perKey: { tag: "k", concurrency: 1 } };
-/** Subscribes a consumer that reconnects after a restart. */
+/** The options of a consumer that reconnects after a restart. */
 const returning = { subscriptionId: "s", heldIds: [] };
 
 async function limited(t: TestContext, limits: GroupLimits) {

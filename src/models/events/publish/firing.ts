@@ -40,7 +40,7 @@ export class Firing {
     this.#onFired = options.onFired;
   }
 
-  /** Moves the partition's alarm forward if newly added events are due earlier, at `due`. */
+  /** Sets the partition's alarm to the due time of newly added events, if that is earlier. */
   expect(partition: Partition, due: number): void {
     if (due >= partition.nextDue) return;
     partition.nextDue = due;

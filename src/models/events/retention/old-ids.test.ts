@@ -11,7 +11,7 @@ async function opened(t: { after(run: () => Promise<void>): void }) {
   const events = await EventsShard.open({ partitions: 2, dedupTtlMs: hour });
   t.after(() => events.close());
   const { index } = events.model.dedup;
-  /** Flush the ids to a segment, because ids in the in-memory tables are never dropped. */
+  /** Flushes the ids to a segment, because ids in the in-memory tables are never dropped. */
   const writeRuns = async (): Promise<void> => {
     index.freeze();
     while (index.step((operation) => events.shard.run(operation)));

@@ -6,7 +6,7 @@ import type { ScheduleInput } from "./schedule.ts";
 
 const input: ScheduleInput = { topic: "t", name: "n", cron: "* * * * *", payload: "hello" };
 
-/** Builds an input with arbitrary types, as a JavaScript caller may pass it. */
+/** An input with arbitrary types, as a JavaScript caller may pass it. */
 type Fields = Readonly<Record<string, unknown>>;
 
 function asInput(fields: Fields): ScheduleInput {
