@@ -1,4 +1,4 @@
-/** Whether a client takes compressed answers. */
+/** Returns whether the request's Accept-Encoding header allows `encoding`. */
 import type { IncomingHttpHeaders } from "node:http";
 
 export function acceptsEncoding(headers: IncomingHttpHeaders, encoding: string): boolean {

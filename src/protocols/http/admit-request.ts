@@ -1,6 +1,6 @@
 /**
- * HTTP requests and the limits of their sender and namespace (engine/limits). A connection counts
- * while it has a request in progress.
+ * Applies the limits of the sender and the namespace (engine/limits) to HTTP requests. A connection
+ * counts towards the connection limit only while it has a request in progress.
  */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Limits, RequestPlace } from "../../engine/limits/limits.ts";
@@ -15,17 +15,18 @@ interface BusyConnection {
 export interface Admission {
   readonly limits: Limits;
   readonly place: RequestPlace;
-  /** As far as they are known. */
+  /** The size of the body, as far as it is known before the body is read. */
   readonly bodyBytes: number;
 }
 
 const connections = new WeakMap<object, BusyConnection>();
 
-/** Throws LIMIT_EXCEEDED. */
+/** Counts the request against the rate and connection limits. Throws LIMIT_EXCEEDED. */
 export function admitRequest(reply: FastifyReply, { limits, place, bodyBytes }: Admission): void {
   const { socket, url } = reply.request;
   const amounts = { requests: 1, bytes: url.length + bodyBytes };
-  // The client may have gone while its password was checked: nothing would free its slot.
+  // The client may have disconnected during the password check. It gets no connection slot, because
+  // no close event would release the slot.
   if (socket.destroyed) return limits.admit({ ...place, amounts });
   const connection = connectionOf(socket);
   connection.requests++;
@@ -40,20 +41,20 @@ function connectionOf(socket: FastifyRequest["socket"]): BusyConnection {
   if (known !== undefined) return known;
   const connection = { slot: new ConnectionSlot(), requests: 0 };
   connections.set(socket, connection);
-  // Responses that wait behind another one hear nothing of the end.
+  // Pipelined responses that are still queued get no close event, so listen on the socket too.
   socket.once("close", () => connection.slot.leave());
   return connection;
 }
 
-/** For routes that publish. Throws LIMIT_EXCEEDED. */
+/** Counts published events against the caller's limits. Throws LIMIT_EXCEEDED. */
 export function admitEvents({ limits, caller }: HttpBackend, events: number): void {
   if (limits?.isOn !== true || caller === undefined) return;
   limits.admit({ account: caller.account, namespaces: [caller.namespace], amounts: { events } });
 }
 
 /**
- * Counts bytes of a body that were not known when it was admitted. Returns how many ms to wait
- * before more of it is read.
+ * Counts body bytes that were not known when the request was admitted. Returns the number of
+ * milliseconds to wait before reading more of the body.
  */
 export function chargeBytes({ limits, caller }: HttpBackend, bytes: number): number {
   if (limits?.isOn !== true || caller === undefined) return 0;

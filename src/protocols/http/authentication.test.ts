@@ -7,7 +7,7 @@ import { routes } from "./routes.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
-/** A database in memory and its HTTP listener, without a socket. */
+/** Creates an in-memory database and an HTTP server that does not listen on a socket. */
 async function served() {
   const db = await open(":memory:");
   const server = createServer({
@@ -29,7 +29,7 @@ async function served() {
   return { db, server };
 }
 
-test("HTTP asks for the credentials of a user, whose rules hold", async () => {
+test("HTTP requires a user's credentials and enforces the user's rules", async () => {
   const { db, server } = await served();
   const status = async (url: string, authorization?: string): Promise<number> => {
     const headers = authorization === undefined ? {} : { authorization };
@@ -59,7 +59,7 @@ test("HTTP asks for the credentials of a user, whose rules hold", async () => {
   assert.equal((await server.inject(settled)).statusCode, 403);
   assert.equal(await status("/health"), 200);
   assert.equal(await status("/openapi.json"), 200);
-  // A request that is refused is answered before its body has arrived.
+  // A rejected request gets its response before its body has arrived.
   const asked = { method: "POST", url: "/api/v1/topics/mail/events" } as const;
   const large = { "content-type": "application/json", "content-length": "100000" };
   assert.equal((await server.inject({ ...asked, headers: large, payload: "{" })).statusCode, 401);
@@ -96,7 +96,7 @@ test("GET /api/v1/stats needs @read or @observe in the home namespace", async ()
   await db.close();
 });
 
-test("HTTP shows, changes and answers for the topics of the user alone", async () => {
+test("a user can list, change and acknowledge only permitted topics over HTTP", async () => {
   const { db, server } = await served();
   for (const topic of ["mail", "secret"]) {
     await db.events.publish({ topic, id: "1", at: 1, payload: "x" });
@@ -134,7 +134,7 @@ test("HTTP shows, changes and answers for the topics of the user alone", async (
   await db.close();
 });
 
-test("API keys of time series are made by who may do everything with time series", async () => {
+test("only time-series administrators can create API keys", async () => {
   const db = await open(":memory:");
   const { users, seriesKeys, seriesAccess } = db;
   const server = createServer({

@@ -1,6 +1,6 @@
 /**
- * The events of a batch, checked one by one: valid ones go to the engine, the others become errors
- * with their position in the request.
+ * Validates the events of a batch one by one. Valid events go to the engine; each invalid event
+ * becomes an error that has its position in the request.
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { BatchError, BatchReceipt, EventInput } from "../../engine/events/events-api.ts";
@@ -10,13 +10,13 @@ import type { Check, ValueOf } from "./schema.ts";
 
 export interface BatchOptions {
   readonly topic: string;
-  /** Unix ms: where delayMs counts from. */
+  /** The current time in Unix ms, from which `delayMs` counts. */
   readonly now: number;
   readonly check: Check<ValueOf<typeof EventBody>>;
 }
 
 export class BatchInputs {
-  /** For the engine. */
+  /** The valid events, to be passed to the engine. */
   readonly right: EventInput[] = [];
   readonly #options: BatchOptions;
   /** Positions of the valid events in the request. */
@@ -41,7 +41,7 @@ export class BatchInputs {
     }
   }
 
-  /** The response for all events, from the engine's result for the valid ones. */
+  /** Merges the engine's receipt for the valid events with the validation errors. */
   receipt(of: BatchReceipt): BatchReceipt {
     const refused = of.errors.map((error) => {
       return { ...error, index: this.#places[error.index] ?? error.index };

@@ -7,7 +7,7 @@ import fastify from "fastify";
 import { BODIES_BYTES_MAX, limitBodies } from "./body-room.ts";
 import { httpError } from "./http-errors.ts";
 
-test("limitBodies() refuses large bodies while others take up the room", async (t) => {
+test("limitBodies() rejects a large body while other bodies use up the capacity", async (t) => {
   const server = fastify({ bodyLimit: BODIES_BYTES_MAX * 2 });
   t.after(() => server.close());
   limitBodies(server);

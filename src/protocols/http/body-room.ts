@@ -1,6 +1,6 @@
 /**
- * Limits the total size of the bodies that are being received from all clients: each may be large,
- * and many slow ones would fill the memory.
+ * Limits the total size of the request bodies that are being received from all clients. Without
+ * this limit, many large, slow uploads would exhaust the memory.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance } from "fastify";
@@ -8,14 +8,14 @@ import { CronosError } from "../../base/errors.ts";
 import { isStreamed } from "./read-body.ts";
 
 export const BODIES_BYTES_MAX = 128 * 1024 * 1024;
-/** Smaller bodies are always accepted. */
+/** Bodies up to this size are always accepted. */
 const SMALL_BYTES = 256 * 1024;
-/** The size assumed for a body without Content-Length, or one that is a stream. */
+/** The size assumed for a body that is streamed or has no Content-Length. */
 const UNTOLD_BYTES = 4 * 1024 * 1024;
 
 /**
- * Rejects a large body with OVERLOADED while others use the capacity; a single one is always
- * accepted.
+ * Adds a hook that rejects a large body with OVERLOADED if the total would exceed the limit. A
+ * large body is always accepted when no other large body is in progress.
  */
 export function limitBodies(server: FastifyInstance): void {
   let taken = 0;

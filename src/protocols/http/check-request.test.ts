@@ -22,7 +22,7 @@ const server = createServer({
   onFault: (fault) => assert.fail(fault),
 });
 
-test("checkedRequest() refuses what is wrong, naming field, value and expectation", async () => {
+test("checkedRequest() rejects invalid input and names the field, the value and what it expected", async () => {
   const events = "/api/v1/topics/t/events";
   const good = { id: "a", payload: "x" };
   const fields = "one of id, at, delayMs, payload, payloadBase64, meta, priority";
@@ -136,7 +136,7 @@ test("checkedRequest() refuses what is wrong, naming field, value and expectatio
   }
 });
 
-test("a query may have a time with an offset as it is written", async () => {
+test("a query parameter may contain a time offset with an unescaped plus sign", async () => {
   const url = "/api/v1/topics/t/pending?from=2030-01-31T12:00:00+01:00";
   assert.equal((await server.inject(url)).statusCode, 200);
   assert.deepEqual(fake.asked["listPending"], { topic: "t", from: Date.UTC(2030, 0, 31, 11) });

@@ -14,7 +14,7 @@ import { isInNamespace, namespaceParameter } from "./route.ts";
 import type { Route, RouteRequest } from "./route.ts";
 import type { Check, JsonSchema, Schema } from "./schema.ts";
 
-/** An error of ajv; its option verbose adds value and schema. */
+/** A validation error from ajv. The `verbose` option adds `data` and `parentSchema`. */
 interface Fault {
   readonly keyword: string;
   readonly instancePath: string;
@@ -24,7 +24,9 @@ interface Fault {
   readonly parentSchema?: unknown;
 }
 
-/** The arguments for the route's function. Throws INVALID_ARGUMENT. */
+/**
+ * Validates a request and returns the arguments for the route's handler. Throws INVALID_ARGUMENT.
+ */
 export function checkedRequest(
   request: FastifyRequest,
   { path, params, query, body, isBodyOptional, bodyForm = "value" }: Route,
@@ -51,7 +53,10 @@ export function checkedRequest(
   };
 }
 
-/** A parameter that cannot be decoded would be used undecoded: the name "%E4" instead of "ä". */
+/**
+ * Rejects a query string that is not percent-encoded UTF-8. The router would pass such a parameter
+ * on undecoded, as "%E4" instead of "ä".
+ */
 function checkEncoding(url: string): void {
   const at = url.indexOf("?");
   if (at < 0 || !url.includes("%", at)) return;
@@ -63,7 +68,10 @@ function checkEncoding(url: string): void {
   }
 }
 
-/** `others` are valid names besides those of the schema. */
+/**
+ * Compiles a schema into a validator. `others` lists further field names for error messages to
+ * suggest.
+ */
 function checkOf<T>(
   request: FastifyRequest,
   { json, checked = json }: Schema<T>,
@@ -72,7 +80,7 @@ function checkOf<T>(
   const validate = request.compileValidationSchema(checked);
   return (value, place) => {
     if (validate(value)) return value as T;
-    // Of several errors the last one is about the outermost choice: alternatives come before it.
+    // The last error is the outermost one: ajv lists the errors of anyOf alternatives before it.
     const fault: Fault | undefined = validate.errors?.at(-1);
     if (fault === undefined) throw invalid(place, value, "another value");
     throw invalidBy(fault, place, others);
@@ -123,7 +131,10 @@ function shapeOf({ properties = {} }: JsonSchema): string {
   return names.length === 0 ? "a JSON object" : `a JSON object with ${names.join(", ")}`;
 }
 
-/** The part of the schema that was not met; all our schemas come from schema.ts. */
+/**
+ * Returns the subschema that the value violated. The cast is safe because all schemas come from
+ * schema.ts.
+ */
 function schemaOf({ parentSchema }: Fault): JsonSchema {
   return (parentSchema ?? {}) as JsonSchema;
 }

@@ -1,16 +1,16 @@
 /**
- * A query string holds text only. Turns the values whose schema wants a number or a boolean into
- * one; other text stays as it is, so that the validator rejects it and names it. Bodies are never
- * coerced: JSON has types of its own.
+ * Converts query parameters, which are always strings, to the numbers and booleans that their
+ * schema expects. A value that cannot be converted stays a string, so that the validator rejects it
+ * by name. Bodies are never coerced, because JSON is already typed.
  *
- * The entries of a map are parameters of their own: meta.region=eu.
+ * Each entry of a map is a separate parameter: meta.region=eu.
  *
- * A "+" in a query string is a space, so a time such as 2030-01-31T12:00:00+01:00 arrives with a
- * space.
+ * A "+" in a query string decodes to a space, so it is restored in times such as
+ * 2030-01-31T12:00:00+01:00.
  */
 import type { JsonSchema } from "./schema.ts";
 
-/** The query with typed values; a new object. */
+/** Returns a copy of the query with typed values. */
 export function coerceQuery(
   query: Readonly<Record<string, unknown>>,
   schema: JsonSchema,
@@ -21,7 +21,8 @@ export function coerceQuery(
     const property = schema.properties?.[name];
     if (typeof schema.properties?.[outer]?.additionalProperties === "object") {
       const before = entries.get(outer) ?? {};
-      // Anything else is the name itself with a value, which the validator refuses.
+      // If the map was also given a plain value (meta=x), keep that value for the validator to
+      // reject.
       if (typeof before === "object") entries.set(outer, { ...before, [inner]: value });
     } else {
       const isText = property !== undefined && typeof value === "string";

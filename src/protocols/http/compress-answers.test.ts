@@ -4,7 +4,7 @@ import { gunzipSync } from "node:zlib";
 import { Page } from "../../../test/support/browser.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 
-test("long answers are compressed for those who take it; short ones and streams not", async (t) => {
+test("long responses are compressed if the client accepts gzip; short ones and streams are not", async (t) => {
   const { http } = await wholeServer(t);
   const plain = new Page(http);
   const packing = new Page(http, { "accept-encoding": "gzip, br" });

@@ -1,18 +1,21 @@
-/** Compresses long JSON answers for clients that take gzip, in Node's other threads. */
+/** Compresses long JSON responses for clients that accept gzip, using Node's thread pool. */
 import { constants, gzip } from "node:zlib";
 import type { FastifyInstance } from "fastify";
 import { acceptsEncoding } from "./accepts-encoding.ts";
 
-/** Shorter answers fit into a few packets anyway. */
+/** Responses shorter than this fit into a few packets and are not compressed. */
 const CHARACTERS_MIN = 4096;
-/** Those threads also sync the log: more answers at a time are sent as they are. */
+/**
+ * The maximum number of concurrent compressions; further responses are sent uncompressed. The limit
+ * is low because the same thread pool syncs the log.
+ */
 const AT_ONCE_MAX = 2;
 
 export function compressAnswers(server: FastifyInstance): void {
   let running = 0;
   // oxlint-disable-next-line max-params -- the framework's hook
   server.addHook("onSend", (request, reply, payload, done) => {
-    // Streams are no texts, nor is what the routes of InfluxDB and the console send.
+    // Only strings are compressed, which excludes streams, InfluxDB responses and console files.
     if (typeof payload !== "string" || payload.length < CHARACTERS_MIN) return done();
     if (!String(reply.getHeader("content-type")).startsWith("application/json")) return done();
     const vary = reply.getHeader("vary");

@@ -28,7 +28,7 @@ function serve(corsOrigins?: readonly string[]): HttpOptions {
   };
 }
 
-/** The CORS headers of an answer. */
+/** Returns the CORS headers of a response. */
 function corsOf(headers: object): Record<string, unknown> {
   const entries = Object.entries(headers).filter(([name]) => name.startsWith("access-control-"));
   return Object.fromEntries(entries.map(([name, value]) => [name.slice(15), value]));
@@ -51,7 +51,7 @@ test("no page of another site may read anything by default", async () => {
   }
 });
 
-test("an origin that is named may ask with credentials, others may not", async () => {
+test("only a listed origin may send requests with credentials", async () => {
   const server = createServer(serve([app]));
   const readable = {
     "allow-origin": app,
@@ -75,14 +75,14 @@ test("an origin that is named may ask with credentials, others may not", async (
   assert.deepEqual(corsOf((await server.inject(other)).headers), {});
 });
 
-test("* lets every origin ask, without credentials", async () => {
+test("* allows every origin, without credentials", async () => {
   const server = createServer(serve(["*"]));
   const { headers } = await server.inject({ url: "/api/v1/topics", headers: { origin: app } });
   assert.equal(headers["access-control-allow-origin"], "*");
   assert.equal(headers["access-control-allow-credentials"], undefined);
 });
 
-test("a browser that does not say which site asks says where the page is from", async () => {
+test("the Origin header is used if the browser sends no Sec-Fetch-Site", async () => {
   const server = createServer(serve());
   const url = "/api/v1/retention";
   const from = async (origin: string): Promise<number> => {
@@ -119,7 +119,7 @@ test("a page of another site cannot change anything with a plain request", async
   assert.equal((await createServer(serve()).inject(read)).statusCode, 200);
 });
 
-test("a subscription of an origin that is named can be read", async (t) => {
+test("a listed origin can read a subscription", async (t) => {
   const listener = await listenHttp(serve([app]));
   t.after(() => listener.close());
   const url = `http://127.0.0.1:${listener.port}${topic}/subscribe`;

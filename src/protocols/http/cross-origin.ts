@@ -1,7 +1,7 @@
 /**
- * What pages of other sites may do with this server. Browsers let such a page read responses only
- * if the server allows its origin (CORS), and we allow only configured origins. But browsers always
- * let it send simple requests, so those that change something are rejected.
+ * Controls cross-origin access (CORS). A browser lets a page of another site read responses only if
+ * the server allows the page's origin, and only configured origins are allowed. But browsers always
+ * send simple requests, so the server itself rejects cross-site requests that write.
  *
  * Pages of a configured origin may also send the browser's credentials; "*" allows all origins,
  * without credentials.
@@ -53,15 +53,18 @@ function answerPreflight(headers: IncomingHttpHeaders, reply: FastifyReply): voi
 }
 
 /**
- * Throws PERMISSION_DENIED if the browser's headers show a page of another site. Other programs do
- * not send these headers.
+ * Throws PERMISSION_DENIED if the browser's headers show a cross-site request from an origin that
+ * is not allowed. Other clients do not send these headers.
  */
 export function refuseOtherSites(headers: IncomingHttpHeaders, origins: readonly string[]): void {
   if (siteOf(headers, origins) !== "other" || isAllowed(headers.origin ?? "null", origins)) return;
   throw otherSiteError(headers);
 }
 
-/** `entry`: what no setting allows to pages of other sites. */
+/**
+ * Returns the error for a cross-site request. `entry` names a session action, such as logging in,
+ * that no setting allows for other sites.
+ */
 export function otherSiteError(headers: IncomingHttpHeaders, entry?: string): CronosError {
   const { origin = "null" } = headers;
   const text =

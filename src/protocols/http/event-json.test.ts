@@ -33,7 +33,7 @@ test("payloadOf() takes any JSON value as its compact text", () => {
   assert.throws(() => payloadOf({ payload: deep }, "body"), { message: /at most 500 levels/ });
 });
 
-test("payloadOf() refuses what is no base64, both fields and none", () => {
+test("payloadOf() rejects invalid base64, and requires exactly one payload field", () => {
   for (const payloadBase64 of ["*", "A", "AA=A", "A A=", "AAAAA", "===="]) {
     const message = new RegExp("payloadBase64 .*: expected base64");
     assert.throws(() => payloadOf({ payloadBase64 }, "body"), { message });

@@ -1,8 +1,8 @@
 /**
- * Events as JSON. JSON cannot hold arbitrary bytes, so each event has one of two payload fields:
- * `payload` is text, `payloadBase64` is base64. A response has `payload` when the bytes are valid
- * UTF-8 (regardless of the field it was published with), else `payloadBase64`. A published event
- * may have any JSON value as `payload`: its JSON text is stored, and returned.
+ * Converts events to and from JSON. JSON cannot hold arbitrary bytes, so each event has one of two
+ * payload fields: `payload` (text) or `payloadBase64`. A response uses `payload` if the bytes are
+ * valid UTF-8, whichever field the event was published with. A published `payload` may be any JSON
+ * value, which is stored and returned as its JSON text.
  *
  * Times in requests are Unix ms or RFC 3339 text; times in responses are Unix ms.
  */
@@ -196,14 +196,14 @@ export const StoredScheduleBody = object(
 
 export const eventList = array(StoredEventBody);
 
-/** Unix ms of a time that passed the schema. INVALID_ARGUMENT for a day that does not exist. */
+/** Converts a validated time to Unix ms. Throws INVALID_ARGUMENT for a date that does not exist. */
 export function toMs(value: number | string, field: string): number {
   const ms = typeof value === "number" ? value : Date.parse(value);
   if (Number.isSafeInteger(ms)) return ms;
   throw invalid(field, value, timeExpected);
 }
 
-/** Converts the times that are given to Unix ms. `place` is for error messages. */
+/** Converts each defined time to Unix ms. `place` prefixes the field names in error messages. */
 export function timesInMs<Name extends string>(
   place: string,
   times: Record<Name, number | string | undefined>,
@@ -221,8 +221,8 @@ interface DueFields {
 }
 
 /**
- * The due time of a body, in Unix ms; undefined without one. INVALID_ARGUMENT if it has both
- * fields.
+ * Returns the due time in Unix ms, or undefined if the body has neither `at` nor `delayMs`. Throws
+ * INVALID_ARGUMENT if it has both.
  */
 export function dueTime(
   { at, delayMs }: DueFields,
@@ -233,7 +233,7 @@ export function dueTime(
   throw invalid(`${field}.delayMs`, delayMs, "at or delayMs, not both");
 }
 
-/** The engine's event of a body that passed the schema; `now` is where delayMs counts from. */
+/** Converts a validated body to an event for the engine. `delayMs` counts from `now`. */
 export function eventInput(
   body: ValueOf<typeof EventBody>,
   { topic, now, field }: { readonly topic: string; readonly now: number; readonly field: string },
@@ -255,7 +255,10 @@ interface PayloadFields<Payload = unknown> {
   readonly payloadBase64?: string;
 }
 
-/** The payload of a body. Throws INVALID_ARGUMENT unless exactly one of the two fields is right. */
+/**
+ * Returns the payload of a body. Throws INVALID_ARGUMENT unless the body has exactly one valid
+ * payload field.
+ */
 export function payloadOf(body: PayloadFields, field: string): Uint8Array | string {
   const { payload: value, payloadBase64: base64 } = body;
   if (base64 === undefined) {
@@ -269,7 +272,7 @@ export function payloadOf(body: PayloadFields, field: string): Uint8Array | stri
   return base64Bytes(base64, `${field}.payloadBase64`);
 }
 
-/** Throws INVALID_ARGUMENT for a text that is not base64. */
+/** Decodes base64. Throws INVALID_ARGUMENT if the text is malformed. */
 export function base64Bytes(base64: string, field: string): Buffer {
   const bytes = Buffer.from(base64, "base64");
   // Buffer skips invalid base64 instead of rejecting it.

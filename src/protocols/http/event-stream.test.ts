@@ -51,7 +51,7 @@ test("replayStream() rejects when the engine refuses, before anything is sent", 
   await assert.rejects(replayStream(events(0, corrupt), { ...jsonForm, isPaced: false }), corrupt);
 });
 
-test("replayStream() tells a failure on the way as the last line of NDJSON", async () => {
+test("replayStream() reports a failure in mid-stream as the last NDJSON line", async () => {
   for (const isPaced of [false, true]) {
     const lines = await text(await replayStream(events(2, corrupt), { ...ndjsonForm, isPaced }));
     const parsed = lines
@@ -63,12 +63,12 @@ test("replayStream() tells a failure on the way as the last line of NDJSON", asy
   }
 });
 
-test("replayStream() breaks a JSON answer off when the engine fails on the way", async () => {
+test("replayStream() aborts a JSON response if the engine fails in mid-stream", async () => {
   const stream = await replayStream(events(2, corrupt), { ...jsonForm, isPaced: false });
   await assert.rejects(text(stream), corrupt);
 });
 
-test("replayStream() reads from the engine only what the client takes", async () => {
+test("replayStream() reads from the engine only as fast as the client reads", async () => {
   let read = 0;
   async function* endless(): AsyncGenerator<StoredEvent> {
     for (;;) yield event(read++, "x".repeat(1_000));
@@ -80,7 +80,7 @@ test("replayStream() reads from the engine only what the client takes", async ()
   stream.destroy();
 });
 
-test("replayStream() ends the engine's iterator when the client goes away", async () => {
+test("replayStream() ends the engine's iterator when the client disconnects", async () => {
   let isEnded = false;
   const waiting = {
     taken: 0,

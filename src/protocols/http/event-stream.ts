@@ -1,26 +1,26 @@
 /**
- * A replay of any length as a stream, which pulls from the engine only as fast as the client reads:
- * only a chunk is in memory, not the whole response.
+ * Streams a replay of any length. Events are pulled from the engine only as fast as the client
+ * reads, so only one chunk is in memory.
  *
- *   NDJSON   event "\n" ... ; a failure on the way is a last line {"error": ...}
- *   JSON     {"events":[ event "," event ... ]} ; a failure on the way breaks the connection off
+ *   NDJSON   event "\n" …                  a failure in mid-stream is a last line {"error": …}
+ *   JSON     {"events":[ event "," … ]}    a failure in mid-stream aborts the connection
  */
 import { Readable } from "node:stream";
 import type { StoredEvent } from "../../engine/events/events-api.ts";
 import { storedEventJson } from "./event-json.ts";
 import { httpError } from "./http-errors.ts";
 
-/** Characters that are collected before a write to the socket. */
+/** The number of characters to buffer before writing to the socket. */
 const chunkCharsMax = 64 * 1024;
 
-/** How the lines of a replay are put together. */
+/** The text that surrounds and separates the events of a replay. */
 export interface ReplayForm {
   readonly head: string;
   readonly separator: string;
   readonly tail: string;
-  /** The text for a failure after the start; absent: the connection is closed. */
+  /** Formats a failure in mid-stream. If omitted, a failure closes the connection. */
   readonly failure?: (thrown: unknown) => string;
-  /** Send each event at once: the replay is paced. */
+  /** Whether the replay is paced, in which case each event is sent without buffering. */
   readonly isPaced: boolean;
 }
 
@@ -38,8 +38,8 @@ export const jsonForm = {
 } as const satisfies Omit<ReplayForm, "isPaced">;
 
 /**
- * The replay as a stream of text. Rejects with what the engine throws before the first event, so
- * that a wrong request gets an error instead of a broken stream.
+ * Returns the replay as a text stream. Rejects if the engine throws before the first event, so that
+ * an invalid request gets an error response instead of a broken stream.
  */
 export async function replayStream(
   events: AsyncIterable<StoredEvent>,
@@ -48,7 +48,8 @@ export async function replayStream(
   const iterator = events[Symbol.asyncIterator]();
   const first = await iterator.next();
   const stream = Readable.from(replayChunks(iterator, first, form), { objectMode: false });
-  // The generator may be waiting for an event of a slow pace; ending the engine's iterator ends it.
+  // In a slowly paced replay the generator may be waiting for the next event. Ending the engine's
+  // iterator releases it.
   stream.once("close", () => void iterator.return?.());
   return stream;
 }
@@ -65,7 +66,7 @@ async function* replayChunks(
       chunk += separator + JSON.stringify(storedEventJson(step.value));
       separator = form.separator;
       if (!form.isPaced && chunk.length < chunkCharsMax) continue;
-      // A line is complete only with its end, and a paced reader waits for complete lines.
+      // Send the newline now, because the client does not process a line until it is complete.
       if (form.isPaced && separator === "\n") {
         chunk += separator;
         separator = "";

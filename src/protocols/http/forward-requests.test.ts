@@ -4,7 +4,7 @@ import { followingServer } from "../../../test/support/following-server.ts";
 import { cookieName } from "./console/session-cookie.ts";
 import { withoutStale } from "./forward-requests.ts";
 
-test("forwardRequests() passes requests on, with bodies, errors and streams", async (t) => {
+test("forwardRequests() proxies requests, including bodies, errors and streams", async (t) => {
   const { http, led, loseLeader, state } = await followingServer(t);
   const post = (path: string, body: string, headers = {}): Promise<Response> => {
     return fetch(`${http}${path}`, { method: "POST", body, headers });
@@ -39,7 +39,7 @@ test("forwardRequests() passes requests on, with bodies, errors and streams", as
   assert.equal((await post("/write?db=x", "m v=1")).status, 503);
 });
 
-test("forwardRequests() answers here what is about the node or may be old", async (t) => {
+test("forwardRequests() serves node-specific requests and stale reads locally", async (t) => {
   const { http, old, state, loseLeader } = await followingServer(t);
   await old.series("db").query("CREATE DATABASE old");
   await loseLeader();
@@ -57,7 +57,7 @@ test("forwardRequests() answers here what is about the node or may be old", asyn
   assert.equal((await fetch(`${result}&waitMs=1`)).status, 503);
 });
 
-test("forwardRequests() tells of a session when this node has caught up", async (t) => {
+test("forwardRequests() serves a session locally once this node has caught up", async (t) => {
   const { http, old, state } = await followingServer(t);
   const { token, expiresAt } = await old.users.logins.begin("default", undefined);
   const headers = { cookie: `${cookieName(new URL(http).host)}=${token}` };
@@ -79,7 +79,7 @@ test("forwardRequests() asks the leader about a session while this node is behin
   assert.equal(((await answer.json()) as { readonly expiresAt?: number }).expiresAt, expiresAt);
 });
 
-test("a follower catches up before it takes a session for unknown", async (t) => {
+test("a follower catches up before it treats a session as unknown", async (t) => {
   const { http, old, state } = await followingServer(t);
   const { token } = await old.users.logins.begin("default", undefined);
   const headers = { cookie: `${cookieName(new URL(http).host)}=${token}` };
@@ -94,7 +94,7 @@ test("a follower catches up before it takes a session for unknown", async (t) =>
   assert.deepEqual(found, [false, true]);
 });
 
-test("withoutStale() takes out that parameter and no other", () => {
+test("withoutStale() removes only the stale parameter", () => {
   const urls = {
     "/query?stale=true": "/query",
     "/query?q=a&stale=true&db=x": "/query?q=a&db=x",

@@ -1,7 +1,7 @@
 /**
- * On a node that follows: requests go on to the node that leads, and its answers come back, streams
- * too. Answered here are those about the node itself (/health, /metrics, its settings), the
- * console with GET /session, which must work while no node leads, and reads that may be old:
+ * Proxies a follower's HTTP requests to the leader, including streaming responses. The follower
+ * itself serves requests about the node (/health, /metrics, its settings), the console and GET
+ * /session, which must work without a leader, and stale reads:
  *
  *   GET /query?db=…&q=…&stale=true
  */
@@ -15,7 +15,7 @@ const aboutThisNode = /^\/api\/v1\/(?:cluster(?:\/\w+)?|server|reload)$/;
 const ofConsole = /^\/(?:console(?:\/[^?]*)?)?(?:\?|$)/;
 const resultPath = /^\/api\/v1\/topics\/[^/]+\/events\/[^/]+\/result$/;
 const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;
-/** The URL without the parameter that only matters on a node that follows. */
+/** Removes the `stale` parameter, which only affects routing on a follower, from a URL. */
 export function withoutStale(url: string): string {
   const mark = url.indexOf("?");
   if (mark < 0 || !url.includes("stale=", mark)) return url;
@@ -26,13 +26,15 @@ export function withoutStale(url: string): string {
   return query === "" ? url.slice(0, mark) : `${url.slice(0, mark)}?${query}`;
 }
 
-/** Takes over the requests of a server. */
+/**
+ * Intercepts the server's requests, and proxies each to the leader unless it can be served locally.
+ */
 export function forwardRequests(server: Server, leader: LeaderRoute, web?: WebSettings): void {
   const to = { route: leader, name: "The leader", web };
   passRequests(server, to, (request, url, { answer, pass }) => {
     const isSession = request.method === "GET" && /^\/session(?:\?|$)/.test(url) && leader.hasRows;
     if (isSession && request.headers.cookie !== undefined) {
-      // It may have logged in or out just now, which the leader has stored.
+      // The user may have just logged in or out on the leader, so catch up first.
       return void leader.catchUp().then((isCurrent) => {
         if (!isCurrent) return pass();
         leader.refresh("logins");
@@ -52,13 +54,14 @@ export function forwardRequests(server: Server, leader: LeaderRoute, web?: WebSe
 function isAnsweredHere(url: string, leader: LeaderRoute): boolean {
   const [path = ""] = url.split("?", 1);
   if (answeredHere.test(path) || aboutThisNode.test(path)) return true;
-  // It ends with the log of the cluster, so it is never old, and the leader is spared the work.
+  // A backup reads to the end of the cluster's log, so it is never stale. Serving it here saves the
+  // leader the work.
   return leader.hasRows && path === "/api/v1/backup";
 }
 
 function mayBeOld(url: string, { method, headers }: IncomingMessage): boolean {
   const [path = "", query = ""] = url.split("?", 2);
-  // A stream of events takes them from others.
+  // A subscription consumes events, so it is not a read.
   if (!staleParameter.test(query) || headers.accept?.includes("text/event-stream")) return false;
   // A follower can neither look up the result of a recent event nor wake a long poll.
   if (resultPath.test(path) || new URLSearchParams(query).has("waitMs")) return false;

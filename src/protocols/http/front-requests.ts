@@ -1,7 +1,7 @@
 /**
- * In a process of a shard other than the meta shard: answered here are the requests that programs
- * send all the time, with events, subscriptions, acknowledgements and points, and probes. The meta
- * shard answers the rest.
+ * Routes HTTP requests in the process of a shard other than the meta shard. Probes and high-volume
+ * requests (events, subscriptions, acknowledgements and points) are served locally. All other
+ * requests are proxied to the meta shard.
  */
 import type { IncomingMessage, Server } from "node:http";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
@@ -15,9 +15,14 @@ const ofPoints = /^\/(?:api\/v2\/)?write(?:\?|$)/;
 const noParameters = new Map<string, string>();
 
 export interface FrontRoute extends MetaRoute {
-  /** False: the meta shard must see all lines, or knows more than this process. */
+  /**
+   * Returns whether points can be written locally. They cannot if the meta shard must see every
+   * line, or has information that this process lacks.
+   */
   takesPoints(): boolean;
-  /** Whether the meta shard's process answers now. Probes must not wait for it. */
+  /**
+   * Returns whether the meta shard's process is responding, so that probes need not block on it.
+   */
   isAwake(): Promise<boolean>;
 }
 
@@ -26,7 +31,7 @@ export function frontRequests(server: Server, route: FrontRoute, web: OtherServe
   passRequests(server, to, (request, url, { answer, pass }) => {
     const [path] = url.split("?", 1);
     if (path === "/health" || path === "/health/live" || path === "/ping") return answer();
-    // Here the answer is no.
+    // If the meta shard is unresponsive, the local handler reports "not ready".
     if (path === "/health/ready")
       return void route.isAwake().then((is) => (is ? pass() : answer()));
     const isWrite = ofEvents.test(url) || (ofPoints.test(url) && route.takesPoints());
@@ -36,7 +41,10 @@ export function frontRequests(server: Server, route: FrontRoute, web: OtherServe
   });
 }
 
-/** Only the meta shard has the logins of browsers, and API keys. */
+/**
+ * Returns whether this process can authenticate the request. Only the meta shard knows browser
+ * sessions and API keys.
+ */
 function isOfProgram({ headers }: IncomingMessage): boolean {
   const { cookie, origin, authorization } = headers;
   if (cookie !== undefined || origin !== undefined) return false;

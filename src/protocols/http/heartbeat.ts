@@ -1,4 +1,4 @@
-/** Heartbeats on a stream that may be idle for a long time. */
+/** Sends heartbeats on a response stream that may be idle for a long time. */
 import type { PassThrough } from "node:stream";
 import type { Clock } from "../../ports/clock.ts";
 

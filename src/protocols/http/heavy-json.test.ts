@@ -11,7 +11,7 @@ const event = `{"id":"a","payload":${payload},"meta":{"a":"b"}}`;
 const pause = () => new Promise<void>((resolve) => void setImmediate(resolve));
 const read = (text: string): Promise<unknown> => readJson(Buffer.from(text), pause);
 
-test("a heavy payload is the text that is stored of it", async () => {
+test("a payload with many values is replaced by the JSON text that would be stored", async () => {
   const text = jsonPayload(JSON.parse(payload), "payload");
   const expected = { id: "a", payload: text, meta: { a: "b" } };
   assert.deepEqual(await read(event), expected);
@@ -20,14 +20,14 @@ test("a heavy payload is the text that is stored of it", async () => {
   assert.deepEqual(batch, { replace: true, events: [expected, small] });
 });
 
-test("what is wrong with a heavy payload is still seen", async () => {
+test("an invalid payload with many values is still rejected", async () => {
   const wrong = await read(`{"payload":[${payload},9007199254740993]}`);
   const given = (wrong as { readonly payload: unknown }).payload;
   assert.throws(() => jsonPayload(given, "payload"), /Invalid payload 9007199254740992/);
   await assert.rejects(read(`{"payload":[${payload},x]}`), /Body must be JSON: .* unexpected "x"/);
 });
 
-test("lightenJson() refuses what would be heavy all the same", async () => {
+test("lightenJson() rejects a body that has too many values outside its payloads", async () => {
   const tooLarge = { code: "TOO_LARGE", message: /too many values: send payloads as text/ };
   await assert.rejects(lightenJson(`{"meta":${payload}}`), tooLarge);
   await assert.rejects(lightenJson(" ".repeat(9_000_000)), tooLarge);

@@ -1,20 +1,28 @@
 /**
- * JSON with so many values that parsing it would block the event loop: a worker thread parses it,
- * and returns it with the payloads of its events as text, which is how they are stored.
+ * Handles JSON bodies with so many values that parsing them would block the event loop. A worker
+ * thread parses the body and replaces each event's payload with its JSON text, which is how
+ * payloads are stored.
  *
- * A payload that jsonPayload() would reject stays a value, so that it is still rejected.
+ * A payload that jsonPayload() would reject is replaced by the offending number, so that it is
+ * still rejected.
  */
 import { Worker } from "node:worker_threads";
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 
-/** No payload is larger, whatever white space is in it. */
+/**
+ * The maximum size of the JSON that the worker accepts. It fits the largest payload, including
+ * whitespace.
+ */
 const HEAVY_BYTES_MAX = 8 * 1024 * 1024;
-/** What may be left beside the payloads. */
+/** The maximum number of characters outside the payloads. */
 const REST_CHARS_MAX = 256 * 1024;
 const HEAP_MB_MAX = 400;
 
-/** Plain JavaScript, so that it works from every bundle. It answers { text } or { isHeavy }. */
+/**
+ * The worker's source, in plain JavaScript so that it works from every bundle. It posts { text } or
+ * { isHeavy }.
+ */
 const program = `
 const { parentPort, workerData } = require("node:worker_threads");
 const inexact = (value) => {
@@ -51,8 +59,9 @@ parentPort.postMessage(text.length - chars > workerData.restMax ? { isHeavy: tru
 let last: Promise<unknown> = Promise.resolve();
 
 /**
- * The same JSON with few enough values to be parsed at once. One text at a time, because each takes
- * much memory. Rejects with TOO_LARGE; resolves with undefined for invalid JSON.
+ * Returns the JSON with its payloads as strings, so that it is cheap to parse. Only one worker runs
+ * at a time, because each needs a lot of memory. Rejects with TOO_LARGE; resolves with undefined
+ * for invalid JSON.
  */
 export function lightenJson(text: string): Promise<string | undefined> {
   if (text.length > HEAVY_BYTES_MAX) return Promise.reject(tooHeavy());

@@ -4,7 +4,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import { CronosError, errorCodes } from "../../base/errors.ts";
 import { httpError, statusOfCode } from "./http-errors.ts";
 
-test("httpError() gives every code a status that says whose turn it is", () => {
+test("httpError() maps every code to a client or server error status", () => {
   for (const code of Object.keys(errorCodes) as ErrorCode[]) {
     const { status, body, fault } = httpError(new CronosError(code, "Text"));
     assert.equal(status, statusOfCode[code]);
@@ -16,7 +16,7 @@ test("httpError() gives every code a status that says whose turn it is", () => {
   }
 });
 
-test("httpError() tells what is damaged, but not what a bug said", () => {
+test("httpError() reports corruption but hides the messages of internal errors", () => {
   const damage = httpError(new CronosError("CORRUPTION", "Checksum of x at 5 is wrong"));
   assert.equal(damage.body.error.message, "Checksum of x at 5 is wrong");
   const bug = httpError(new TypeError("x is not a function"));
@@ -33,7 +33,7 @@ test("httpError() keeps the details of the caller's mistakes, shortened", () => 
   assert.ok(String(body.error.details?.["value"]).length < 250);
 });
 
-test("httpError() takes anything that is thrown", () => {
+test("httpError() accepts any thrown value", () => {
   for (const thrown of [undefined, null, "text", 5, {}, new Error("")]) {
     assert.equal(httpError(thrown).status, 500);
   }

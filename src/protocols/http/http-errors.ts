@@ -1,5 +1,5 @@
 /**
- * Errors as HTTP answers: the one place that maps codes to statuses.
+ * Converts errors to HTTP responses. This is the only place that maps error codes to statuses.
  *
  *   {"error": {"code": "INVALID_ARGUMENT", "message": "Invalid body.id 7: expected string",
  *              "details": {"field": "body.id", "value": 7, "expected": "string"}}}
@@ -18,7 +18,10 @@ import { abbreviate } from "../../base/invalid-argument.ts";
 import { maskedUrl } from "../../base/masked-url.ts";
 import { object, oneOf, optional, string } from "./schema.ts";
 
-/** 429 is for the limits of one caller; an overloaded server is a 503. Both have Retry-After. */
+/**
+ * The HTTP status of each error code. A caller that exceeds its limits gets 429, and an overloaded
+ * server sends 503; both come with Retry-After.
+ */
 export const statusOfCode: Readonly<Record<ErrorCode, number>> = {
   INVALID_ARGUMENT: 400,
   NOT_FOUND: 404,
@@ -73,14 +76,14 @@ export interface HttpError {
   readonly fault?: CronosError;
 }
 
-/** What a path accepts. */
+/** The body that a route accepts, used to word the error for a body that is too large. */
 export interface AcceptedBody {
   readonly bytesMax?: number;
-  /** Also documents as lines, which may be any number. */
+  /** Whether the route also accepts NDJSON, which has no size limit. */
   readonly hasLines?: boolean;
 }
 
-/** The response for anything thrown. */
+/** Converts any thrown value to an error response. */
 export function httpError(thrown: unknown, accepted: AcceptedBody = {}): HttpError {
   if (isFastifyError(thrown)) return requestError(thrown, accepted);
   const error = toCronosError(thrown);
@@ -95,7 +98,7 @@ const LINES_ADVICE =
   "send many documents one per line, with Content-Type: application/x-ndjson, which has no limit";
 const unreadableType = "FST_ERR_CTP_INVALID_MEDIA_TYPE";
 
-/** An error that the server found before the route was called. */
+/** Converts an error that Fastify raised before the route was called. */
 function requestError(error: FastifyError, { bytesMax, hasLines }: AcceptedBody): HttpError {
   const status = error.statusCode ?? 500;
   if (status >= 500) {
@@ -112,7 +115,7 @@ function requestError(error: FastifyError, { bytesMax, hasLines }: AcceptedBody)
   return { ...answer("INVALID_ARGUMENT", text), status };
 }
 
-/** An error of the caller that is answered with this status, for which there is no code. */
+/** Creates a client error with an HTTP status that no error code maps to. */
 export function statusError(statusCode: number, message: string): Error {
   return Object.assign(new Error(message), { statusCode });
 }
@@ -141,7 +144,7 @@ function abbreviated(value: unknown): unknown {
 
 function isFastifyError(thrown: unknown): thrown is FastifyError {
   if (!isError(thrown) || thrown instanceof CronosError) return false;
-  // The JSON parser's own errors have no code, but the status that the server gave them.
+  // Test `statusCode` rather than `code`, which errors from the JSON parser lack.
   return "statusCode" in thrown && typeof thrown.statusCode === "number";
 }
 
@@ -149,7 +152,7 @@ function firstLine(text: string): string {
   return text.split("\n", 1)[0] ?? text;
 }
 
-/** A request as the log names it: without passwords. */
+/** Returns a request's method and URL for the log, with passwords masked. */
 export function shownRequest({ method, url }: { readonly method: string; readonly url: string }): {
   readonly method: string;
   readonly url: string;

@@ -37,7 +37,7 @@ function serve(events = new FakeEvents()) {
   return { server, events, ask, faults, observed, options, clock };
 }
 
-test("publishEvent stores text and base64 payloads and tells a duplicate", async () => {
+test("publishEvent stores text and base64 payloads and reports a duplicate", async () => {
   const { ask, events } = serve();
   const url = "/api/v1/topics/orders/events";
   const first = await ask("POST", url, { id: "a", at: 5, payload: "hé" });
@@ -56,7 +56,7 @@ test("publishEvent stores text and base64 payloads and tells a duplicate", async
   assert.equal(binary.body.payload, undefined);
 });
 
-test("publishEvent takes RFC 3339 times, and now when none is given", async () => {
+test("publishEvent accepts RFC 3339 times, and defaults to now", async () => {
   const { ask } = serve();
   const at = "2030-01-02T03:04:05.678+01:00";
   const fixed = await ask("POST", "/api/v1/topics/t/events", { id: "a", at, payload: "x" });
@@ -76,7 +76,7 @@ test("topics and ids may hold any character", async () => {
   assert.equal(found.body.id, id);
 });
 
-test("bodies that are too large, no JSON or of another type are refused", async () => {
+test("bodies that are too large, malformed or of another type are rejected", async () => {
   const { server } = serve();
   const post = async (type: string, body: string) => {
     const headers = { "content-type": type };
@@ -91,7 +91,7 @@ test("bodies that are too large, no JSON or of another type are refused", async 
   assert.deepEqual(await post("text/plain", "prefix"), [415, "INVALID_ARGUMENT"]);
 });
 
-test("an error answer never carries a large value back", async () => {
+test("an error response never echoes a large value", async () => {
   const { server } = serve();
   const body = { id: "x".repeat(1_000_000), payload: "x" };
   const response = await server.inject({ method: "POST", url: "/api/v1/topics/t/events", body });
@@ -99,14 +99,14 @@ test("an error answer never carries a large value back", async () => {
   assert.ok(response.body.length < 2_000, `${response.body.length} characters`);
 });
 
-test("unknown paths are 404 in the same form", async () => {
+test("unknown paths get 404 in the usual error format", async () => {
   const { ask } = serve();
   const { status, body } = await ask("GET", "/nothing?x=1");
   assert.equal(status, 404);
   assert.equal(body.error.message, "No such path: GET /nothing; see /openapi.json");
 });
 
-test("a fault of the server is logged with its cause and told without it", async () => {
+test("a server fault is logged with its cause and returned without it", async () => {
   const events = new FakeEvents();
   events.listTopics = async () => {
     throw new Error("secret path /x");
@@ -120,7 +120,7 @@ test("a fault of the server is logged with its cause and told without it", async
   assert.match(faults[0]?.message ?? "", /secret/);
 });
 
-test("an error that passes comes with Retry-After", async () => {
+test("a transient error has a Retry-After header", async () => {
   const events = new FakeEvents();
   events.publish = async () => {
     throw new CronosError("DISK_FULL", "Disk is full");
@@ -131,7 +131,7 @@ test("an error that passes comes with Retry-After", async () => {
   assert.equal(answer.headers["retry-after"], "1");
 });
 
-test("a route whose body may be absent takes none, an empty one and {}", async () => {
+test("an optional body may be absent, empty or {}", async () => {
   const { server } = serve();
   const url = "/api/v1/deliveries/d/nack";
   const headers = { "content-type": "application/json" };
@@ -141,7 +141,7 @@ test("a route whose body may be absent takes none, an empty one and {}", async (
   }
 });
 
-test("acknowledgeDeliveries reports the deliveries that are gone", async () => {
+test("acknowledgeDeliveries reports deliveries that no longer exist", async () => {
   const { ask, events } = serve();
   const deliveryIds = ["d/1", "gone/2", "d/3"];
   const { body } = await ask("POST", "/api/v1/deliveries/ack", { deliveryIds });
@@ -186,7 +186,7 @@ test("close() does not wait forever for a client that does not read", async () =
   socket.destroy();
 });
 
-test("close() ends connections that are kept alive or never asked anything", async () => {
+test("close() ends keep-alive connections and connections that never sent a request", async () => {
   const { options } = serve();
   const listener = await listenHttp(options);
   const silent = connect(listener.port, "127.0.0.1");

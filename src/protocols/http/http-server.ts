@@ -1,8 +1,8 @@
 /**
- * The HTTP listener: serves a table of routes with fastify.
+ * Serves a table of routes with Fastify.
  *
- *   request -> schemas checked (check-request) -> route.handle -> answer
- *                               anything thrown -> http-errors -> answer
+ *   request -> validation (check-request.ts) -> route.handle   -> response
+ *                           any thrown value -> http-errors.ts -> response
  */
 import fastify from "fastify";
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
@@ -79,16 +79,19 @@ import { answerBeforeBody } from "./unread-body.ts";
 import { LentBody } from "./lent-body.ts";
 import { waitSignal } from "./wait-signal.ts";
 
-/** The default limit; routes that accept large bodies set their own. */
+/** The default size limit of a body. Routes that accept large bodies override it. */
 const bodyBytesMaxDefault = 1024 * 1024;
-/** A topic of 255 characters, each percent-encoded as up to 12. */
+/**
+ * The maximum length of a path parameter: a topic name of 255 characters, each of which takes up to
+ * 12 when percent-encoded.
+ */
 const paramCharsMax = 255 * 12;
 /** Timeout for receiving a whole request; prevents idle connections from piling up. */
 const requestMsMax = 120_000;
 /**
- * Idle time on an endless stream after which the system sends TCP keepalive probes, for ten
- * seconds. It sends none while data is unacknowledged, so they must end before the next heartbeat
- * (heartbeat.ts).
+ * The idle time on a long-lived stream after which the kernel sends TCP keepalive probes, for ten
+ * seconds. It sends no probes while data is unacknowledged, so they must finish before the next
+ * heartbeat (heartbeat.ts).
  */
 const keepaliveMs = 4_000;
 /** How long close() waits for clients that read their responses slowly. */
@@ -105,7 +108,7 @@ const customOptions = {
 /** A request and its outcome, for metrics. */
 export interface HttpObservation {
   readonly method: string;
-  /** The route's path, "other" when there is none. */
+  /** The route's path, or "other" if no route matched. */
   readonly path: string;
   readonly status: number;
   readonly durationMs: number;
@@ -113,27 +116,36 @@ export interface HttpObservation {
 
 export interface HttpOptions {
   readonly host: string;
-  /** 0 = a free one. */
+  /** The port to listen on; 0 picks a free port. */
   readonly port: number;
   readonly routes: readonly Route[];
   readonly backend: HttpBackend;
-  /** Routes that speak as InfluxDB does, and what they work on. */
+  /** The InfluxDB-compatible routes and their backend. */
   readonly influx?: Pick<InfluxOptions, "routes" | "backend">;
   /** If set, clients that start with a TLS handshake use TLS. */
   readonly tls?: ListenerTls | undefined;
-  /** Default: a port of its own. */
+  /**
+   * Opens a shared port that hands its connections to this server. By default the server listens by
+   * itself.
+   */
   readonly openPort?: OpenPort | undefined;
-  /** On a node that follows; with `openPort`. */
+  /** The route to the leader, set on a follower. Requires `openPort`. */
   readonly leader?: LeaderRoute | undefined;
-  /** In a process of a shard other than the meta shard; the same. */
+  /** The route to the meta shard, set in the processes of other shards. Requires `openPort`. */
   readonly front?: FrontRoute | undefined;
-  /** Those of all listeners of the server; absent: this is the only one. */
+  /**
+   * The client registry that all listeners of the server share. If omitted, the listener creates
+   * one.
+   */
   readonly clients?: Clients;
-  /** Origins of web pages that may use the server from other sites; "*": all. Default none. */
+  /** Returns the origins that may make cross-site requests; "*" allows all. By default none may. */
   readonly corsOrigins?: () => readonly string[];
-  /** Absent: there is no console and no prefix, and any Host is taken. */
+  /**
+   * The browser settings. If omitted, there is no console and no path prefix, and any Host is
+   * accepted.
+   */
   readonly web?: WebSettings | undefined;
-  /** Called for faults that are not the caller's. */
+  /** Called for server-side errors, which the client did not cause. */
   onFault(fault: CronosError, request: { readonly method: string; readonly url: string }): void;
   onResponse?(observation: HttpObservation): void;
 }
@@ -149,7 +161,7 @@ export interface HttpListener {
   close(): Promise<void>;
 }
 
-/** Listens. Rejects with the system's error, e.g. EADDRINUSE. */
+/** Starts the HTTP listener. Rejects with the system error, such as EADDRINUSE. */
 export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
   if (options.openPort !== undefined) return listenOn(options.openPort, options);
   const server = createServer(options);
@@ -169,7 +181,7 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
   return { host: options.host, port, close, connections: () => connectionsOf(server).size };
 }
 
-/** The same on a port that others have, too: the server itself listens nowhere. */
+/** Serves connections from a shared port. The HTTP server itself binds no socket. */
 async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpListener> {
   const server = createServer(options);
   const { tls, backend, leader, front } = options;
@@ -186,7 +198,7 @@ async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpL
     );
   };
   await server.ready();
-  // Node ends requests that take too long only from then on.
+  // Node enforces request timeouts only after the "listening" event.
   server.server.emit("listening");
   const port = await openPort(options, {
     accept: (socket) => {
@@ -216,7 +228,7 @@ function connectionsOf(server: FastifyInstance): OpenConnections {
   return server.getDecorator<OpenConnections>("connections");
 }
 
-/** The server without a socket; tests send requests with inject(). */
+/** Creates the server without listening. Tests send requests to it with inject(). */
 export function createServer(options: HttpOptions): FastifyInstance {
   const answer = errorAnswers(options);
   const server = fastify({
@@ -256,7 +268,8 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
   const { backend, corsOrigins } = options;
   const isReading = isOnlyReading(each);
   const handle = notingHandler(each);
-  // Health checks and sessions are never paused. Commands wait by themselves, as over RESP.
+  // CLIENT PAUSE does not apply to health checks and sessions. The command route handles pauses
+  // itself, as RESP does.
   const isPausable = each.path.startsWith("/api/") && each.path !== commandPath;
   return {
     method: isReading ? ["GET", "HEAD"] : each.method,
@@ -307,7 +320,10 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
   };
 }
 
-/** Operations on events are checked when they are called: see guarded(). */
+/**
+ * Checks the caller's permissions for a document operation. Event operations are checked when they
+ * are called; see guarded().
+ */
 function gateBucket(
   { operation }: Route,
   { asked, args }: { readonly asked: AnyRequest; readonly args: Arguments },
@@ -319,13 +335,16 @@ function gateBucket(
   gate({ ...caller, bucket }, operation, args);
 }
 
-/** What the client accepts. Those of InfluxDB 2 expect JSON from /health without asking for it. */
+/** Returns the Accept header. InfluxDB 2 clients send none but expect JSON from /health. */
 function acceptOf({ headers }: FastifyRequest): string {
   const { accept, "user-agent": agent = "" } = headers;
   return accept ?? (agent.startsWith("influxdb-client-") ? "application/json" : "");
 }
 
-/** Whose limits a request counts for. Undefined: nobody's, or its sender is about to be refused. */
+/**
+ * Returns the account, API key and namespace whose limits apply to a request. Returns undefined if
+ * no limits apply or the request will fail authentication.
+ */
 function placeOf(
   { path }: Route,
   request: FastifyRequest,
@@ -344,7 +363,10 @@ function placeOf(
   return { account, namespaces: [namespace] };
 }
 
-/** Limits are of no namespace, and the holder of an API key may see its own. */
+/**
+ * Adds the authenticated sender to the backend of the limit routes. Limits belong to no namespace,
+ * and the holder of an API key may read that key's limits.
+ */
 function withSender({ method }: Route, request: FastifyRequest, backend: HttpBackend): HttpBackend {
   const { users, seriesAccess } = backend;
   if (users === undefined) return backend;
@@ -379,7 +401,10 @@ function senderOf({ ip, socket }: FastifyRequest): string {
   return `${ip}:${socket.remotePort ?? 0}`;
 }
 
-/** Removes the namespace from the query, and returns the backend for it. */
+/**
+ * Authenticates the request and returns the backend for its namespace. Removes the namespace
+ * parameter from the query.
+ */
 function backendFor(request: FastifyRequest, backend: HttpBackend): HttpBackend {
   const { users } = backend;
   const { authorization } = request.headers;
@@ -397,7 +422,7 @@ function backendFor(request: FastifyRequest, backend: HttpBackend): HttpBackend 
   return guarded({ ...backend, events, encoded: events }, account, namespace);
 }
 
-/** The backend, limited to the account's permissions. */
+/** Returns a backend that enforces the account's permissions. */
 function guarded(given: HttpBackend, account: Account | undefined, namespace: string): HttpBackend {
   const backend: HttpBackend = { ...given, caller: { account, namespace } };
   if (account === undefined || account.access.isUnrestricted) return backend;
@@ -472,12 +497,15 @@ function send(answer: RouteAnswer, reply: FastifyReply, endless: Set<() => void>
   return reply.send(body);
 }
 
-/** Subscribing is a GET, but takes events from others. The rest of them have HEAD, too. */
+/**
+ * Returns whether a route only reads, and therefore also supports HEAD. Subscribing uses GET but
+ * consumes events.
+ */
 function isOnlyReading(each: Route): boolean {
   return each.method === "GET" && !isEventStream(each);
 }
 
-/** "{topic}" of OpenAPI is ":topic" of the router. */
+/** Converts an OpenAPI path ("{topic}") to the router's syntax (":topic"). */
 function fastifyPath(path: string): string {
   return path.replaceAll(/\{(\w+)\}/g, ":$1");
 }
@@ -498,7 +526,9 @@ function errorAnswers({ onFault }: HttpOptions): AnswerError {
   };
 }
 
-/** On close: ends the streams that have no end, and each connection with its answer. */
+/**
+ * Makes close() end the long-lived streams, and close each connection after its current response.
+ */
 function endOnClose(server: FastifyInstance, endless: OpenStreams): void {
   const connections = new OpenConnections(server.server);
   server.decorate("connections", connections);

@@ -1,4 +1,4 @@
-/** Connects what is about browsers with the HTTP listener. */
+/** Adds browser support to the HTTP server: the console's files, sessions and origin checks. */
 import type { IncomingHttpHeaders } from "node:http";
 import { TLSSocket } from "node:tls";
 import type { FastifyInstance, FastifyRequest } from "fastify";
@@ -12,7 +12,7 @@ import { firstOf } from "./page-site.ts";
 import { isConsoleReadOnly, receiveVisits, refuseChange, visitOf } from "./visits.ts";
 import type { WebSettings } from "./web-settings.ts";
 
-/** Those of the listener. */
+/** The HTTP listener's options that browser support needs. */
 export interface BrowserOptions {
   readonly routes: readonly Route[];
   readonly backend: HttpBackend;
@@ -31,11 +31,11 @@ export function serveBrowsers(server: FastifyInstance, options: BrowserOptions):
   if (web !== undefined) serveConsole(server, web, new RealDisk());
 }
 
-/** Throws PERMISSION_DENIED if the route changes something and the request may not. */
+/** Throws PERMISSION_DENIED if a read-only browser request calls a route that writes. */
 export function checkVisit(route: Route, request: FastifyRequest): void {
   const visit = visitOf(request);
   if (visit === undefined) return;
-  // A member of a group takes events from the others.
+  // Joining a group counts as a write, because the new member takes events from other members.
   const joins = route.name === "subscribe" && Object.hasOwn(request.query as object, "group");
   if (joins || isChanging(route)) refuseChange(visit);
 }

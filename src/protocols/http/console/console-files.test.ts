@@ -37,7 +37,7 @@ async function serve(t: TestContext, mode: ConsoleMode = "on") {
   return { put, ask: (line: string, headers = {}) => new Page(server, headers).ask(line) };
 }
 
-test("every page is index.html, which is revalidated and may be built anew", async (t) => {
+test("every page is served from index.html, which is revalidated and can be rebuilt", async (t) => {
   const { ask, put } = await serve(t);
   for (const path of ["/console/", "/console/dead-letters?topic=a.b", "/ops/db/console/keys"]) {
     const { text, headers } = await ask(`GET ${path}`);
@@ -55,7 +55,7 @@ test("every page is index.html, which is revalidated and may be built anew", asy
   assert.equal((await ask("GET /console/", known)).text, "new");
 });
 
-test("a file never changes, and comes in the smallest form that the client takes", async (t) => {
+test("assets are immutable and are sent in the smallest encoding that the client accepts", async (t) => {
   const { ask } = await serve(t);
   const forms = [
     ["gzip, deflate, br", "br", `${script}.br`],
@@ -71,7 +71,7 @@ test("a file never changes, and comes in the smallest form that the client takes
   }
 });
 
-test("nothing but the files of the folder is served", async (t) => {
+test("only files in the console's folder are served", async (t) => {
   const { ask } = await serve(t);
   const names = ["../out.js", "..%2fout.js", "..%5cout.js", "%2e%2e", "a%00.js", "a/b", "none.js"];
   for (const name of names) {
@@ -80,7 +80,7 @@ test("nothing but the files of the folder is served", async (t) => {
   }
 });
 
-test("/ and /console lead to the console by relative addresses", async (t) => {
+test("/ and /console redirect to the console with relative URLs", async (t) => {
   const { ask } = await serve(t);
   for (const prefix of ["", "/ops/db"]) {
     for (const path of [`${prefix}/`, `${prefix}/console`, prefix || "/"]) {
@@ -93,7 +93,7 @@ test("/ and /console lead to the console by relative addresses", async (t) => {
   assert.equal((await ask("GET /ops/dbx/health")).status, 404);
 });
 
-test("a console that is off has no paths", async (t) => {
+test("a disabled console serves no paths", async (t) => {
   const { ask } = await serve(t, "off");
   for (const path of ["/", "/console", "/console/", `/console/${script}`]) {
     assert.equal((await ask(`GET ${path}`, { accept: "text/html" })).status, 404);

@@ -1,12 +1,12 @@
 /**
- * The pages of the console: the files of one flat folder, which need no login.
+ * Serves the console's static files from one flat folder. They need no login.
  *
- *   /console/, /console/PAGE   index.html, which a browser asks for again each time
- *   /console/NAME.js           has a hash of its content in its name, so it never changes
- *   /, /console                lead there, by relative addresses: a proxy may have added a prefix
+ *   /console/, /console/PAGE   index.html, which the browser revalidates each time
+ *   /console/NAME.js           immutable, because the name contains a hash of the content
+ *   /, /console                redirects, relative because a proxy may have added a prefix
  *
- * NAME.br and NAME.gz are sent in place of NAME to clients that take them. Files are read for each
- * request, so a new build needs no restart.
+ * NAME.br or NAME.gz is sent instead of NAME if the client accepts the encoding. Files are read on
+ * each request, so a new build needs no restart.
  */
 import { hash } from "node:crypto";
 import { extname, join } from "node:path";
@@ -33,7 +33,7 @@ const kinds: ReadonlyMap<string, readonly [type: string, caching: string]> = new
   [".svg", ["image/svg+xml", immutable]],
 ]);
 
-/** The smallest first. */
+/** Content encodings and their file suffixes, from the best compression to none. */
 const encodings = [
   ["br", ".br"],
   ["gzip", ".gz"],
@@ -54,7 +54,8 @@ export function serveConsole(server: FastifyInstance, web: WebSettings, disk: Di
   };
   get("/", ({ headers, originalUrl }, reply) => {
     if (headers.accept?.includes("text/html") !== true) return reply.callNotFound();
-    // The prefix alone, without a slash behind it, is a name in the folder above.
+    // If the prefix has no trailing slash, the browser resolves a relative URL against the parent
+    // path, so the redirect repeats the last segment.
     const [path = ""] = originalUrl.split("?", 1);
     const last = path.slice(path.lastIndexOf("/") + 1);
     return reply.redirect(last === "" ? "console/" : `./${last}/console/`);
@@ -94,7 +95,7 @@ async function sendFile(
   throw new CronosError("NOT_FOUND", `The console has no file for ${url.split("?", 1)}: ${advice}`);
 }
 
-/** Undefined: there is no such file. */
+/** Returns the file's content, or undefined if the file does not exist. */
 async function contentOf({ disk, path }: Place): Promise<Buffer | undefined> {
   if (!(await disk.exists(path))) return undefined;
   return readWholeFile(disk, path);

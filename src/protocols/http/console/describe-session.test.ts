@@ -8,7 +8,7 @@ import type { Session } from "./describe-session.ts";
 
 type Described = ValueOf<typeof Session>;
 
-test("a session says who is logged in, where, and with which rights on time series", async (t) => {
+test("a session reports its user, namespaces and time-series privileges", async (t) => {
   const { http } = await wholeServer(t);
   const admin = new Page(http);
   const brief = async (page: Page, query = "") => {
@@ -43,7 +43,7 @@ test("with --auth-enabled time series need a login, even if nothing else does", 
   assert.equal((await page.query("SHOW USERS")).status, 200);
 });
 
-test("@observe looks at everything but payloads and values, and changes nothing", async (t) => {
+test("@observe can read everything except payloads and values, and cannot write", async (t) => {
   const { http } = await wholeServer(t, { requirepass: "pw" });
   const admin = new Page(http);
   await admin.logIn("default", "pw");

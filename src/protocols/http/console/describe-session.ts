@@ -1,4 +1,7 @@
-/** Who a browser is logged in as, and what that user may do. */
+/**
+ * Builds the response of /session: the user that a browser is logged in as, and that user's
+ * permissions.
+ */
 import { productVersion } from "../../../base/product-version.ts";
 import { accountOf } from "../../../engine/auth/request-auth.ts";
 import { binary, shownName } from "../../../engine/auth/binary.ts";
@@ -44,7 +47,7 @@ export const Session = object(
 );
 
 export interface Visitor {
-  /** Undefined: a login is needed. */
+  /** The user's account, or undefined if a login is required. */
   readonly account: Account | undefined;
   readonly namespace?: string | undefined;
   readonly expiresAt?: number | undefined;
@@ -88,7 +91,9 @@ function seriesLevel(account: Account | undefined, { seriesAccess }: HttpBackend
   return granted.includes("READ") ? "read" : "none";
 }
 
-/** To a user who may only write, nothing is left. */
+/**
+ * Returns the user's time-series level in read-only mode, which is "none" for a write-only user.
+ */
 function readingOf(account: Account | undefined): SeriesLevel {
   const granted = grantsOf(account);
   const reads = granted.includes("READ") || granted.includes("ALL PRIVILEGES");

@@ -1,13 +1,18 @@
 /**
- * Where the page is from that has sent a request, as far as its browser tells.
+ * Determines from the browser's headers whether a request comes from a page of this server or of
+ * another site.
  *
- * Sec-Fetch-Site says it, but comes only over HTTPS or to localhost. Origin is missing in most GET
- * requests, and cannot be compared with a Host that a proxy has rewritten. So the console adds a
- * header of its own, which a page of another origin can send only if --http-cors-origin allows it.
+ * Sec-Fetch-Site gives the answer, but browsers send it only over HTTPS or to localhost. Origin is
+ * missing from most GET requests, and cannot be compared with a Host that a proxy has rewritten.
+ * The console therefore adds a custom header, which a cross-origin page can send only if
+ * --http-cors-origin allows it.
  */
 import type { IncomingHttpHeaders } from "node:http";
 
-/** "unknown": a program, or a GET of any page over plain HTTP. */
+/**
+ * The site that a request comes from. It is "unknown" for clients that are not browsers, and for
+ * GET requests from any page over plain HTTP.
+ */
 export type Site = "own" | "other" | "unknown";
 
 export function isFromConsole(headers: IncomingHttpHeaders): boolean {
@@ -16,7 +21,7 @@ export function isFromConsole(headers: IncomingHttpHeaders): boolean {
 
 export function siteOf(headers: IncomingHttpHeaders, corsOrigins: readonly string[]): Site {
   const { "sec-fetch-site": told, origin, referer } = headers;
-  // "none": the user has typed the address.
+  // The value "none" means that the user typed the URL.
   if (told !== undefined) return told === "same-origin" || told === "none" ? "own" : "other";
   if (origin === undefined) {
     return isFromConsole(headers) || isAtHost(referer, headers) ? "own" : "unknown";
@@ -32,7 +37,9 @@ export function isAtHost(url: string | undefined, headers: IncomingHttpHeaders):
   return host === headers.host || host === firstOf(headers["x-forwarded-host"]);
 }
 
-/** Of a header to which each proxy adds a value: that of the one next to the browser. */
+/**
+ * Returns the first value of an X-Forwarded header, which the proxy nearest to the browser added.
+ */
 export function firstOf(header: string | readonly string[] | undefined): string {
   return (String(header ?? "").split(",", 1)[0] ?? "").trim().toLowerCase();
 }

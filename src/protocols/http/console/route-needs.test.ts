@@ -1,10 +1,10 @@
-/** That the needs are those of the real routes is tested in test/rights. */
+/** The tests in test/rights compare these requirements with the behaviour of the real routes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { routes } from "../routes.ts";
 import { routeNeeds } from "./route-needs.ts";
 
-test("every route without an operation has its needs, and all needs have a route", () => {
+test("every route without an operation has a requirement, and every requirement has a route", () => {
   const named = [...routeNeeds.keys()].filter((name) => !/^payloads$|:/.test(name));
   const others = routes.filter(({ operation }) => operation === undefined);
   assert.deepEqual(named.toSorted(), others.map(({ name }) => name).toSorted());

@@ -1,7 +1,7 @@
 /**
- * Which routes a user may call, for a page that leaves out what would be refused. The rules decide,
- * as they do when a route is called; here is only what each route asks them. test/rights holds this
- * against the real answers.
+ * Computes which routes a user may call, so that the console can hide forbidden actions. This file
+ * only lists the permissions that each route requires; the user's access rules decide, as they do
+ * for a real call. The tests in test/rights compare the result with real responses.
  */
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
@@ -27,18 +27,18 @@ export const seriesLevels = ["none", "read", "write", "admin"] as const;
 export type SeriesLevel = (typeof seriesLevels)[number];
 
 export interface Asker {
-  /** Undefined: nobody is logged in. */
+  /** The user's account, or undefined if nobody is logged in. */
   readonly account: Account | undefined;
   readonly namespace: string;
   readonly series: SeriesLevel;
-  /** Time series take it for a user, with or without grants. */
+  /** Whether the account is a time-series user, with or without grants. */
   readonly isKnownToSeries: boolean;
   readonly hasCommands: boolean;
   readonly isReadOnly: boolean;
 }
 
 interface Trial extends Asker {
-  /** Of a topic, bucket or key. */
+  /** The example topic, bucket or key name to check the permissions for. */
   readonly name: string;
   readonly allows: (...requests: readonly AccessRequest[]) => boolean;
 }
@@ -63,7 +63,10 @@ const consuming: Need = ({ allows, name, namespace }) => {
   return allows(...consumerRequests(name, namespace));
 };
 
-/** On a bucket or a delivery with the name, or on the namespace as a whole. */
+/**
+ * Requires permission for an operation on the example bucket or delivery, or on the whole
+ * namespace.
+ */
 function listed(operation: Operation, isNamed = false): Need {
   const isOnDelivery =
     operation.isUnlimited === true || operation === eventOperations.reportProgress;
@@ -81,7 +84,10 @@ function onTopic(operation: Operation): Need {
   };
 }
 
-/** Lists show the topics that the user may read, even if those are none. */
+/**
+ * Returns the requirement of a route that maps to one operation. List routes require no topic: they
+ * return the topics that the user may read, possibly none.
+ */
 function needOf({ path }: Route, operation: Operation): Need {
   const takesTopic = "topics" in operation && operation.topics !== none;
   const isOnTopic = takesTopic && (path.includes("{topic}") || operation.writes([]));
@@ -113,7 +119,7 @@ const jobs = [
   ["startJob:delete-keys", all(listing, deleting)] as const,
 ];
 
-/** In at least one kind of answer. */
+/** Requires that at least one operation shows payloads to the user. */
 const payloads = any(
   ...(["replay", "get", "listPending", "listDeadLetters", "listSchedules"] as const).map((each) => {
     return all(onTopic(eventOperations[each]), ({ account, name }) => {
@@ -122,7 +128,9 @@ const payloads = any(
   }),
 );
 
-/** Routes that are not one operation, by their names with spaces between them. */
+/**
+ * The requirements of routes that do not map to one operation. Route names are separated by spaces.
+ */
 const table: readonly (readonly [names: string, need: Need])[] = [
   ["getSession createSession deleteSession getOpenApi", nothing],
   ["getHealth getLiveness getReadiness getMetrics", nothing],
@@ -157,7 +165,10 @@ export const routeNeeds: ReadonlyMap<string, Need> = new Map(
   table.flatMap(([names, need]) => names.split(" ").map((name) => [name, need] as const)),
 );
 
-/** Names of routes, and of parts of them, that are allowed for at least some topic or bucket. */
+/**
+ * Returns the names of the routes and sub-actions (such as startJob:cancel) that the user may call
+ * for at least one topic or bucket.
+ */
 export function allowedOperations(asker: Asker, routes: readonly Route[]): readonly string[] {
   const { account, isReadOnly } = asker;
   const allows = (...requests: readonly AccessRequest[]): boolean => {

@@ -1,14 +1,18 @@
 /**
- * The cookie of a session.
+ * Parses and formats the session cookie.
  *
- * It has no Path, so a browser sends it to all that is beside /session, behind any prefix. Browsers
- * share cookies among the ports of a host, so its name is made of the address at which the browser
- * has logged in: servers on one machine do not replace each other's.
+ * The cookie has no Path attribute, so the browser sends it to every path under the parent of
+ * /session, whatever the prefix. Browsers share cookies between the ports of a host, so the
+ * cookie's name is derived from the host and port. This keeps servers on one machine from
+ * overwriting each other's cookies.
  */
 import { hash } from "node:crypto";
 
 const namePrefix = "cronosdb-";
-/** Of one request, which has those of other servers on its host, too. */
+/**
+ * The maximum number of session cookies read from a request, which also carries the cookies of
+ * other servers on the same host.
+ */
 const COOKIES_MAX = 32;
 
 export interface SessionCookie {
@@ -16,7 +20,7 @@ export interface SessionCookie {
   readonly token: string;
 }
 
-/** Those in a Cookie header, the newest first. */
+/** Returns the session cookies in a Cookie header, newest first. */
 export function sessionCookies(header: string | undefined): readonly SessionCookie[] {
   if (header === undefined) return [];
   const found = header.matchAll(/(?:^|;) *(cronosdb-[0-9a-f]{8})=([\w.-]+) *(?=;|$)/g);
@@ -24,12 +28,12 @@ export function sessionCookies(header: string | undefined): readonly SessionCook
   return cookies.toReversed().slice(0, COOKIES_MAX);
 }
 
-/** `host` has the port. */
+/** Returns the name of the session cookie for `host`, which includes the port. */
 export function cookieName(host: string): string {
   return namePrefix + hash("sha256", host).slice(0, 8);
 }
 
-/** The value of Set-Cookie. With no seconds it removes the cookie. */
+/** Returns the value of the Set-Cookie header. If `seconds` is 0, the header deletes the cookie. */
 export function cookieHeader(
   { name, token }: SessionCookie,
   { seconds, isSecure }: { readonly seconds: number; readonly isSecure: boolean },

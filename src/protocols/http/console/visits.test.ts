@@ -53,7 +53,7 @@ test("a page of another site cannot write with a pipeline in a GET", async (t) =
   assert.equal(await new Page(http, {}).status(line), 200);
 });
 
-test("a cookie counts for the server's own origin, whatever a proxy makes of Host", async (t) => {
+test("a cookie is valid for the server's origin even if a proxy rewrites Host", async (t) => {
   const { http } = await wholeServer(t, { requirepass: "secret", "http-cors-origin": app });
   const origin = "http://ops.example";
   const page = new Page(http, { "cronos-console": "1", origin });
@@ -81,7 +81,7 @@ test("a cookie counts for the server's own origin, whatever a proxy makes of Hos
   assert.equal((await page.beside({ origin: app }).logIn("default", "secret")).status, 403);
 });
 
-test("with --console read-only pages change nothing, and programs what they like", async (t) => {
+test("--console read-only blocks writes from web pages but not from other clients", async (t) => {
   const { http } = await wholeServer(t, { console: "read-only" });
   const program = new Page(http, {});
   await program.query("CREATE DATABASE db");

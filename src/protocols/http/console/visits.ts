@@ -1,12 +1,13 @@
 /**
- * What is different for requests of browsers. Before any route:
+ * Applies three checks to browser requests before any route runs:
  *
- *   1. Without a password, the Host must be a name of this server. Otherwise a page of any site
- *      whose name has been pointed at this machine would be of the server's own origin.
- *   2. The cookie of a session stands for its user, if the page is of the server's own origin.
- *   3. It is decided whether the request may change anything.
+ *   1. If the server has no password, Host must be one of the server's names. This prevents DNS
+ *      rebinding, which would give a page of another site the server's origin.
+ *   2. A session cookie authenticates its user only if the page has the server's origin.
+ *   3. The request is classified as read-only or read-write.
  *
- * Requests of programs have no visit, and pass with a look at a few headers.
+ * The result is a `Visit`. Requests from other clients have none, and cost only a few header
+ * lookups.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
@@ -26,24 +27,27 @@ import type { Site } from "./page-site.ts";
 import { sessionCookies } from "./session-cookie.ts";
 import type { WebSettings } from "./web-settings.ts";
 
-/** How soon a stream ends after its session. */
+/** The interval at which an open stream checks that its session is still valid. */
 const LOOK_MS = 1_000;
-/** On a node that follows: how long and how often it waits for a login that is on its way. */
+/** The interval at which a follower polls for a login that has not been replicated yet. */
 const LOGIN_WAIT_MS = 50;
 const LOGIN_WAITS_MAX = 10;
 
-/** Spares most requests the parsing of a URL. */
+/** Matches the most common Host values, so that most requests need no URL parsing. */
 const usualHost = /^(?:localhost|127\.0\.0\.1):\d+$/;
 
-/** Added by a node whose console is read-only to what it passes on. It can only take rights. */
+/**
+ * The header that a node with a read-only console adds to the requests that it forwards. It is safe
+ * to trust, because it can only remove permissions.
+ */
 export const readOnlyHeader = "cronos-read-only";
 
 export interface Visit {
   readonly site: Site;
   readonly login: Login | undefined;
-  /** Why it may change nothing; undefined: it may. */
+  /** The reason why the request may not write, or undefined if it may. */
   readonly readOnly: string | undefined;
-  /** It is of another site and asks for time series, which have no password. */
+  /** Whether this is a cross-site request for time series that no password protects. */
   readonly isStranger: boolean;
 }
 
@@ -51,7 +55,7 @@ export interface VisitParts {
   readonly web: WebSettings | undefined;
   readonly users: Users | undefined;
   readonly series: Pick<SeriesAccess, "isProtected"> | undefined;
-  /** Paths of InfluxDB's routes that need rights, as the router has them. */
+  /** The paths of the InfluxDB routes that require permissions, in the router's syntax. */
   readonly seriesPaths: ReadonlySet<string>;
   readonly corsOrigins: () => readonly string[];
   readonly clock: Clock;
@@ -60,7 +64,10 @@ export interface VisitParts {
 
 const visits = new WeakMap<FastifyRequest, Visit>();
 
-/** Undefined: nothing shows that it is of a browser. */
+/**
+ * Returns the result of the browser checks, or undefined if the request does not appear to come
+ * from a browser.
+ */
 export function visitOf(request: FastifyRequest): Visit | undefined {
   return visits.get(request);
 }
@@ -93,7 +100,7 @@ async function receive(arrival: Arrival, parts: VisitParts): Promise<void> {
   const login = site === "other" ? undefined : found;
   if (site === "unknown" && login === undefined) return;
   const isForeign = site === "other" && !isAllowed(headers.origin ?? "null", parts.corsOrigins());
-  // With a password, time series are for pages of all sites, as in InfluxDB.
+  // If time series require a password, pages of any site may use them, as in InfluxDB.
   const isStranger = isForeign && isSeries && parts.series?.isProtected !== true;
   const readOnly = isForeign && !isSeries ? otherSiteError(headers).message : undefined;
   visits.set(request, {
@@ -108,14 +115,17 @@ async function receive(arrival: Arrival, parts: VisitParts): Promise<void> {
   endWith(login, reply, parts);
 }
 
-/** A session knows the origin that the browser has for this server, whatever a proxy does. */
+/**
+ * Determines the request's site from the origin recorded at login, which stays correct when a proxy
+ * rewrites Host.
+ */
 function siteOfSession({ request: { headers }, site }: Arrival, login: Login): Site {
   const { origin, referer } = headers;
   if (headers["sec-fetch-site"] !== undefined) return site;
   if (origin === undefined) {
     return login.origin !== undefined && referer?.startsWith(`${login.origin}/`) ? "own" : site;
   }
-  // A browser may keep its origin to itself.
+  // A browser sends "null" when it withholds the origin.
   if (origin === "null") return site;
   return origin === login.origin || isAtHost(origin, headers) ? "own" : "other";
 }
@@ -128,7 +138,8 @@ function whyReadOnly(
   if (isConsoleReadOnly(headers, web)) {
     return "Web pages may only read: the server runs with --console read-only";
   }
-  // An image on a page at another port of this host brings the cookie, too.
+  // An image on a page from another port of this host also sends the cookie, so a GET from an
+  // unknown site must not write.
   if (site !== "unknown" || (method !== "GET" && method !== "HEAD")) return undefined;
   return "A GET with the cookie of a session may only read: add the header Cronos-Console";
 }
@@ -144,7 +155,8 @@ async function findLogin(
   headers: IncomingHttpHeaders,
   { users, leader, clock }: VisitParts,
 ): Promise<Login | undefined> {
-  // The console's requests may have credentials that the browser remembers, or those of a proxy.
+  // Authorization takes precedence over the cookie, except for the console, where the header may
+  // hold credentials that the browser cached or that are meant for a proxy.
   if (headers.authorization !== undefined && !isFromConsole(headers)) return undefined;
   const cookies = sessionCookies(headers.cookie);
   if (users === undefined || cookies.length === 0) return undefined;
@@ -154,14 +166,14 @@ async function findLogin(
       if (login !== undefined) return login;
     }
     if (leader === undefined || waits === LOGIN_WAITS_MAX) return undefined;
-    // A busy node may be further behind than these waits are long.
+    // Catch up first, because a busy follower may lag by more than the total polling time.
     if (waits === 0) await leader.catchUp();
     else await sleep(clock, LOGIN_WAIT_MS);
     leader.refresh(waits === 0 ? "logins" : "keys");
   }
 }
 
-/** Ends an answer that outlasts its session. */
+/** Aborts a streaming response when its session ends. */
 function endWith({ token }: Login, { raw }: FastifyReply, { users, clock }: VisitParts): void {
   const look = (): void => {
     const isOver = raw.headersSent && users?.logins.find(token) === undefined;
@@ -177,11 +189,14 @@ function isProtected({ users, series }: VisitParts, isSeries: boolean): boolean 
   return users !== undefined && accountOf(users, undefined) === undefined;
 }
 
-/** Browsers always send a Host. */
+/**
+ * Returns whether `host` names this server. A missing Host is accepted, because browsers always
+ * send the header.
+ */
 function isOwnHost(host: string | undefined, web: WebSettings | undefined): boolean {
   if (web === undefined || host === undefined || usualHost.test(host)) return true;
   const url = `http://${host}`;
-  // What is no URL has not come from a browser.
+  // A Host that cannot be parsed did not come from a browser.
   return !URL.canParse(url) || web.isOwnHost(new URL(url));
 }
 

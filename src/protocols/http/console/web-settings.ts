@@ -1,19 +1,21 @@
-/** The settings that are about browsers. */
+/** The settings for the console and other browser clients. */
 
 export const consoleModes = ["on", "read-only", "off"] as const;
 export type ConsoleMode = (typeof consoleModes)[number];
 
 export interface WebSettings {
-  /** "" or "/ops/db": every path is served behind it, too. */
+  /** A path prefix, such as "/ops/db", under which every route is also served. It may be empty. */
   readonly prefix: string;
-  /** The folder with the files of the console; undefined: there are no pages. */
+  /** The folder with the console's files. If undefined, no pages are served. */
   readonly folder: string | undefined;
   mode(): ConsoleMode;
-  /** Whether a server without a password answers under the host and port of this URL. */
+  /**
+   * Returns whether a server without a password accepts requests for the host and port of `url`.
+   */
   isOwnHost(url: URL): boolean;
 }
 
-/** The URL as it is without the prefix. */
+/** Removes the path prefix from `url`, if it is present. */
 export function withoutPrefix(url: string, prefix: string): string {
   if (prefix === "" || !url.startsWith(prefix)) return url;
   const rest = url.slice(prefix.length);

@@ -1,8 +1,8 @@
-/** Whose request it is, and the namespace that it is about. */
+/** The user and the namespace of a request. */
 import type { Account } from "../../../engine/auth/users.ts";
 
 export interface Caller {
-  /** Undefined: it may do everything. */
+  /** The user's account. If undefined, the request has all permissions. */
   readonly account: Account | undefined;
   readonly namespace: string;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { httpDocuments } from "../../../../test/support/http-documents.ts";
 
-/** Reads the text of an answer until it has `end`. */
+/** Reads a response until its text contains `end`. */
 async function readUntil(answer: Response, end: string): Promise<string> {
   const decoder = new TextDecoder();
   const reader = (answer.body as ReadableStream<Uint8Array>).getReader();
@@ -16,7 +16,7 @@ async function readUntil(answer: Response, end: string): Promise<string> {
   return text;
 }
 
-test("changes come as Server-Sent Events, and go on after Last-Event-ID", async () => {
+test("changes are sent as Server-Sent Events and resume after Last-Event-ID", async () => {
   const { ask, fetchPath, close } = await httpDocuments();
   const path = "buckets/b/documents";
   const watching = await fetchPath("buckets/b/watch");
@@ -36,7 +36,7 @@ test("changes come as Server-Sent Events, and go on after Last-Event-ID", async 
   await close();
 });
 
-test("changes come as lines, and end with the bucket or the server", async () => {
+test("changes are sent as NDJSON until the bucket is dropped or the server closes", async () => {
   const { ask, fetchPath, close } = await httpDocuments();
   await ask("buckets/b/documents", { body: { _id: 1 } });
   const watching = await fetchPath("buckets/b/watch?format=ndjson");

@@ -1,12 +1,15 @@
 /**
- * Changes of a bucket as they become durable, until the client disconnects:
+ * Streams the changes of a bucket as they become durable, until the client disconnects.
  *
- *   SSE      id: token, data: the change      ": still here" now and then
- *            event: end, data: {} or {"error": …}: the last one
- *   NDJSON   {"token": …, "kind": …} "\n"     an empty line now and then
- *            {"error": …} "\n": the last one
+ *   SSE      change      id: token, data: the change
+ *            heartbeat   ": still here"
+ *            end         event: end, data: {} or {"error": …}
+ *   NDJSON   change      {"token": …, "kind": …} "\n"
+ *            heartbeat   an empty line
+ *            failure     {"error": …} "\n"
  *
- * It is read only as fast as the client does; changes wait in the database.
+ * The feed is read only as fast as the client reads the response; unread changes stay in the
+ * database.
  */
 import { Readable } from "node:stream";
 import { isCronosError } from "../../../base/errors.ts";
@@ -19,7 +22,7 @@ import type { RouteAnswer } from "../route.ts";
 import { ndjson } from "./document-stream.ts";
 import type { DocumentForm } from "./document-stream.ts";
 
-/** Changes that are read at once. */
+/** The maximum number of changes read in one step. */
 const STEP_CHANGES = 100;
 const HEARTBEAT_MS = 15_000;
 
@@ -43,7 +46,7 @@ async function* texts(
   { isNdjson, style }: DocumentForm,
   isOver: () => boolean,
 ): AsyncGenerator<string> {
-  // The client learns at once that it is watching, and from where on.
+  // Confirm immediately that the watch has started, and send its first resume token.
   yield isNdjson ? `{"token":"${feed.token}"}\n` : `: watching\nid: ${feed.token}\n\n`;
   let failure: unknown;
   try {

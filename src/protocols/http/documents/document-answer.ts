@@ -1,4 +1,4 @@
-/** Answers that have values of documents beside plain ones. */
+/** Builds JSON responses that mix BSON values with plain JSON values. */
 import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { RouteAnswer } from "../route.ts";
@@ -7,9 +7,9 @@ export const plainJson = "application/json; charset=utf-8";
 
 export interface AnswerParts {
   readonly status?: number;
-  /** Values of documents, which the request's style is about. */
+  /** BSON values, which are printed as extended JSON in the requested style. */
   readonly values?: Readonly<Record<string, BsonValue | undefined>>;
-  /** All others, as they are in JSON. */
+  /** Further fields, which are printed as plain JSON. */
   readonly plain?: object;
   readonly isCanonical?: boolean;
 }

@@ -1,5 +1,5 @@
 /**
- * The _id of a document in a path:
+ * Parses the _id of a document from a URL path:
  *
  *   65f0c0ffee0ddba11c0ffee5    24 hexadecimal digits: an ObjectId
  *   5, -3, 2.5                  a number
@@ -7,8 +7,9 @@
  *   {"$date": "2024-01-31"}     any other value, as extended JSON, percent-encoded
  *   order-7                     everything else: a string
  *
- * Documents in JSON often have the digits of an ObjectId as text. So these also mean the text, if
- * there is no document with the ObjectId. Numbers do not: 1 and "1" may well be two documents.
+ * JSON documents often store an ObjectId as a string, so 24 hexadecimal digits fall back to the
+ * string if no document has the ObjectId. Numbers have no such fallback, because 1 and "1" may well
+ * be different documents.
  */
 import { parseExtendedJson } from "../../../bson/extended-json.ts";
 import { ObjectId } from "../../../bson/types.ts";
@@ -18,13 +19,13 @@ const objectIdPattern = /^[\da-f]{24}$/i;
 const numberPattern = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 
 /**
- * What a path means, and the text that it may mean instead. Throws INVALID_ARGUMENT for a text that
- * begins as JSON and is none.
+ * Returns the _id and, for an ObjectId, the string to fall back to. Throws INVALID_ARGUMENT if
+ * `text` starts like JSON but is malformed.
  */
 export function idsInPath(text: string): readonly [BsonValue, string?] {
   if (objectIdPattern.test(text)) return [new ObjectId(text.toLowerCase()), text];
   if (/^["{[]/.test(text)) return [parseExtendedJson(text, { what: "path.id" })];
-  // JSON has no 007: that is a string.
+  // JSON numbers have no leading zeros, so 007 is a string.
   const isNumber = numberPattern.test(text) && !/^-?0\d/.test(text);
   return [isNumber ? parseExtendedJson(text, { what: "path.id" }) : text];
 }

@@ -14,7 +14,7 @@ interface Described {
   };
 }
 
-test("bodies have JSON where URLs have its text", () => {
+test("fields that are JSON strings in a URL are JSON values in a body", () => {
   const { schemas } = (openApiDocument(routes) as Described).components;
   const formOf = (schema: string, name: string): string | undefined => {
     const { type, anyOf } = schemas[schema]?.properties[name] ?? {};

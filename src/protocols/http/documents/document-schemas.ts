@@ -1,8 +1,11 @@
-/** What the routes of documents have in common, as schemas. */
+/** The schemas that the document routes share. */
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { JsonSchema, Schema } from "../schema.ts";
 
-/** A body is parsed by the route: JSON.parse() would lose types and the order of fields. */
+/**
+ * Returns a body schema that is documented but not validated. The route parses the body itself,
+ * because JSON.parse() would lose types and field order.
+ */
 export function extendedJson<Body = Buffer>(json: JsonSchema): Schema<Body> {
   return { json, checked: {} };
 }
@@ -36,7 +39,7 @@ export const jsonStyle = {
   ),
 };
 
-/** The style of an answer. */
+/** Returns the extended JSON style that the request chose for the response. */
 export function styleOf(query: { readonly json?: string }): { readonly isCanonical: boolean } {
   return { isCanonical: query.json === "canonical" };
 }
@@ -77,7 +80,7 @@ export const formFields = {
   ),
 };
 
-/** Names whose values are JSON objects, in a body; in a URL they are its text. */
+/** The fields that are JSON objects in a body and JSON-encoded strings in a URL. */
 export const objectNames: ReadonlySet<string> = new Set(
   "filter sort projection collation let hint pipeline key partialFilter validator".split(" "),
 );
@@ -85,14 +88,14 @@ export const objectNames: ReadonlySet<string> = new Set(
 const anyObject: JsonSchema = { type: "object", additionalProperties: true };
 const stages: JsonSchema = { type: "array", items: anyObject };
 
-/** What a body has where a URL has the text of JSON; others are objects. */
+/** The body schemas of the JSON fields that are not simply objects. */
 const bodyForms: Readonly<Record<string, JsonSchema>> = {
   pipeline: stages,
   update: { anyOf: [anyObject, stages] },
   hint: { anyOf: [{ type: "string" }, anyObject] },
 };
 
-/** The same fields as members of a body. */
+/** Converts the schemas of query parameters into the schema of a body with the same fields. */
 export function asBody(fields: Readonly<Record<string, Schema<unknown>>>, title: string) {
   const properties = Object.entries(fields).map(([name, { json }]) => {
     const { description = "" } = json;

@@ -8,7 +8,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
 import { streamDocuments } from "./document-stream.ts";
 
-/** Endless documents, or an error after some. */
+/** Creates a cursor that returns documents forever, or fails after a given number. */
 class SomeDocuments implements DocumentCursor {
   readonly isExhausted = false;
   isClosed = false;
@@ -29,7 +29,7 @@ class SomeDocuments implements DocumentCursor {
   }
 }
 
-test("documents are read no faster than the client reads, and end with it", async () => {
+test("documents are read only as fast as the client reads, until it disconnects", async () => {
   const { documents, close } = await httpDocuments();
   const cursor = new SomeDocuments();
   const form = { isNdjson: false, style: {} };
@@ -44,7 +44,7 @@ test("documents are read no faster than the client reads, and end with it", asyn
   await close();
 });
 
-test("a failure on the way is the last line, or breaks JSON off", async () => {
+test("a failure in mid-stream becomes the last NDJSON line, or aborts a JSON response", async () => {
   const { documents, close } = await httpDocuments();
   const answer = async (isNdjson: boolean): Promise<string> => {
     const cursor = new SomeDocuments(2);
@@ -61,7 +61,7 @@ test("a failure on the way is the last line, or breaks JSON off", async () => {
   await close();
 });
 
-test("others have turns while a client reads as fast as documents come", async () => {
+test("streaming to a fast client does not block the event loop", async () => {
   const { documents, close } = await httpDocuments();
   const cursor = new SomeDocuments(50_000);
   const { body } = await streamDocuments(documents.open(), cursor, { isNdjson: true, style: {} });

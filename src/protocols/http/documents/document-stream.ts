@@ -1,8 +1,9 @@
 /**
- * The documents of a query as a stream of any length, which reads only as fast as the client does:
+ * Streams a query result of any length. The cursor is read only as fast as the client reads the
+ * response.
  *
- *   JSON     {"documents":[ document "," … ]} ; a failure on the way breaks the connection off
- *   NDJSON   document "\n" … ; a failure on the way is a last line {"error": …}
+ *   JSON     {"documents":[ document "," … ]}   a failure in mid-stream aborts the connection
+ *   NDJSON   document "\n" …                    a failure in mid-stream is a last line {"error": …}
  */
 import { Readable } from "node:stream";
 import { printExtendedJson } from "../../../bson/extended-json.ts";
@@ -15,7 +16,7 @@ import type { CallersDocuments } from "./http-documents.ts";
 
 export const ndjson = "application/x-ndjson";
 
-/** What is read and written in one step, but for its first document. */
+/** The maximum number of bytes sent in one step. A step always includes at least one document. */
 const STEP_BYTES = 64 * 1024;
 const STEP_DOCUMENTS = 1000;
 
@@ -25,8 +26,8 @@ export interface DocumentForm {
 }
 
 /**
- * Answers with all documents of a cursor. Rejects with what the engine throws before the first
- * ones, so that a wrong query gets an error instead of a broken stream.
+ * Returns a response that streams all documents of a cursor. Rejects if the first batch fails, so
+ * that an invalid query gets an error response instead of a broken stream.
  */
 export async function streamDocuments(
   place: CallersDocuments,
@@ -53,7 +54,7 @@ export async function streamDocuments(
     status: 200,
     body,
     contentType: form.isNdjson ? ndjson : plainJson,
-    // Half an answer must not look like a whole one: the connection is broken off.
+    // Abort the connection, so that a partial response cannot be mistaken for a complete one.
     finish: () => body.destroy(),
   };
 }

@@ -7,7 +7,7 @@ interface Page {
   readonly next?: string;
 }
 
-test("pages show one state of the database, until nothing is left", async () => {
+test("all pages of a query come from one snapshot", async () => {
   const { ask, fetchPath, close } = await httpDocuments();
   const path = "buckets/b/documents";
   const rows = Array.from({ length: 25 }, (_, at) => ({ _id: at }));
@@ -35,7 +35,7 @@ test("pages show one state of the database, until nothing is left", async () => 
   await close();
 });
 
-test("a full page has no next if it is the last, and large documents have their own", async () => {
+test("a full last page has no next token, and large documents get separate pages", async () => {
   const { ask, fetchPath, close } = await httpDocuments();
   const path = "buckets/b/documents";
   const rows = Array.from({ length: 4 }, (_, at) => ({ _id: at, text: "x".repeat(3_000_000) }));

@@ -1,9 +1,9 @@
 /**
- * Queries that are read page by page. Between two pages the server holds them, so that all pages
- * show one state of the database.
+ * Keeps the cursors of paged queries open between requests, so that all pages come from one
+ * snapshot.
  *
- *   held ── the next page is asked for ──> taken ── there is more ──> held, with a new name
- *   held ── a minute without a request, 1000 newer ones, the server closes ──> gone
+ *   held ── the next page is requested ──> taken ── more remains ──> held, under a new token
+ *   held ── idle for a minute, 1000 newer cursors, or shutdown ──> closed
  */
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
@@ -16,12 +16,12 @@ import type { Caller } from "./caller.ts";
 
 const CURSORS_MAX = 1000;
 const IDLE_MS_MAX = 60_000;
-/** Nobody can guess the name of a cursor. */
+/** The number of random bytes in a page token, enough to make it unguessable. */
 const NAME_BYTES = 15;
-/** A page is in memory as a whole. */
+/** The size limit of a page, needed because a whole page is buffered in memory. */
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Who asks, and the session that the documents are read in. */
+/** The caller of a query, and the session context in which its documents are read. */
 export interface CursorPlace {
   readonly caller: Caller;
   readonly context: Pick<CallContext, "settled">;
@@ -39,7 +39,7 @@ export interface PagedQuery {
 
 export interface Page {
   readonly documents: readonly Buffer[];
-  /** The name of the rest; undefined: nothing is left. */
+  /** The token of the next page, or undefined on the last page. */
   readonly next: string | undefined;
 }
 
@@ -73,14 +73,14 @@ export class HeldCursors {
     return held;
   }
 
-  /** Reads a page, and holds what is left. */
+  /** Reads a page, and keeps the cursor open if documents remain. */
   async page(query: PagedQuery): Promise<Page> {
     const { cursor, place, pageSize, ahead } = query;
     try {
       const documents = [...ahead];
       let bytes = ahead.reduce((sum, { length }) => sum + length, 0);
       const hasRoom = (): boolean => documents.length < 2 || bytes < PAGE_BYTES_MAX;
-      // One more than wanted: only then it is known whether there is a next page.
+      // Read one extra document to find out whether there is a next page.
       while (!cursor.isExhausted && documents.length <= pageSize && hasRoom()) {
         const count = pageSize + 1 - documents.length;
         for (const document of await cursor.next(count, Math.max(1, PAGE_BYTES_MAX - bytes))) {

@@ -1,4 +1,4 @@
-/** Documents over HTTP, on a real connection. */
+/** Tests the document routes over a real connection. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { httpDocuments } from "../../../../test/support/http-documents.ts";
@@ -34,7 +34,7 @@ test("documents are inserted, read, changed and deleted by their ids", async () 
   await close();
 });
 
-test("an _id that is text is found, whatever it looks like", async () => {
+test("a string _id is found even if it looks like another type", async () => {
   const { ask, close } = await httpDocuments();
   const path = "buckets/b/documents";
   const hex = "65f0a1b2c3d4e5f601234567";
@@ -93,7 +93,7 @@ test("errors say what is wrong, and have MongoDB's code", async () => {
   await close();
 });
 
-test("queries are asked in the URL or in a body", async () => {
+test("a query can be given in the URL or in the body", async () => {
   const { ask, close } = await httpDocuments();
   const rows = Array.from({ length: 5 }, (_, at) => ({ _id: at, city: at % 2 === 0 ? "A" : "B" }));
   const inserted = '{"ids":[0,1,2,3,4],"inserted":5,"failed":0,"errors":[]}';

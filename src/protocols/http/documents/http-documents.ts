@@ -1,6 +1,6 @@
 /**
- * Documents as the routes use them: for one request, in its namespace and with the rights of its
- * user. Whatever it has read or written is durable before it is told.
+ * Gives a route access to documents, scoped to the namespace and permissions of one request.
+ * Everything that the request read or wrote is durable before the response is sent.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
@@ -26,7 +26,7 @@ export interface HttpDocumentsParts {
   readonly random: Random;
 }
 
-/** The documents of a server. */
+/** The document service and the page cursors that all requests of a server share. */
 export class HttpDocuments {
   readonly cursors: HeldCursors;
   readonly #parts: HttpDocumentsParts;
@@ -47,7 +47,7 @@ export class HttpDocuments {
     return new CallersDocuments({ documents, clock, context, caller, cursors: this.cursors });
   }
 
-  /** Undefined: there are none. */
+  /** The bindings from topics to buckets, or undefined if the engine does not support them. */
   get bindings(): DocumentBindings | undefined {
     return this.#parts.engine.documentBindings;
   }
@@ -80,14 +80,14 @@ export class CallersDocuments {
     this.cursors = cursors;
   }
 
-  /** Throws PERMISSION_DENIED unless the user may do all of it. */
+  /** Throws PERMISSION_DENIED unless the user is allowed every access in `requests`. */
   requireAll(requests: readonly AccessRequest[]): void {
     const { account } = this.caller;
     if (account === undefined || account.access.isUnrestricted) return;
     for (const request of requests) requireAccess(account, request);
   }
 
-  /** The result of an operation, when all that it has seen and written is durable. */
+  /** Returns an operation's result once everything that it read or wrote is durable. */
   async settled<T>(result: MaybePromise<T>): Promise<T> {
     try {
       return await result;
@@ -96,15 +96,18 @@ export class CallersDocuments {
     }
   }
 
-  /** The same for one that writes, which waits for room first. */
+  /** Waits for backpressure to clear, runs `write`, and returns its result once it is durable. */
   async written<T>(write: () => MaybePromise<T>): Promise<T> {
     await this.context.room();
-    // A write that fails may have seen what is not durable yet.
+    // Wait even if the write throws, because the error may reveal data that is not durable yet.
     return this.settled(new Promise<T>((resolve) => resolve(write())));
   }
 }
 
-/** Throws NOT_FOUND where a server has no documents. */
+/**
+ * Opens the documents for the request's caller. Throws NOT_FOUND if the server has no document
+ * service.
+ */
 export function documentsOf(backend: {
   readonly documents?: HttpDocuments;
   readonly caller?: Caller;
@@ -115,7 +118,7 @@ export function documentsOf(backend: {
   return backend.documents.open(backend.caller);
 }
 
-/** Throws NOT_FOUND where a server has no bindings to buckets. */
+/** Throws NOT_FOUND if the server does not support bindings to buckets. */
 export function bindingsOf(backend: { readonly documents?: HttpDocuments }): DocumentBindings {
   const bindings = backend.documents?.bindings;
   if (bindings !== undefined) return bindings;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { httpDocuments } from "../../../../test/support/http-documents.ts";
 import { insertLines } from "./insert-documents.ts";
 
-test("lines are inserted one by one, what is wrong with some of them is told", async () => {
+test("lines are inserted independently, and invalid lines are reported", async () => {
   const { ask, close } = await httpDocuments();
   const path = "buckets/b/documents";
   const headers = { "content-type": "application/x-ndjson" };
@@ -47,7 +47,7 @@ test("insertLines() reads no further than it has inserted", async () => {
   await close();
 });
 
-test("a line that is too long is refused, and the client gets to know it", async () => {
+test("a line that is too long is rejected, and the client receives the error", async () => {
   const { ask, close } = await httpDocuments();
   const headers = { "content-type": "application/x-ndjson" };
   const body = `{"_id":1}\n{"text":"${"x".repeat(33 * 1024 * 1024)}"}\n`;

@@ -1,7 +1,6 @@
 /**
- * Inserts the documents of a body: one, an array of them, or a line for each. Of many, one that is
- * refused does not affect the others. Lines come as a stream of any length, of which only some are
- * in memory.
+ * Inserts the documents of a request body: a single document, an array, or NDJSON. A rejected
+ * document does not affect the others. NDJSON is streamed, so it can be of any length.
  */
 import { isUtf8 } from "node:buffer";
 import type { Readable } from "node:stream";
@@ -18,15 +17,15 @@ import { itemsOf } from "./json-items.ts";
 import type { JsonItem } from "./json-items.ts";
 import { linesOf } from "./json-lines.ts";
 
-/** Text and documents that are parsed and inserted before others have a turn. */
+/** The number of bytes to parse and insert before yielding to the event loop. */
 const STEP_BYTES = 256 * 1024;
 const STEP_DOCUMENTS = 1000;
-/** Errors that an answer has; others are only counted. */
+/** The maximum number of errors listed in a response. Further errors are only counted. */
 const ERRORS_MAX = 1000;
 
-/** An error of one document of many. */
+/** The error for one document of a multi-document insert. */
 export interface RefusedDocument {
-  /** Its place among the documents, from 0. */
+  /** The zero-based position of the document in the request. */
   readonly index: number;
   readonly code: ErrorCode;
   readonly message: string;
@@ -38,7 +37,7 @@ export interface InsertedDocuments {
   readonly errors: readonly RefusedDocument[];
 }
 
-/** The _id of the document in a body that has one. Throws why it cannot be inserted. */
+/** Inserts a body that is a single document and returns its _id. Throws if the insert fails. */
 export async function insertOne(
   place: CallersDocuments,
   bucket: string,
@@ -53,8 +52,9 @@ export async function insertOne(
 const inBody = { what: "Body" } as const;
 
 /**
- * Undefined: the body is no array. If an item is no JSON object, none is inserted. The ids are in
- * the order of the array, null for what was refused.
+ * Inserts a JSON array of documents, or returns undefined if the body is not an array. Nothing is
+ * inserted if any item is not a JSON object. The ids are in array order, with null for rejected
+ * documents.
  */
 export async function insertArray(
   place: CallersDocuments,
@@ -76,7 +76,7 @@ export async function insertArray(
   return { ...(await inserting.end()), ids };
 }
 
-/** Characters before an item that are counted for its column. */
+/** The largest column offset of an item that a syntax error takes into account. */
 const COLUMN_MAX = 10_000;
 
 function itemIn(body: Buffer, { start, end }: JsonItem, what: string): Buffer {
@@ -84,7 +84,7 @@ function itemIn(body: Buffer, { start, end }: JsonItem, what: string): Buffer {
   try {
     return encodeDocument(parseExtendedDocument(item, { what }));
   } catch (error) {
-    // Once more, for the place in the body.
+    // Parse the item again with padding, so that the error has the line and column within the body.
     const before = body.toString("utf8", 0, start);
     const blanks = Math.min(before.length - 1 - before.lastIndexOf("\n"), COLUMN_MAX);
     const line = before.split("\n").length;
@@ -132,12 +132,12 @@ class Inserting {
   readonly #bucket: string;
   readonly #errors: RefusedDocument[] = [];
   #documents: Buffer[] = [];
-  /** By document, where it was in the request. */
+  /** The position in the request of each document in `#documents`. */
   #indexes: number[] = [];
   #count = 0;
   #inserted = 0;
   #failed = 0;
-  /** Bytes that were read since the last turn of others. */
+  /** The number of bytes read since the last yield to the event loop. */
   #bytes = 0;
 
   constructor(place: CallersDocuments, bucket: string) {
@@ -153,12 +153,12 @@ class Inserting {
     if (isEnough) await this.#insert().catch(this.#fail);
   }
 
-  /** It is no document. */
+  /** Records an error for a line that could not be parsed as a document. */
   refuse(error: unknown): void {
     this.#note(this.#count++, error);
   }
 
-  /** So many bytes were parsed: others have a turn if it was much. */
+  /** Counts parsed bytes, and yields to the event loop once they reach `STEP_BYTES`. */
   async turn(bytes: number): Promise<void> {
     this.#bytes += bytes;
     if (this.#bytes < STEP_BYTES) return;

@@ -1,10 +1,10 @@
 /**
- * Finds the items of a JSON array without reading what they mean, so that a large one is parsed
- * item by item, with other requests served in between.
+ * Finds the boundaries of the items of a JSON array without parsing them, so that a large array can
+ * be parsed item by item while other requests are served.
  */
 import { endOfString } from "../influx/json-parts.ts";
 
-/** From `start` to before `end`, in bytes. */
+/** The byte range of an array item. `end` is exclusive. */
 export interface JsonItem {
   readonly start: number;
   readonly end: number;
@@ -19,7 +19,7 @@ const marks = {
   closeBrace: 0x7d,
 } as const;
 
-/** Undefined: the text is no array, or one that is not closed or has something behind it. */
+/** Returns the ranges of the items, or undefined unless `json` is exactly one complete array. */
 export function itemsOf(json: Buffer): readonly JsonItem[] | undefined {
   let at = skipBlanks(json, 0);
   if (json[at] !== marks.openBracket) return undefined;

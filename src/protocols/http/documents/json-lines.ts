@@ -1,4 +1,4 @@
-/** The lines of a body that comes as a stream. */
+/** Splits a streamed request body into lines. */
 import type { Readable } from "node:stream";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 
@@ -6,13 +6,17 @@ import { CronosError, isCronosError } from "../../../base/errors.ts";
 export const LINE_BYTES_MAX = 32 * 1024 * 1024;
 const lineFeed = 0x0a;
 
-/** Without their ends. Throws TOO_LARGE for a longer one, and if the body ends too early. */
+/**
+ * Yields each line without its line feed. Throws TOO_LARGE if a line exceeds `LINE_BYTES_MAX`, and
+ * INVALID_ARGUMENT if the body is cut off.
+ */
 export async function* linesOf(body: Readable): AsyncGenerator<Buffer> {
-  /** The beginning of a line, in the parts that came. */
+  /** The chunks received so far of the current, incomplete line. */
   let begun: Buffer[] = [];
   let bytes = 0;
   try {
-    // Ending early must not end the connection: the client is to get the error.
+    // Leaving the loop early must not destroy the stream, or the client would not receive the
+    // error.
     for await (const chunk of chunksOf(body)) {
       let from = 0;
       for (let end = chunk.indexOf(lineFeed); end >= 0; end = chunk.indexOf(lineFeed, from)) {

@@ -1,8 +1,11 @@
-/** JSON Merge Patch (RFC 7396): null removes a field, an object changes one, others replace it. */
+/**
+ * Implements JSON Merge Patch (RFC 7396): null removes a field, an object is merged recursively,
+ * and any other value replaces the field.
+ */
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 
-/** The document after the patch; fields that stay keep their place. */
+/** Returns the patched document. Existing fields keep their order. */
 export function mergePatch(document: BsonDocument, patch: BsonDocument): BsonDocument {
   const merged = new Map<string, BsonValue>(document);
   for (const [name, value] of patch) {

@@ -5,7 +5,7 @@ import { RequestFields } from "./request-fields.ts";
 const names = ["filter", "limit", "hint", "multi", "list"];
 const bodyOf = (text: string): RequestFields => RequestFields.ofBody(Buffer.from(text), names);
 
-test("RequestFields has values of a body by their types", () => {
+test("RequestFields returns typed values from a body", () => {
   const fields = bodyOf('{"filter":{"a":1},"limit":5.0,"hint":"a_1","multi":true,"list":[1]}');
   assert.deepEqual(fields.document("filter"), new Map([["a", 1]]));
   assert.equal(fields.count("limit"), 5);
@@ -32,7 +32,7 @@ test("RequestFields names the field, the value and what was expected", () => {
   assert.throws(() => bodyOf("[]"), /Body must be an object/);
 });
 
-test("RequestFields reads JSON in a URL, and words as they are", () => {
+test("RequestFields parses JSON in a URL and leaves plain strings unchanged", () => {
   const json = new Set(["filter", "hint"]);
   const fields = RequestFields.ofQuery({ filter: '{"a":5.0}', hint: "a_1", limit: 5 }, json);
   assert.equal(fields.document("filter")?.size, 1);

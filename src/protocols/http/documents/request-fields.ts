@@ -1,6 +1,6 @@
 /**
- * The fields of a request on documents: parameters of a URL, or the members of a body, which say
- * the same. Values are extended JSON. Errors name the field: "Invalid body.limit -1: expected …".
+ * Gives typed access to the fields of a document request, whether they come from the URL or from
+ * the body. Values are extended JSON. Errors name the field: "Invalid body.limit -1: expected …".
  */
 import type { CronosError } from "../../../base/errors.ts";
 import { invalid, oneOfNames } from "../../../base/invalid-argument.ts";
@@ -16,7 +16,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 /** Larger numbers are surely a mistake, and no longer exact. */
 const COUNT_MAX = Number.MAX_SAFE_INTEGER;
 
-/** What fields look like, for errors; others are like a filter. */
+/** Example values for error messages. Fields that are not listed use an example filter. */
 const examples: Readonly<Record<string, string>> = {
   sort: '{"age": -1}',
   projection: '{"name": 1}',
@@ -36,7 +36,10 @@ export class RequestFields {
     this.#fields = fields;
   }
 
-  /** Of a URL; values of these names are extended JSON, unless they are plain words. */
+  /**
+   * Reads the query parameters of a URL. A parameter named in `json` is parsed as extended JSON if
+   * it starts with a brace or bracket.
+   */
   static ofQuery(query: object, json: ReadonlySet<string>): RequestFields {
     const fields = new Map<string, BsonValue>();
     for (const [name, value] of Object.entries(query) as [string, BsonValue][]) {
@@ -47,7 +50,7 @@ export class RequestFields {
     return new RequestFields("query", fields);
   }
 
-  /** Of a body that must have no other fields than these. No body is an empty one. */
+  /** Parses a body, and rejects fields that are not in `known`. An empty body has no fields. */
   static ofBody(body: Buffer, known: readonly string[]): RequestFields {
     if (body.length === 0) return new RequestFields("body", new Map());
     const text = plainText(body, "Body");
@@ -91,7 +94,7 @@ export class RequestFields {
     throw this.#refusal(name, "true or false");
   }
 
-  /** A whole number of at least `min`. */
+  /** Returns a field that must be an integer of at least `min`. */
   count(name: string, min = 0): number | undefined {
     const value = this.value(name);
     if (value === undefined) return undefined;
@@ -101,7 +104,7 @@ export class RequestFields {
     throw this.#refusal(name, `a whole number, ${min} or more`);
   }
 
-  /** The value of a field that there must be. */
+  /** Returns `value`, or throws INVALID_ARGUMENT if the required field is missing. */
   needed<T>(name: string, value: T | undefined): T {
     if (value !== undefined) return value;
     throw invalid(`${this.#place}.${name}`, undefined, "a value, it is required");
@@ -112,7 +115,7 @@ export class RequestFields {
   }
 }
 
-/** As it was written, for errors. */
+/** Converts a value back to JSON for an error message. */
 function shown(value: BsonValue | undefined): unknown {
   if (value === undefined || typeof value === "string") return value;
   return JSON.parse(printExtendedValue(value)) as unknown;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { acceptedType } from "./accepted-type.ts";
 
-test("acceptedType() is the first known type of the largest weight, by default JSON", () => {
+test("acceptedType() returns the supported type with the highest weight, or JSON", () => {
   const json = "application/json";
   const csv = "text/csv";
   const msgpack = "application/x-msgpack";

@@ -1,10 +1,13 @@
-/** The form of an answer by the Accept header, as in 1.8: the first known one of most weight. */
+/**
+ * Chooses the response format from the Accept header as InfluxDB 1.8 does: the first supported type
+ * with the highest weight wins.
+ */
 import { memoize } from "../../../base/maps.ts";
 import type { InfluxRequest } from "./influx-route.ts";
 
 export type AnswerType = "application/json" | "text/csv" | "application/x-msgpack";
 
-/** What may be asked for; of those that a range with * covers, the first one counts. */
+/** The supported media types. A wildcard selects the first entry that it matches. */
 const forms: readonly (readonly [type: string, subtype: string, answer: AnswerType])[] = [
   ["application", "json", "application/json"],
   ["application", "csv", "text/csv"],
@@ -12,12 +15,12 @@ const forms: readonly (readonly [type: string, subtype: string, answer: AnswerTy
   ["application", "x-msgpack", "application/x-msgpack"],
 ];
 
-/** JSON for all types that are unknown. */
+/** Returns the media type of the response, which is JSON if the client names no supported type. */
 export function acceptedType({ headers }: Pick<InfluxRequest, "headers">): AnswerType {
   return cachedType(String(headers["accept"] ?? ""));
 }
 
-/** A client sends the same header with every request. */
+/** The number of Accept headers to cache. A client sends the same header with every request. */
 const HEADERS_MAX = 32;
 const cachedType = memoize(HEADERS_MAX, typeFor);
 
@@ -38,7 +41,7 @@ function covers(range: string, name: string): boolean {
   return range === "*" || range === name;
 }
 
-/** "text/csv;q=0.5" */
+/** Parses one entry of an Accept header, such as "text/csv;q=0.5". */
 function mediaRange(text: string): {
   readonly type: string;
   readonly subtype: string;

@@ -1,4 +1,4 @@
-/** Users, grants and keys over HTTP: the texts and statuses of 1.x. */
+/** Tests that users, grants and API keys produce the messages and statuses of InfluxDB 1.x. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../../test/support/influx-server.ts";
@@ -35,7 +35,7 @@ function basic(text: string): string {
 const admin = basic("ad:x");
 const makeAdmin = "CREATE USER ad WITH PASSWORD 'x' WITH ALL PRIVILEGES";
 
-test("without auth everybody may do everything, whatever they send along", async () => {
+test("without auth every request is allowed, whatever its credentials", async () => {
   const { server, ask, write } = await serve();
   assert.equal(await ask("CREATE USER bob WITH PASSWORD 'pw'"), done);
   assert.equal(await ask("DROP USER bob", basic("root:root")), done);
@@ -43,7 +43,7 @@ test("without auth everybody may do everything, whatever they send along", async
   await server.close();
 });
 
-test("with auth the first thing is to create an administrator", async () => {
+test("with auth an administrator must be created first", async () => {
   const { server, access, ask, write } = await serve();
   access.requireCredentials();
   const first = error(
@@ -60,7 +60,7 @@ test("with auth the first thing is to create an administrator", async () => {
   await server.close();
 });
 
-test("without an administrator, but with users, strangers create none", async () => {
+test("anonymous clients cannot create the first administrator once users exist", async () => {
   const names = { isCommand: () => true, isCategory: () => true };
   const rows: readonly (readonly [statement: string, user: string, rules: readonly string[]])[] = [
     [`${makeAdmin}; REVOKE ALL PRIVILEGES FROM ad`, "default", ["nopass"]],
@@ -86,7 +86,7 @@ function databases(name: string): string {
   return `200 {"results":[{"statement_id":0,"series":[${series}]}]}`;
 }
 
-test("credentials are read as by 1.x, and refused in its words", async () => {
+test("credentials are parsed and rejected as in 1.x", async () => {
   const { server, access, users, ask, send } = await serve();
   await ask(makeAdmin);
   access.requireCredentials();
@@ -143,7 +143,7 @@ test("users do what was granted to them", async () => {
   await server.close();
 });
 
-test("API keys read or write what they are for, until they are dropped", async () => {
+test("API keys have their granted access until they are dropped", async () => {
   const { server, access, ask, write, send } = await serve();
   await ask(makeAdmin);
   const key = async (name: string, rest: string): Promise<string> => {
@@ -177,7 +177,7 @@ test("API keys read or write what they are for, until they are dropped", async (
   await server.close();
 });
 
-test("SHOW tells who asks what he may read, and nobody a password", async () => {
+test("SHOW returns only what the user may read, and never a password", async () => {
   const { server, access, ask } = await serve();
   await ask(`${makeAdmin}; CREATE DATABASE h2; CREATE USER rd WITH PASSWORD 'x'`);
   await ask("GRANT READ ON db TO rd");

@@ -1,9 +1,11 @@
-/** The user of a request, from its credentials. */
+/** Authenticates the requests of the InfluxDB routes. */
 import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
 import { seriesCredentials } from "../../../engine/series/access/series-credentials.ts";
 import type { InfluxRequest } from "./influx-route.ts";
 
-/** Rejects with UNAUTHENTICATED and the message of 1.x. */
+/**
+ * Returns the request's user. Rejects with UNAUTHENTICATED and the message that InfluxDB 1.x uses.
+ */
 export async function callerOf(
   { query, headers, client }: Pick<InfluxRequest, "query" | "headers" | "client">,
   access: Pick<SeriesAccess, "verify" | "authenticate">,

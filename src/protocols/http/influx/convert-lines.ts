@@ -1,19 +1,25 @@
-/** Converts bodies of other formats to line protocol, with turns for other clients in between. */
+/** Converts bodies in other formats to line protocol, yielding to the event loop regularly. */
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { monotonicTime, nextTurn } from "../../../ports/machine-time.ts";
 
-/** Longest line protocol of one request, unpacked or converted. */
+/** The maximum size of a request's line protocol after decompression or conversion. */
 export const LINES_BYTES_MAX = 100_000_000;
 
 const TURN_MS = 5;
-/** Lines are kept as bytes in pieces of this many characters. */
+/** The number of characters to collect before encoding them into a buffer. */
 const PIECE_CHARACTERS = 64 * 1024;
 
-/** Lines without their ends; undefined is a place to pause, at least every millisecond or so. */
+/**
+ * A generator of lines without line feeds. It yields undefined about every millisecond to let the
+ * caller pause.
+ */
 export type LineSteps = Generator<string | undefined, void, undefined>;
 
-/** Calls `take` for each item that is not undefined. Rejects when the signal is aborted. */
+/**
+ * Calls `take` for each defined item, and yields to the event loop after each time slice. Rejects
+ * if the signal is aborted.
+ */
 export async function eachInTurns<T>(
   steps: Iterable<T | undefined>,
   take: (item: T) => void,
@@ -29,7 +35,9 @@ export async function eachInTurns<T>(
   }
 }
 
-/** Rejects with what the steps throw, and with TOO_LARGE. */
+/**
+ * Joins the generated lines into one buffer. Rejects with the generator's error or with TOO_LARGE.
+ */
 export async function convertLines(steps: LineSteps, signal?: CancelSignal): Promise<Buffer> {
   const pieces: Buffer[] = [];
   let text = "";

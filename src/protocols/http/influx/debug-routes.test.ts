@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../../test/support/influx-server.ts";
 
-test("/debug/vars tells figures as one JSON object", async () => {
+test("/debug/vars returns statistics as one JSON object", async () => {
   const { server, post } = await influxServer();
   await post("/write?db=db", "m,h=a v=1 1\nm,h=b v=2 2");
   const { body } = await server.inject({ method: "GET", url: "/debug/vars" });
@@ -11,7 +11,7 @@ test("/debug/vars tells figures as one JSON object", async () => {
   await server.close();
 });
 
-test("/debug/requests counts who writes and asks meanwhile", async () => {
+test("/debug/requests counts the writes and queries of each client during the interval", async () => {
   const { server, post, clock } = await influxServer();
   const watch = (seconds: string): Promise<string> =>
     server.inject({ url: `/debug/requests?seconds=${seconds}` }).then(({ body }) => body);

@@ -1,6 +1,6 @@
 /**
- * The debug routes of 1.x, for users with permission for SHOW STATS: statistics as one JSON object
- * at /debug/vars, and the senders of requests at /debug/requests.
+ * The debug routes of InfluxDB 1.x, which require permission for SHOW STATS. /debug/vars returns
+ * statistics as one JSON object, and /debug/requests counts requests per client.
  */
 import { Readable } from "node:stream";
 import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
@@ -11,7 +11,7 @@ import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "./
 import { influxError } from "./influx-route.ts";
 
 const showStats: Statement = { kind: "show stats", module: "" };
-/** How long requests are counted, by default and at most. */
+/** The default number of seconds for which /debug/requests counts requests. */
 const WATCHED_S = 10;
 const WATCHED_S_MAX = 6 * 3600;
 
@@ -54,7 +54,10 @@ function authorize({ caller, client }: InfluxRequest, { access }: InfluxBackend)
   access.authorizeQuery(caller, [showStats], { database: "", client });
 }
 
-/** "user:address": {"writes":…,"queries":…}, a line each. */
+/**
+ * Counts requests for `seconds`, then yields a JSON object with one line per client:
+ * "user:address": {"writes":…,"queries":…}.
+ */
 async function* watched(
   { requests: tracker }: InfluxBackend,
   seconds: number,
@@ -67,7 +70,7 @@ async function* watched(
   yield `{\n${lines.join(",\n")}\n}\n`;
 }
 
-/** The answer, of the events of SHOW STATS. */
+/** Builds the response of /debug/vars from the result of SHOW STATS. */
 async function variables(events: AsyncIterable<QueryEvent>): Promise<InfluxAnswer> {
   const members: string[] = [];
   for await (const event of events) {
@@ -76,7 +79,7 @@ async function variables(events: AsyncIterable<QueryEvent>): Promise<InfluxAnswe
   return { status: 200, body: `{\n${members.join(",\n")}\n}\n` };
 }
 
-/** "database:db": {"name": …, "tags": …, "values": …} */
+/** Formats one series as a JSON member: "database:db": {"name": …, "tags": …, "values": …}. */
 function variable({ name, tags, columns, rows }: ResultSeries): string {
   const key = [name, ...tags.map(([, value]) => value)].join(":");
   const tagTexts = tags.map(([tag, value]) => `${jsonText(tag)}:${jsonText(value)}`);

@@ -1,6 +1,6 @@
 /**
- * What a request of Prometheus or OpenTelemetry had and was not stored. These senders do not send
- * it again, and hardly show the response, so the server logs and counts it.
+ * Counts the samples of a Prometheus or OpenTelemetry request that were not stored. These senders
+ * do not resend such samples and rarely show the response, so the server logs and counts the loss.
  */
 import { toCronosError } from "../../../base/errors.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
@@ -17,14 +17,14 @@ export interface DroppedSamples {
   readonly protocol: "prometheus" | "otlp";
   readonly database: string;
   readonly reason: DropReason;
-  /** Of samples; of requests for the reason "request". */
+  /** The number of dropped samples, or of requests if the reason is "request". */
   readonly count: number;
-  /** Describes the first of them. */
+  /** A description of the first dropped sample. */
   readonly example: string;
 }
 
 export interface DropListener {
-  /** Logs and counts what Prometheus and OpenTelemetry sent and was not stored. */
+  /** Called to log and count Prometheus and OpenTelemetry samples that were not stored. */
   readonly onDropped?: ((dropped: DroppedSamples) => void) | undefined;
 }
 
@@ -46,7 +46,7 @@ export class DropTally {
     this.add("refused", refusedLines?.[0]?.reason ?? message, dropped + unreadable);
   }
 
-  /** Nothing of the request is acknowledged, so it is counted in place of its samples. */
+  /** Records that the whole request failed, which replaces the counts of individual samples. */
   fail(error: unknown): void {
     this.#reasons.clear();
     this.add("request", typeof error === "string" ? error : toCronosError(error).message);

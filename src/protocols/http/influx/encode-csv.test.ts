@@ -1,4 +1,4 @@
-/** CSV: headers that change, quotes, tags that are not there, errors. */
+/** Tests CSV output with changing headers, quoting, missing tags and errors. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";

@@ -1,7 +1,7 @@
 /**
- * Results as CSV, as 1.x writes it: for each statement a line of columns and the rows, times as
- * integers; a blank line before columns that differ from those before. Errors, which 1.x leaves
- * out, are a table of their own.
+ * Encodes query results as CSV like InfluxDB 1.x, with times as integers. Each statement, and each
+ * change of columns, starts a new table after a blank line. An error, which 1.x omits, is written
+ * as a separate table.
  */
 import type { Cell, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import { plainDigits } from "../../../influxql/plain-digits.ts";
@@ -30,7 +30,7 @@ export async function* csvText(
   }
 }
 
-/** An error as a table of its own. */
+/** Formats an error as a CSV table with one column. */
 export function csvError(text: string): string {
   return `error\n${quoted(text)}\n`;
 }
@@ -58,7 +58,7 @@ function cellText(cell: Cell): string {
   return typeof cell === "object" ? `[${cell.join(" ")}]` : String(cell);
 }
 
-/** A field, in quotes where it needs them. */
+/** Quotes a CSV field if necessary. */
 function quoted(field: string): string {
   return /^\s|[",\r\n]/.test(field) ? `"${field.replaceAll('"', '""')}"` : field;
 }

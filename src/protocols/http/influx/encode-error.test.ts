@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { decode } from "@msgpack/msgpack";
 import { errorBody } from "./encode-error.ts";
 
-test("errorBody() writes an error in each form of results", () => {
+test("errorBody() encodes an error in each response format", () => {
   const text = 'no "x" > 1';
   const msgpack = errorBody(text, "application/x-msgpack").body;
   assert.deepEqual(decode(Buffer.from(msgpack)), { error: text });

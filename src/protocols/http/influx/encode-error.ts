@@ -1,4 +1,6 @@
-/** An error of a whole request in the form of the results that the client asked for, as by 1.x. */
+/**
+ * Encodes the error of a whole request in the format that the client accepts, as InfluxDB 1.x does.
+ */
 import type { AnswerType } from "./accepted-type.ts";
 import { csvError } from "./encode-csv.ts";
 import { msgpackError } from "./encode-msgpack.ts";

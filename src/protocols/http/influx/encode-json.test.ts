@@ -1,4 +1,4 @@
-/** The JSON of results, byte by byte. */
+/** Tests the exact bytes of JSON results. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
@@ -25,7 +25,7 @@ async function textOf(pieces: AsyncIterable<string>): Promise<string> {
   return text;
 }
 
-test("jsonDocument() joins the pieces of a series and divides statements", async () => {
+test("jsonDocument() joins the chunks of a series and separates statements", async () => {
   const text = await textOf(
     jsonDocument(
       events(
@@ -43,7 +43,7 @@ test("jsonDocument() joins the pieces of a series and divides statements", async
   assert.equal(await textOf(jsonDocument(events(), 1n)), "{}\n");
 });
 
-test("jsonChunks() says what more follows", async () => {
+test("jsonChunks() marks a chunk as partial if more follows", async () => {
   const text = await textOf(
     jsonChunks(
       events(

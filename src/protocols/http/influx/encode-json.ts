@@ -1,10 +1,10 @@
 /**
- * Results as JSON, in the form that 1.x writes and Go's encoder makes: <, > and & escaped, members
- * in its order, a newline at the end. Text is made while the query runs.
+ * Encodes query results as JSON while the query runs. The output matches InfluxDB 1.x and Go's
+ * encoder: <, > and & are escaped, members have the same order, and a newline ends the text.
  *
  *   {"results":[{"statement_id":0,"series":[{"name":"m","columns":["time","v"],"values":[[…]]}]}]}
  *
- * Chunked, each piece is a document on a line of its own, with "partial":true where more follows.
+ * In chunked mode each chunk is a document on a separate line, with "partial":true if more follows.
  */
 import type {
   Cell,
@@ -15,12 +15,15 @@ import type {
 import { printLocalTime, printTime } from "../../../influxql/print-expression.ts";
 import { zoneOffset } from "../../../influxql/select/compile/zone-time.ts";
 
-/** Characters gathered before they are sent. */
+/** The number of characters to buffer before sending them. */
 const PIECE_CHARS = 32 * 1024;
 
 export type Events = AsyncIterable<QueryEvent>;
 
-/** One document. `unit`: of times, ns; undefined: RFC 3339. */
+/**
+ * Encodes all results as one JSON document. `unit` is the time unit in nanoseconds, or undefined
+ * for RFC 3339 times.
+ */
 export async function* jsonDocument(
   events: Events,
   unit: bigint | undefined,
@@ -28,7 +31,10 @@ export async function* jsonDocument(
   let text = "";
   let statements = 0;
   let inStatement = false;
-  /** Series so far in the statement; whether the last one is still open. */
+  /**
+   * `series` counts the series of the current statement; `isOpen` is true while the last series is
+   * incomplete.
+   */
   let series = 0;
   let isOpen = false;
   for await (const event of events) {
@@ -57,7 +63,7 @@ export async function* jsonDocument(
   yield `${text}${statements === 0 ? "{}" : "]}"}\n`;
 }
 
-/** One document for each piece of a result. */
+/** Encodes each chunk of a result as a separate JSON document. */
 export async function* jsonChunks(
   events: Events,
   unit: bigint | undefined,
@@ -84,7 +90,7 @@ function documentOf(statementId: number, rest: string): string {
   return `{"results":[{"statement_id":${statementId}${rest}}]}\n`;
 }
 
-/** A series as an object. */
+/** Encodes one series as a JSON object. */
 export function seriesJson(series: ResultSeries, unit: bigint | undefined): string {
   return headText(series) + rowsText(series, unit) + tailText(series, true);
 }
@@ -93,7 +99,9 @@ function oneSeries(series: ResultSeries, unit: bigint | undefined): string {
   return `,"series":[${seriesJson(series, unit)}]`;
 }
 
-/** Name, tags, columns, and the start of the values. */
+/**
+ * Returns the start of a series object: its name, tags and columns, and the opening of its values.
+ */
 function headText({ name, tags, columns, rows, isPartial }: ResultSeries): string {
   const parts: string[] = [];
   if (name !== "") parts.push(`"name":${jsonText(name)}`);
@@ -106,7 +114,7 @@ function headText({ name, tags, columns, rows, isPartial }: ResultSeries): strin
   return `{${parts.join(",")}`;
 }
 
-/** Texts of lists of columns: all series of a result share one. */
+/** A cache of encoded column lists. All series of a result share one list. */
 const columnTexts = new WeakMap<readonly string[], string>();
 
 function columnsText(columns: readonly string[]): string {
@@ -115,7 +123,10 @@ function columnsText(columns: readonly string[]): string {
   return text;
 }
 
-/** What closes a series; `marksPartial`: it says that more of it follows. */
+/**
+ * Returns the text that closes a series. With `marksPartial`, an incomplete series gets
+ * "partial":true.
+ */
 function tailText(series: ResultSeries | undefined, marksPartial = false): string {
   const isPartial = series?.isPartial === true;
   const hasValues = series === undefined || series.rows.length > 0 || isPartial;
@@ -150,7 +161,10 @@ function rowsText(series: ResultSeries, unit: bigint | undefined): string {
   return texts.join(",");
 }
 
-/** Different strings of a chunk that are remembered: tags repeat from row to row. */
+/**
+ * The maximum number of encoded strings cached per chunk. The cache helps because tag values repeat
+ * across rows.
+ */
 const STRINGS_MAX = 10_000;
 
 function rememberedText(string: string, strings: Map<string, string>): string {
@@ -162,7 +176,7 @@ function rememberedText(string: string, strings: Map<string, string>): string {
   return text;
 }
 
-/** Messages and error of a statement. */
+/** Encodes the messages and the error of a statement. */
 function endText({
   messages,
   error,
@@ -187,7 +201,7 @@ function timeText(
   return `"${zone === undefined ? printTime(cell) : printLocalTime(cell, zone(cell))}"`;
 }
 
-/** A value as Go's encoder writes it. */
+/** Encodes a value as Go's JSON encoder does. */
 export function cellText(cell: Cell): string {
   switch (typeof cell) {
     case "string":
@@ -203,7 +217,7 @@ export function cellText(cell: Cell): string {
   }
 }
 
-/** A string as Go's encoder writes it. */
+/** Encodes a string as Go's JSON encoder does. */
 export function jsonText(text: string): string {
   const json = JSON.stringify(text);
   if (!/[<>&\u2028\u2029]|\\[bf]/.test(json)) return json;
@@ -217,7 +231,7 @@ function goEscape(found: string): string {
   return `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
-/** JSON with a line for each member and four spaces of indentation a level, as Go indents it. */
+/** Pretty-prints JSON as Go does, with one member per line and four spaces per level. */
 export function indentedJson(json: string): string {
   let text = "";
   let level = 0;

@@ -1,4 +1,4 @@
-/** MessagePack: types of columns, pieces joined, errors. */
+/** Tests MessagePack output: column types, joined chunks and errors. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, ExtData } from "@msgpack/msgpack";
@@ -33,6 +33,6 @@ test("msgpackBytes() joins the pieces of a series", async () => {
   ];
   const bytes = await msgpackBytes(events(), undefined);
   assert.deepEqual(decode(new Uint8Array(bytes), { useBigInt64: true }), { results });
-  // The last value of a row: a float, though it is whole.
+  // The last value of the row is encoded as a float although it is a whole number.
   assert.equal(bytes.indexOf("cb3ff0000000000000", "hex") > 0, true);
 });

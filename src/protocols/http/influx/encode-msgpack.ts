@@ -1,8 +1,10 @@
 /**
- * Results as MessagePack, as 1.x writes them: the members of the JSON form, but for an error
- * nothing beside it, and series even where there are none. Rows are packed as they come.
+ * Encodes query results as MessagePack like InfluxDB 1.x. The members are the same as in JSON,
+ * except that a failed statement has only "error", and "series" is present even if empty. Rows are
+ * encoded as they arrive.
  *
- * With chunked=true it is one document, too: the Python client cannot read several of them.
+ * The response is one document even with chunked=true, because the Python client cannot read
+ * several.
  */
 import type {
   Cell,
@@ -12,7 +14,7 @@ import type {
 import type { Events } from "./encode-json.ts";
 import { MsgpackWriter } from "./msgpack-writer.ts";
 
-/** Rows of a series that were packed, and the last piece of it that came. */
+/** The encoded rows of a series, and its most recent chunk. */
 interface PackedSeries {
   readonly rows: MsgpackWriter;
   count: number;
@@ -21,7 +23,7 @@ interface PackedSeries {
 
 type StatementEnd = Extract<QueryEvent, { kind: "end" }>;
 
-/** The whole answer. */
+/** Encodes the complete response. */
 export async function msgpackBytes(events: Events, unit: bigint | undefined): Promise<Buffer> {
   const results = new MsgpackWriter();
   let count = 0;
@@ -44,7 +46,7 @@ export async function msgpackBytes(events: Events, unit: bigint | undefined): Pr
   return Buffer.concat([head.bytes, results.bytes]);
 }
 
-/** An error of the whole request. */
+/** Encodes an error that failed the whole request. */
 export function msgpackError(text: string): Buffer {
   const writer = new MsgpackWriter();
   addError(writer, text);

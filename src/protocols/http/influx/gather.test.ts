@@ -14,7 +14,7 @@ test("gathered() joins pieces and loses none", async () => {
   assert.ok(joined.length < 5, String(joined.length));
 });
 
-test("gathered() ends its source when it is left", async () => {
+test("gathered() closes its source when the consumer stops early", async () => {
   let hasEnded = false;
   async function* endless(): AsyncGenerator<string> {
     try {

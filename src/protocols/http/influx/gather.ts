@@ -1,6 +1,9 @@
-/** Joins small pieces of a body: each piece that is sent costs a write, or a run of the packer. */
+/**
+ * Joins the small chunks of a response body, because each chunk costs a socket write or a call to
+ * the compressor.
+ */
 
-/** Characters of a piece, at least, but for the last one. */
+/** The minimum number of characters in each chunk except the last. */
 const PIECE_CHARACTERS = 32 * 1024;
 
 export async function* gathered(pieces: AsyncIterable<string>): AsyncGenerator<string> {

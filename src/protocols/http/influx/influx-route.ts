@@ -1,7 +1,7 @@
 /**
- * Routes that are compatible with InfluxDB 1.x: bodies of any content type are read as bytes,
- * responses have its formats, and errors are {"error": "…"} with the text also in a header. They
- * are not in the table of our own routes nor in /openapi.json; docs/reference/http.md lists them.
+ * Defines the types of the routes that are compatible with InfluxDB 1.x. These routes read any body
+ * as bytes, respond in InfluxDB's formats, and send errors both as {"error": "…"} and in a header.
+ * They are not in the native route table or in /openapi.json; docs/reference/http.md lists them.
  */
 import type { Readable } from "node:stream";
 import type { CancelSignal } from "../../../base/cancellation.ts";
@@ -19,10 +19,10 @@ import type { DropListener } from "./drop-tally.ts";
 /** The version of InfluxDB that these routes are compatible with. */
 export const influxVersion = "1.8.10";
 
-/** Longest body, as it is sent. */
+/** The maximum size of a request body before decompression. */
 export const INFLUX_BODY_BYTES_MAX = 25_000_000;
 
-/** What the routes work on. */
+/** The services that the InfluxDB routes use. */
 export interface InfluxBackend extends DropListener {
   readonly access: Pick<
     SeriesAccess,
@@ -33,20 +33,20 @@ export interface InfluxBackend extends DropListener {
   };
   readonly queries: Pick<QueryService, "run" | "registry">;
   readonly requests: Pick<RequestTracker, "count" | "watch">;
-  /** Absent: nothing is limited. */
+  /** The limits of users and API keys. If omitted, requests are not limited. */
   readonly limits?: Limits | undefined;
-  /** Streaming queries, and their clock. */
+  /** The service for streaming queries, and the clock for their timers. */
   readonly streams?: { readonly open: SeriesStreams["open"]; readonly clock: Clock };
 }
 
 export interface InfluxRequest {
   readonly method: string;
   readonly params: Readonly<Record<string, string>>;
-  /** Of a name that is given several times, the first. */
+  /** The query parameters. A repeated parameter has its first value. */
   readonly query: ReadonlyMap<string, string>;
-  /** Names in small letters. */
+  /** The request headers, with lowercase names. */
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
-  /** As it was sent: compressed, if it says so. */
+  /** The raw body, still compressed if it has a Content-Encoding. */
   readonly body: Buffer;
   /** The credentials of the request. */
   readonly caller: SeriesCaller;
@@ -54,7 +54,9 @@ export interface InfluxRequest {
   readonly client: string;
   /** Aborted when the client disconnects before it has its response. */
   readonly signal: CancelSignal;
-  /** To be awaited by routes that read, if this request writes. */
+  /**
+   * Waits while writes are paused. A route marked with `reads` must await this before it writes.
+   */
   beforeWriting(): Promise<void> | undefined;
 }
 
@@ -63,9 +65,12 @@ export interface InfluxAnswer {
   readonly headers?: Readonly<Record<string, string>>;
   /** An object is sent as JSON. */
   readonly body?: object | string | Buffer | Readable;
-  /** Sent instead of a body, in the form that the client accepts, and in a header. */
+  /**
+   * An error message. It replaces the body, in the format that the client accepts, and is also sent
+   * in a header.
+   */
   readonly error?: string;
-  /** Stands beside the error in JSON: what the text of 1.x does not tell. */
+  /** An explanation that InfluxDB's error message lacks. It is sent only in JSON responses. */
   readonly detail?: string;
   /** Ends a streaming body when the server closes. */
   readonly finish?: () => void;
@@ -73,18 +78,21 @@ export interface InfluxAnswer {
 
 export interface InfluxRoute {
   readonly methods: readonly ("GET" | "HEAD" | "POST" | "DELETE")[];
-  /** As in OpenAPI: /db/{db}/series. */
+  /** The path in OpenAPI syntax, such as /db/{db}/series. */
   readonly path: string;
-  /** Needs no credentials. */
+  /** Whether the route can be called without credentials. */
   readonly isOpen?: boolean;
-  /** It does not write although its method is POST, or it calls beforeWriting() itself. */
+  /**
+   * Whether to treat a POST to this route as a read. If the route does write, it calls
+   * beforeWriting() first.
+   */
   readonly reads?: boolean;
-  /** What its requests are for /debug/requests. */
+  /** The counter of /debug/requests that this route increments. */
   readonly counts?: keyof RequestCounts;
   handle(request: InfluxRequest, backend: InfluxBackend): Promise<InfluxAnswer>;
 }
 
-/** An error as 1.x answers it. */
+/** Returns an error response in the format of InfluxDB 1.x. */
 export function influxError(status: number, error: string): InfluxAnswer {
   return { status, error };
 }

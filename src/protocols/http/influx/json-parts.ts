@@ -4,9 +4,12 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 
-/** Bytes that are scanned between two pauses. */
+/** The number of bytes scanned between two pauses. */
 const STEP_BYTES = 64 * 1024;
-/** Commas and brackets in what is parsed at once: some tens of milliseconds. */
+/**
+ * The maximum number of commas and opening brackets in one JSON.parse() call, which then takes some
+ * tens of milliseconds.
+ */
 const VALUES_MAX = 140_000;
 
 const QUOTE = 0x22;
@@ -20,18 +23,21 @@ const CLOSE_OBJECT = 0x7d;
 
 export interface JsonPart {
   readonly bytes: Buffer;
-  /** Its commas and opening brackets: what parsing it costs. */
+  /** The number of commas and opening brackets, as an estimate of the parsing cost. */
   readonly weight: number;
 }
 
 type Parts<T> = Generator<T | undefined, void, undefined>;
 
-/** The items of an array. With `bytesMin`, a part has several items with their commas. */
+/**
+ * Yields the items of an array. With `bytesMin`, consecutive items are grouped into comma-separated
+ * parts of at least that size.
+ */
 export function jsonItems(bytes: Buffer, what: string, bytesMin = 0): Parts<JsonPart> {
   return split(trimmed(bytes), { what, open: OPEN_ARRAY, bytesMin });
 }
 
-/** The names and values of an object. */
+/** Yields the name and the unparsed value of each member of an object. */
 export function* jsonMembers(bytes: Buffer, what: string): Parts<readonly [string, JsonPart]> {
   for (const part of split(trimmed(bytes), { what, open: OPEN_OBJECT, bytesMin: 0 })) {
     if (part === undefined) {
@@ -49,7 +55,7 @@ export function* jsonMembers(bytes: Buffer, what: string): Parts<readonly [strin
   }
 }
 
-/** `prepare` changes the text first. Throws INVALID_ARGUMENT or TOO_LARGE. */
+/** Parses a part after passing its text through `prepare`. Throws INVALID_ARGUMENT or TOO_LARGE. */
 export function parseJsonPart(
   { bytes, weight }: JsonPart,
   what: string,
@@ -95,7 +101,9 @@ function* split(bytes: Buffer, { what, open, bytesMin }: Container): Parts<JsonP
   }
 }
 
-/** Advances to the next comma of the container, and returns true; or to `stop` or beyond. */
+/**
+ * Advances to the next top-level comma and returns true. Returns false if it reaches `stop` first.
+ */
 function scan(
   bytes: Buffer,
   place: { at: number; depth: number; weight: number },
@@ -121,7 +129,10 @@ function scan(
   return isAtComma;
 }
 
-/** The position of the closing quote; the length or more if there is none. */
+/**
+ * Returns the position of the closing quote, or at least `bytes.length` if the string is
+ * unterminated.
+ */
 export function endOfString(bytes: Buffer, start: number): number {
   let at = start + 1;
   while (at < bytes.length && bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1;

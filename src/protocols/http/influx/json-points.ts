@@ -1,10 +1,11 @@
 /**
- * Converts points in the JSON format of 0.8 to line protocol:
+ * Converts points in the JSON format of InfluxDB 0.8 to line protocol:
  *
  *   [{"name": "cpu", "columns": ["time", "value", "host"], "points": [[1500000000000, 1.5, "a"]]}]
  *
- * Every column is a field, "time" the time, null no value. `sequence_number` is left out: points of
- * one time are one point here. Numbers are floats.
+ * The "time" column is the timestamp, and every other column is a field. Nulls are skipped and
+ * numbers become floats. `sequence_number` is dropped, because points with the same time are
+ * merged.
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
@@ -16,12 +17,14 @@ import type { LineSteps } from "./convert-lines.ts";
 import { jsonItems, jsonMembers, parseJsonPart } from "./json-parts.ts";
 import type { JsonPart } from "./json-parts.ts";
 
-/** A body up to this size is checked as a whole, for errors with line and column. */
+/**
+ * A body up to this size is first parsed as a whole, so that syntax errors have a line and column.
+ */
 const SMALL_BYTES = 64 * 1024;
 /** Rows are parsed in pieces of this size. */
 const PIECE_BYTES = 16 * 1024;
 
-/** Nanoseconds of what `time_precision` may say. */
+/** The number of nanoseconds in each `time_precision` unit. */
 const units: ReadonlyMap<string, bigint> = new Map([
   ["s", 1_000_000_000n],
   ["ms", 1_000_000n],
@@ -29,18 +32,23 @@ const units: ReadonlyMap<string, bigint> = new Map([
   ["u", 1_000n],
 ]);
 
-/** Nanoseconds of `time_precision`; "" is ms. Throws INVALID_ARGUMENT. */
+/**
+ * Converts `time_precision` to nanoseconds; the default is milliseconds. Throws INVALID_ARGUMENT.
+ */
 export function legacyUnit(precision: string): bigint {
   const unit = units.get(precision === "" ? "ms" : precision);
   if (unit !== undefined) return unit;
   throw refused(`Unknown time precision ${precision.slice(0, 100)}: expected s, ms or u`);
 }
 
-/** The lines of a body. Throws INVALID_ARGUMENT at the first fault, or TOO_LARGE. */
+/**
+ * Yields a line for each point in the body. Throws INVALID_ARGUMENT at the first error, or
+ * TOO_LARGE.
+ */
 export function* linesOfJson(body: Buffer, precision: string): LineSteps {
   const unit = legacyUnit(precision);
   const bytes = plainBytes(body);
-  // Another encoding is refused before anything is parsed.
+  // plainJson() also rejects a body that is not UTF-8, before it parses anything.
   if (bytes.length <= SMALL_BYTES || !isUtf8(bytes)) plainJson(bytes, "Body");
   let place = 0;
   for (const series of jsonItems(bytes, "Body")) {
@@ -78,7 +86,7 @@ function isTexts(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((each) => typeof each === "string");
 }
 
-/** Returns what makes the line of a row; a row without a value has none. */
+/** Returns a function that converts a row to a line, or to undefined if the row has no values. */
 function rowFormat(name: string, columns: readonly string[], unit: bigint) {
   const shown = name.slice(0, 100);
   const keys: string[] = [];

@@ -1,16 +1,16 @@
 /**
- * Results as InfluxDB 0.8 answers them: a list of series, each with its rows as lists.
+ * Encodes query results in the format of InfluxDB 0.8: an array of series whose rows are arrays.
  *
  *   [{"name":"cpu","columns":["time","sequence_number","value"],"points":[[1500000000000,1,0.5]]}]
  *
- * The tags that a series is grouped by are additional columns at the end. Points have no numbers of
- * their own here: each is the first, and only one, of its time.
+ * GROUP BY tags become extra columns at the end. `sequence_number` is always 1, because a series
+ * has only one point per timestamp.
  */
 import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import { cellText, jsonText } from "./encode-json.ts";
 
 export interface LegacyForm {
-  /** Of times, ns. */
+  /** The time unit in nanoseconds. */
   readonly unit: bigint;
   /** Whether rows are points, which have a sequence number. */
   readonly isOfPoints: boolean;
@@ -34,7 +34,10 @@ export async function* legacyJson(
   yield before === "[" ? "[]" : "]";
 }
 
-/** Lists of names have no time; it is 0 there. */
+/**
+ * Returns whether the first column is the time. Results without it, such as lists of names, are
+ * given the time 0.
+ */
 function hasTime({ types }: ResultSeries): boolean {
   return types[0] === "time";
 }

@@ -1,4 +1,4 @@
-/** What clients of InfluxDB 0.8 send, and what they get. */
+/** Tests the requests and responses of InfluxDB 0.8 clients. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../../test/support/influx-server.ts";
@@ -70,7 +70,7 @@ test("databases and series are made, listed and dropped as in 0.8", async () => 
   await close();
 });
 
-test("modernQuery() leaves names and texts alone", () => {
+test("modernQuery() leaves quoted identifiers and strings unchanged", () => {
   const cases = [
     ["select a from b order desc limit 1", "select a from b ORDER BY time desc limit 1"],
     ['drop series "order asc"', 'DROP MEASUREMENT "order asc"'],

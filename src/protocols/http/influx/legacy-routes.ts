@@ -1,6 +1,6 @@
 /**
- * The supported part of the interface of InfluxDB 0.8: databases, and queries in its language,
- * which are translated to 1.x. Errors are plain text. Its writes are in write-routes.ts.
+ * Implements part of the InfluxDB 0.8 API: database management, and queries, which are translated
+ * to InfluxQL 1.x. Errors are plain text. The 0.8 write route is in write-routes.ts.
  */
 import { Readable } from "node:stream";
 import { orUndefined } from "../../../base/or-undefined.ts";
@@ -17,7 +17,7 @@ import { legacyUnit } from "./json-points.ts";
 import { legacyJson } from "./legacy-json.ts";
 
 const PIECE_ROWS = 1000;
-/** Of the JSON that names a new database, which is parsed at once. */
+/** The maximum body size of a request to create a database. The body is parsed without pauses. */
 const NAME_BODY_BYTES_MAX = 64 * 1024;
 
 const series: InfluxRoute = {
@@ -83,7 +83,7 @@ const dropDatabase: InfluxRoute = {
   },
 };
 
-/** Requests without valid credentials are rejected earlier. */
+/** Always succeeds, because invalid credentials are rejected before the route runs. */
 const authenticate: InfluxRoute = {
   methods: ["GET"],
   path: "/db/{db}/authenticate",
@@ -119,7 +119,10 @@ async function define(
   return typeof ran === "string" ? plain(400, ran) : { status };
 }
 
-/** The events of a query whose first statement has begun; or why it failed. */
+/**
+ * Starts a query and returns its events, or the error message if its first statement fails
+ * immediately.
+ */
 async function run(
   { caller, client, params, signal }: InfluxRequest,
   { access, queries }: InfluxBackend,
@@ -140,12 +143,12 @@ async function run(
   })();
 }
 
-/** Names and texts, which stay as they are; and what 1.x says in other words. */
+/** Matches quoted identifiers and strings, which the translation must leave unchanged. */
 const quoted = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/;
 const oldWords = /\border\s+(?=asc\b|desc\b)|^\s*list\s+series\b|\bdrop\s+series\b/;
 const oldParts = new RegExp(`${quoted.source}|${oldWords.source}`, "gi");
 
-/** A query of 0.8 in the language of 1.x. */
+/** Translates an InfluxDB 0.8 query to InfluxQL 1.x. */
 export function modernQuery(text: string): string {
   const modern = text.replaceAll(oldParts, (found) => {
     if (/^["']/.test(found)) return found;

@@ -4,9 +4,11 @@
  */
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 
-/** There is a writer for each series of a result, maybe with one row. */
+/**
+ * The initial buffer size. It is small because each series has a writer, and may have only one row.
+ */
 const BYTES_AT_FIRST = 64;
-/** The extension of times: seconds i64, nanoseconds i32. */
+/** The MessagePack extension type for times: int64 seconds followed by int32 nanoseconds. */
 const TIME_TYPE = 5;
 const TIME_BYTES = 12;
 
@@ -14,12 +16,12 @@ export class MsgpackWriter {
   #bytes = Buffer.allocUnsafe(BYTES_AT_FIRST);
   #length = 0;
 
-  /** What was written. */
+  /** The bytes written so far. */
   get bytes(): Buffer {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** Values that are packed already. */
+  /** Appends values that are already encoded. */
   packed(values: Buffer): void {
     const at = this.#room(values.length);
     this.#bytes.set(values, at);
@@ -62,20 +64,20 @@ export class MsgpackWriter {
     this.#bytes.write(value, at);
   }
 
-  /** `length` values follow. */
+  /** Writes the header of an array. The caller then writes `length` values. */
   array(length: number): void {
     if (length < 16) this.#byte(0x90 | length);
     else if (length < 0x10000) this.#sized(0xdc, 2, length);
     else this.#sized(0xdd, 4, length);
   }
 
-  /** `length` names follow, each before its value. */
+  /** Writes the header of a map. The caller then writes `length` key-value pairs. */
   map(length: number): void {
     if (length < 16) this.#byte(0x80 | length);
     else this.#sized(0xde, 2, length);
   }
 
-  /** ns since 1970. */
+  /** Writes a time, given in nanoseconds since the Unix epoch. */
   time(ns: bigint): void {
     const nanos = ((ns % SECOND_NS) + SECOND_NS) % SECOND_NS;
     const at = this.#room(3 + TIME_BYTES);
@@ -103,7 +105,7 @@ export class MsgpackWriter {
     this.#bytes.writeIntBE(value, at + 1, size);
   }
 
-  /** The place of `size` more bytes. */
+  /** Reserves `size` bytes, growing the buffer if necessary, and returns their offset. */
   #room(size: number): number {
     const at = this.#length;
     this.#length += size;

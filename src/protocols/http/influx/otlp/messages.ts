@@ -1,16 +1,16 @@
 /**
- * The messages of OTLP metrics (opentelemetry/proto/metrics/v1), as far as they are stored, and
- * their two encodings. Containers are read field by field with pauses; resources, scopes and data
- * points are decoded at once, to the values that OTLP's JSON has.
+ * Decodes OTLP metrics (opentelemetry/proto/metrics/v1) from protobuf and JSON, ignoring fields
+ * that are not stored. Container messages are read field by field, with pauses. Resources, scopes
+ * and data points are decoded in one step, into the shape of OTLP's JSON.
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../../base/errors.ts";
 import { ProtobufReader, wireBytes, wireFixed64, wireVarint } from "../../../../base/protobuf.ts";
 import { jsonItems, jsonMembers, parseJsonPart } from "../json-parts.ts";
 
-/** Of what is decoded at once. */
+/** The maximum size of a message that is decoded in one step. */
 const DECODED_BYTES_MAX = 128 * 1024;
-/** Messages in messages: arrays and maps in attributes. */
+/** The maximum nesting depth of messages. Attributes can nest arrays and maps. */
 export const LEVELS_MAX = 32;
 const STEP_FIELDS = 256;
 
@@ -100,9 +100,9 @@ export interface Part {
   readonly bytes: Buffer;
 }
 
-/** Both throw INVALID_ARGUMENT. */
+/** A decoder for one OTLP encoding. Both methods throw INVALID_ARGUMENT for malformed input. */
 export interface Encoding {
-  /** The known fields of a message. Undefined is a place to pause. */
+  /** Yields the known fields of a message, and undefined where the caller may pause. */
   partsOf(message: Part): Generator<Part | undefined, void, undefined>;
   decode(part: Part): unknown;
 }
@@ -116,7 +116,10 @@ function checkSize({ name, bytes }: Part): void {
   throw invalid(`${name} has ${bytes.length} bytes: expected at most ${DECODED_BYTES_MAX}`);
 }
 
-/** Strings, and numbers with enough digits to be rounded by JSON.parse(). */
+/**
+ * Matches integers that are long enough for JSON.parse() to round them. It also matches strings, so
+ * that digits inside them are skipped.
+ */
 const longNumbers = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[\s])-?\d{16,}(?=\s*[,}\]])/g;
 
 export const jsonEncoding: Encoding = {
@@ -143,7 +146,10 @@ export const jsonEncoding: Encoding = {
   },
 };
 
-/** Protobuf's JSON also allows the names of the .proto file. */
+/**
+ * Converts a field name to camel case. Protobuf's JSON mapping also allows the snake_case names of
+ * the .proto file.
+ */
 export function camelCase(name: string): string {
   if (name.length > 100 || !name.includes("_")) return name;
   return name.replaceAll(/_([a-z])/g, (_all, letter: string) => letter.toUpperCase());
@@ -171,7 +177,7 @@ function wireTypeOf(type: string): number {
   return isVarint ? wireVarint : wireBytes;
 }
 
-/** The value that follows a tag. */
+/** Reads the encoded value that follows a tag, and checks its wire type. */
 function valueBytes(reader: ProtobufReader, tag: number, [name, type]: Field): Buffer {
   const found = tag & 7;
   const expected = wireTypeOf(type);

@@ -12,20 +12,23 @@ import type { Encoding, Part } from "./messages.ts";
 import { fieldsOfPoint } from "./point-fields.ts";
 import { attributesIn, integerOf, listIn, messageOf, textOf } from "./values.ts";
 
-/** A request with more invalid data points is refused: each costs as much as many valid ones. */
+/**
+ * A request with more invalid data points than this is rejected, because an invalid point costs as
+ * much time as many valid points.
+ */
 const INVALID_POINTS_MAX = 50_000;
 
 const deltaTemporalities: readonly unknown[] = [1, 1n, "1", "AGGREGATION_TEMPORALITY_DELTA"];
 
-/** What the containers around a data point say of it. */
+/** The metric name and tags that a data point inherits from its enclosing messages. */
 interface Context {
   readonly metric: string;
   readonly tags: ReadonlyMap<string, string>;
-  /** Why all points in the container are dropped. */
+  /** If set, the reason why all points in the container are dropped. */
   readonly fault?: string;
 }
 
-/** For each container, the field that applies to everything else in it. */
+/** Maps each container type to its header: the field that applies to all of its contents. */
 const headers: Readonly<Record<string, string>> = {
   ResourceMetrics: "resource",
   ScopeMetrics: "scope",
@@ -37,7 +40,7 @@ const headers: Readonly<Record<string, string>> = {
 };
 
 export class MetricLines {
-  /** Data points whose only value is NaN or infinite. */
+  /** The number of data points dropped because their only value is NaN or infinite. */
   emptyPoints = 0;
   readonly #encoding: Encoding;
   readonly #drops: DropTally;
@@ -47,7 +50,7 @@ export class MetricLines {
     this.#drops = drops;
   }
 
-  /** Throws INVALID_ARGUMENT. */
+  /** Yields the lines for an encoded request. Throws INVALID_ARGUMENT. */
   of(bytes: Buffer): LineSteps {
     const request = { name: "Body", type: "Request", bytes };
     return this.#linesIn(request, { metric: "", tags: new Map() });
@@ -123,8 +126,8 @@ export class MetricLines {
 }
 
 /**
- * Where a key has another value already, that one is kept under `outer.` and the key: without it,
- * the points of different resources could overwrite each other.
+ * Adds tags to a context. If a key already has a different value, the old value is kept as
+ * `outer.KEY`, so that points of different resources cannot overwrite each other.
  */
 function withTags(context: Context, added: readonly (readonly [string, string])[]): Context {
   if (added.length === 0) return context;

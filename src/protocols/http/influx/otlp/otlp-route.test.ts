@@ -9,7 +9,7 @@ const protobuf = { "content-type": "application/x-protobuf" };
 const timeUnixNano = "1700000000000000001";
 const attribute = (key: string, value: object) => ({ key, value });
 
-/** The resource comes last: JSON has no order. */
+/** The resource is deliberately last, because JSON members may come in any order. */
 function request(...metrics: readonly object[]): string {
   const resource = { attributes: [attribute("host", { stringValue: "a\\" })] };
   const scopeMetrics = [{ metrics, scope: { name: "lib" } }];
@@ -75,7 +75,7 @@ test("/v1/metrics reports rejected points, and stores the others", async () => {
   await server.close();
 });
 
-test("/v1/metrics reads and answers protobuf", async () => {
+test("/v1/metrics accepts and returns protobuf", async () => {
   const { server, csv } = await otlpServer();
   const fixed = (field: number, value: bigint): Buffer => {
     return Buffer.of((field << 3) | 1, ...new Uint8Array(BigInt64Array.of(value).buffer));

@@ -1,4 +1,4 @@
-/** POST /v1/metrics: metrics of OpenTelemetry over HTTP, in protobuf or JSON. */
+/** Implements POST /v1/metrics, which receives OpenTelemetry metrics as protobuf or JSON. */
 import { isCronosError } from "../../../../base/errors.ts";
 import { plainBytes } from "../../../../base/plain-text.ts";
 import { bytesField, varintField } from "../../../../base/protobuf.ts";
@@ -10,7 +10,10 @@ import { unpacked } from "../write-routes.ts";
 import { jsonEncoding, protobufEncoding } from "./messages.ts";
 import { MetricLines } from "./metric-lines.ts";
 
-/** Exporters are usually configured with a host and port only. */
+/**
+ * The database used if the request names none. Exporters are usually configured with only a host
+ * and port.
+ */
 const defaultDatabase = "otel";
 const protobufHeaders = { "content-type": "application/x-protobuf" };
 
@@ -80,7 +83,7 @@ async function exportMetrics(
   return { status: 200, headers: protobufHeaders, body: answer };
 }
 
-/** A google.rpc.Status in the encoding of the request. */
+/** Records the failure, and returns a google.rpc.Status in the encoding of the request. */
 function failure(status: number, message: string, { isJson, drops }: Export): InfluxAnswer {
   drops.fail(message);
   const [, , code] = failures.find(([, known]) => known === status) ?? failures[0];

@@ -1,4 +1,6 @@
-/** The fields of a line for each kind of OTLP data point; docs/guides/metrics.md has the table. */
+/**
+ * Maps each kind of OTLP data point to line protocol fields. docs/guides/metrics.md has the table.
+ */
 import { invalid } from "./messages.ts";
 import { doubleOf, integerOf, listIn, messageOf } from "./values.ts";
 import type { Message } from "./values.ts";
@@ -6,10 +8,16 @@ import type { Message } from "./values.ts";
 /** The flag of a data point that marks the end of its series. */
 const NO_RECORDED_VALUE = 1n;
 
-/** Numbers are floats, which may be NaN or infinite; strings are values as lines have them. */
+/**
+ * The fields of a line. A number is a float, possibly NaN or infinite; a string is already in line
+ * protocol syntax.
+ */
 export type Fields = (readonly [name: string, value: number | string])[];
 
-/** `type` is the name of the point's message. Throws INVALID_ARGUMENT. */
+/**
+ * Returns the fields for a data point whose protobuf message type is `type`. Throws
+ * INVALID_ARGUMENT.
+ */
 export function fieldsOfPoint(point: Message, type: string): Fields {
   const flags = integerOf(point.get("flags"), "flags", "unsigned");
   if ((flags & NO_RECORDED_VALUE) !== 0n) return [["stale", "true"]];
@@ -44,7 +52,7 @@ function quantilesOf(point: Message): Fields {
   });
 }
 
-/** Cumulative, as in Prometheus. */
+/** Returns a field for each histogram bucket. The counts are cumulative, as in Prometheus. */
 function bucketsOf(point: Message): Fields {
   const counts = listIn(point, "bucketCounts");
   const bounds = listIn(point, "explicitBounds").map((each) => doubleOf(each, "explicitBounds"));
@@ -61,7 +69,10 @@ function bucketsOf(point: Message): Fields {
   });
 }
 
-/** The bounds change with the scale: a field for each would soon exceed the limit of fields. */
+/**
+ * Returns the fields of an exponential histogram. The bucket counts are stored as JSON strings: the
+ * bounds change with the scale, so one field per bucket would soon exceed the field limit.
+ */
 function exponentialOf(point: Message): Fields {
   const fields: Fields = [
     ["scale", `${integerOf(point.get("scale"), "scale", "signed")}i`],

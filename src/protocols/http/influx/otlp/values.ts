@@ -53,7 +53,7 @@ export function integerOf(value: unknown, name: string, sign: "signed" | "unsign
   throw unexpected(name, value, `a 64-bit ${sign} integer`);
 }
 
-/** Keys and values as text; arrays and maps are JSON. */
+/** Returns a message's attributes as pairs of strings. Arrays and maps are encoded as JSON. */
 export function attributesIn(message: Message): (readonly [string, string])[] {
   return pairsOf(listIn(message, "attributes"), 0).map(([key, value]) => {
     if (key === "") throw invalid("an attribute has no key");
@@ -63,7 +63,7 @@ export function attributesIn(message: Message): (readonly [string, string])[] {
 
 interface AnyValue {
   readonly json: string;
-  /** Of what is a string in JSON. */
+  /** The unquoted text, if the value is a string. */
   readonly text?: string;
 }
 

@@ -7,14 +7,14 @@ const label = "0a06" + "0a0161" + "120162";
 const sample = "1214" + "09000000000000f83f" + "10ffffffffffffffffff01";
 const request = Buffer.from(`0a1e${label}${sample}`, "hex");
 
-test("writeRequest reads and writes the wire of Prometheus", () => {
+test("writeRequest encodes and decodes the Prometheus wire format", () => {
   const labels = [{ name: "a", value: "b" }];
   const message = { timeseries: [{ labels, samples: [{ value: 1.5, timestamp: -1 }] }] };
   assert.deepEqual(writeRequest.decode(request), message);
   assert.deepEqual(writeRequest.encode(message), request);
 });
 
-test("decode() passes over fields it does not know and refuses damaged bytes", () => {
+test("decode() skips unknown fields and rejects corrupt input", () => {
   const metadata = Buffer.from("1a020801", "hex");
   assert.deepEqual(writeRequest.decode(metadata), { timeseries: [] });
   const damaged = [request.subarray(0, -1), Buffer.from([0xff]), Buffer.from([7])];
