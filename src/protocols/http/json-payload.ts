@@ -1,13 +1,16 @@
 /**
- * Payloads given as JSON values: stored as their compact JSON text. Values that would change are
- * rejected instead: JavaScript rounds integers beyond 2^53.
+ * Converts payloads given as JSON values to the compact JSON text that is stored. Integers beyond
+ * 2^53 are rejected, because parsing may have rounded them.
  */
 import { invalid } from "../../base/invalid-argument.ts";
 
 /** Deeper nesting is surely a mistake, and could overflow the stack. */
 const levelsMax = 500;
 
-/** The text of a value that came as JSON. INVALID_ARGUMENT names the field. */
+/**
+ * Serializes a parsed JSON value. Throws INVALID_ARGUMENT, naming `field`, if the value is inexact
+ * or nested too deeply.
+ */
 export function jsonPayload(value: unknown, field: string): string {
   checkExactJson(value, field);
   return JSON.stringify(value);

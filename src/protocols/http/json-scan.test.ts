@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ErrorCode } from "../../base/errors.ts";
 import { JsonScan } from "./json-scan.ts";
 
-/** Scans a text in steps of so many bytes; the texts of the pieces. */
+/** Scans a text in steps of the given size, and returns the text of each piece. */
 function scan(text: string, step = 1_000_000): string[] {
   const bytes = Buffer.from(text);
   const running = new JsonScan(bytes);
@@ -23,7 +23,7 @@ test("JsonScan refuses what is nested deeply or has very many values", () => {
   for (const [text, code, message] of cases) assert.throws(() => scan(text), { code, message });
 });
 
-test("JsonScan tells what would keep others waiting", () => {
+test("JsonScan detects JSON that would block the event loop", () => {
   const heavy = `{"payload":{${fields}}}`;
   const cases: readonly (readonly [text: string, isHeavy: boolean, pieces: boolean[]])[] = [
     [`{"id":"a","payload":[${lists(200_000)}]}`, true, []],

@@ -1,39 +1,45 @@
 /**
- * Estimates the cost of parsing a JSON text: JSON.parse() runs in one turn of the event loop, and a
- * few MB of tiny values would block all other clients for seconds.
+ * Estimates the cost of parsing a JSON text. JSON.parse() is synchronous, so a few MB of tiny
+ * values would block all other clients for seconds.
  *
- * The scan goes over the bytes in slices, outside of strings. Its weight follows what JSON.parse()
- * and the checks behind it take for lists, objects and names that were not there before. The events
- * of a batch are divided into pieces that are parsed separately. Text that is still too heavy is
- * reported, and heavy-json.ts parses it.
+ * The scan reads the bytes in slices and skips strings. It adds up a weight that approximates the
+ * time to parse and validate arrays, objects and previously unseen field names. The events of a
+ * batch are split into pieces that are parsed separately. Text whose weight is still too high is
+ * marked as heavy, and heavy-json.ts parses it.
  *
  *   {"events":[{"id":"a"},{"id":"b"},{"id":"c"}],"replace":true}
  *              └──── piece ────┘      └ piece ┘
  *
- * It does not validate the text: JSON.parse() does that, and gets every byte of it.
+ * The scan does not validate the text, because every byte still goes through JSON.parse().
  */
 import { CronosError } from "../../base/errors.ts";
 
-/** The field of a body that is a list of any length. */
+/** The name of the top-level array that may be split into pieces. */
 export const CUT_LIST = "events";
 /** Deeper values could overflow the stack of code that traverses them. */
 export const LEVELS_MAX = 512;
-/** What is read at once and weighs more is heavy: it takes 40 to 100 ms. */
+/**
+ * The weight above which text is too heavy to parse on the main thread. This weight takes 40 to 100
+ * ms.
+ */
 export const ITEM_WEIGHT_MAX = 400_000;
-/** Weight of a whole body: what it takes in memory. */
+/** The maximum weight of a whole body, which bounds its memory use. */
 export const BODY_WEIGHT_MAX = 8_000_000;
-/** A piece ends with the item that reaches one of these. */
+/** A piece ends after the item with which it reaches `PIECE_WEIGHT` or `PIECE_BYTES`. */
 const PIECE_WEIGHT = 40_000;
 const PIECE_BYTES = 256 * 1024;
 
 const LIST_WEIGHT = 3;
 const NEW_NAME_WEIGHT = 8;
-/** Number of hash values that distinguish names: a few collisions do no harm. */
+/** The number of bits in the hash set of field names. A few collisions do no harm. */
 const NAMES = 1 << 17;
 const NAME_BYTES = 24;
-/** A smaller text is light whatever is in it. */
+/** Field names are not tracked in text smaller than this, which is always cheap to parse. */
 const LIGHT_BYTES = 64 * 1024;
-/** Most strings end within so many bytes; the end of others is searched for by the system. */
+/**
+ * The number of bytes of a string to scan in a loop before calling indexOf(). Most strings are
+ * shorter.
+ */
 const NEAR_BYTES = 32;
 
 const QUOTE = 0x22;
@@ -45,36 +51,41 @@ const CLOSE_LIST = 0x5d;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
-/** Items of a list, from `start` to before `end`. */
+/** The byte range of consecutive array items. `end` is exclusive. */
 export interface Piece {
   readonly start: number;
   readonly end: number;
-  /** The list ends there. */
+  /** Whether this is the last piece of the array. */
   readonly isLast: boolean;
   readonly isHeavy: boolean;
 }
 
 export class JsonScan {
-  /** The pieces of the list, in their order; empty when the text is to be read at once. */
+  /** The pieces of the events array, in order. Empty if the text should be parsed in one call. */
   readonly pieces: Piece[] = [];
-  /** Whether what is not in pieces is heavy. */
+  /** Whether the text outside the pieces is too heavy to parse on the main thread. */
   isHeavy = false;
   readonly #bytes: Buffer;
-  /** A bit for each hash; undefined for a text that cannot have many names. */
+  /** A bit set of the hashes of the field names seen so far, or undefined for a small text. */
   readonly #names: Uint8Array | undefined;
   #at = 0;
   #levels = 0;
-  /** The string at hand, or the last one. */
+  /**
+   * Whether the scan is inside a string. The next two fields are the bounds of the current or last
+   * string.
+   */
   #isInString = false;
   #stringStart = 0;
   #stringEnd = 0;
-  /** Of all; of what is read with what is at hand; and of what is around the list at hand. */
+  /**
+   * The weights of the whole text, of the current piece, and of the text around the events array.
+   */
   #weight = 0;
   #pieceWeight = 0;
   #outerWeight = 0;
   #isOuterHeavy = false;
   #isInObject = false;
-  /** The list at hand that may be cut: where its present piece starts. */
+  /** Set while the scan is inside the events array. `start` is the offset of the current piece. */
   #list: { start: number; isCut: boolean } | undefined;
 
   constructor(bytes: Buffer) {
@@ -82,7 +93,10 @@ export class JsonScan {
     this.#names = bytes.length < LIGHT_BYTES ? undefined : new Uint8Array(NAMES / 8);
   }
 
-  /** Goes on for so many bytes; true at the end. Throws when the text is too deep or too heavy. */
+  /**
+   * Scans the next `length` bytes, and returns true at the end of the text. Throws if the text is
+   * nested too deeply or has too many values.
+   */
   step(length: number): boolean {
     const bytes = this.#bytes;
     const end = Math.min(this.#at + length, bytes.length);
@@ -176,12 +190,15 @@ export class JsonScan {
     this.isHeavy = false;
   }
 
-  /** Whether the last string was the name of the list that may be cut. */
+  /** Whether the last string was the name of the events array. */
   get #isOfEvents(): boolean {
     return this.#bytes.toString("latin1", this.#stringStart, this.#stringEnd) === CUT_LIST;
   }
 
-  /** Of the field whose name the last string was. */
+  /**
+   * Returns the weight of the field name that was just scanned. A new name weighs more than a
+   * repeated one.
+   */
   #nameWeight(): number {
     const bytes = this.#bytes;
     const names = this.#names;

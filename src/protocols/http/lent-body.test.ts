@@ -22,7 +22,7 @@ async function answerOf(t: TestContext, chunks: AsyncIterable<Uint8Array>, patie
     get({ host: "127.0.0.1", port, agent: false }, resolve);
   });
   const [{ socket }] = await requested;
-  /** Resolves when the server has a chunk that the system does not take. */
+  /** Resolves when the socket's send buffer is full and the server is waiting to write a chunk. */
   const stalled = () => until(() => socket.writableLength > 0);
   return { answer, stalled };
 }
@@ -36,7 +36,7 @@ async function* refilled(count: number, onEnd = (): void => {}): AsyncGenerator<
   }
 }
 
-test("LentBody gives a slow client each chunk as it was", async (t) => {
+test("LentBody sends each chunk intact to a slow client", async (t) => {
   const { answer, stalled } = await answerOf(t, refilled(24));
   await stalled();
   const expected = Buffer.concat(Array.from({ length: 24 }, (_, n) => Buffer.alloc(MB, n)));
@@ -56,7 +56,7 @@ for (const manner of ["leaves", "takes nothing"]) {
   });
 }
 
-test("LentBody does not end an answer in order whose source has failed", async (t) => {
+test("LentBody aborts the response if its source fails", async (t) => {
   async function* failing(): AsyncGenerator<Uint8Array> {
     yield* refilled(1);
     throw new Error("broken");

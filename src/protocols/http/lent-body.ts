@@ -1,8 +1,14 @@
-/** A large answer whose chunks are valid only until the next one is asked for. */
+/**
+ * Sends a large response from a source that reuses its buffer, so that each chunk is valid only
+ * until the next chunk is requested.
+ */
 import type { ServerResponse } from "node:http";
 import { Socket } from "node:net";
 
-/** Its source may hold files and disk space, so it does not wait for a client for ever. */
+/**
+ * The timeout for a client that stops reading, needed because the source may hold files and disk
+ * space.
+ */
 const PATIENCE_MS = 300_000;
 
 export class LentBody {
@@ -13,15 +19,15 @@ export class LentBody {
   }
 
   /**
-   * Unlike a pipe it does not read ahead: the system has each chunk before the next is made. What
-   * fails, on either side, ends the connection.
+   * Writes the chunks to the response. Unlike pipe(), it requests the next chunk only after the
+   * kernel has accepted the previous one. An error on either side closes the connection.
    */
   async writeTo(response: ServerResponse, patienceMs = PATIENCE_MS): Promise<void> {
     // A test with inject() has no connection.
     if (response.socket instanceof Socket) {
       response.setTimeout(patienceMs, () => response.destroy());
     }
-    // A connection that is closed calls back no more.
+    // A closed connection never calls the write callback, so the close event has to end the wait.
     let onWritten = (): void => {};
     response.once("close", () => onWritten());
     try {

@@ -14,7 +14,7 @@ async function listed(page: Page, query = ""): Promise<readonly string[]> {
   return changes.map(({ time: _, ...change }) => Object.values(change).join(" | ")).toReversed();
 }
 
-test("changes over all protocols are listed, for those who may know of them", async (t) => {
+test("the audit log lists changes from all protocols to users who may see them", async (t) => {
   const { http, grpc } = await wholeServer(t);
   const admin = new Page(http);
   await admin.command("ACL", "SETUSER", "ann", "on", ">secret", "+@all", "-@admin", "~a*");

@@ -1,4 +1,4 @@
-/** Notes who has changed what, for the changes that operators make over HTTP. */
+/** Records the changes that operators make over HTTP in the audit log. */
 import type { FastifyRequest } from "fastify";
 import type { AuditEntry, Actor } from "../../engine/auth/change-log.ts";
 import { notedEvents } from "../../engine/operations/noted-events.ts";
@@ -13,7 +13,10 @@ import type { HttpBackend, Route, RouteAnswer, RouteRequest } from "./route.ts";
 
 type Names = Readonly<Record<string, string | undefined>>;
 
-/** Of a route that has succeeded: the parameters of its path, its body, and its answer. */
+/**
+ * Builds the audit entry of a successful request from its path parameters, body and response.
+ * Returns false if there is nothing to record.
+ */
 type Words = (params: Names, body: unknown, answer: object) => AuditEntry | false;
 
 const ifDeleted = (answer: object): boolean => "deleted" in answer && answer.deleted === true;
@@ -29,7 +32,8 @@ function jobEntry(verb: string, states: readonly Job["state"][] | undefined): Wo
     } = answer as Job;
     if (dryRun === true || states?.includes(state) === false) return false;
     const ids = filter.id === undefined ? undefined : [filter.id];
-    // All who see the topic read this, also those who may not see payloads.
+    // Hide the search text: everyone who can see the topic can read this entry, even without
+    // permission to see payloads.
     const detail = fieldsText({ job: id, action, ...filter, text: filter.text && hiddenText });
     return { operation: `${verb} job`, topic, group, ids, detail };
   };
@@ -45,7 +49,10 @@ function runEntry(verb: string): Words {
   };
 }
 
-/** By the name of the route. Operations on events have theirs in their rows. */
+/**
+ * The audit entry builders by route name. Event operations define theirs in the operations table
+ * instead.
+ */
 const entries: Readonly<Record<string, Words>> = {
   startJob: jobEntry("started a", undefined),
   pauseJob: jobEntry("paused the", ["paused"]),
@@ -56,7 +63,7 @@ const entries: Readonly<Record<string, Words>> = {
   cancelWorkflowRun: runEntry("cancelled"),
   retryWorkflowRun: runEntry("retried"),
   putWebhook: ({ topic, group }, _body, answer) => {
-    // The path of many a receiver is its secret.
+    // Record only the origin, because the path of a webhook URL often contains a secret.
     const { origin } = new URL((answer as { readonly url: string }).url);
     return { operation: "set the webhook", topic, group, detail: origin };
   },
@@ -88,7 +95,7 @@ type Handle = (
   request: FastifyRequest,
 ) => Promise<RouteAnswer>;
 
-/** The route's handler, which answers when its change is noted, too. */
+/** Wraps a route's handler so that it records an audit entry before it responds. */
 export function notingHandler(route: Route): Handle {
   const { name, operation } = route;
   if (operation?.audit === undefined && !Object.hasOwn(entries, name)) {
@@ -111,7 +118,7 @@ export function notingHandler(route: Route): Handle {
 function actorOf({ headers }: FastifyRequest, backend: HttpBackend): Actor {
   const { caller, sender, seriesAccess } = backend;
   const credentials = seriesCredentials(new Map(), headers.authorization);
-  // Without a password, time series take any name for the default user.
+  // If time series need no password, any user name is treated as the default user.
   const isNamed = "name" in credentials && seriesAccess?.isProtected === true;
   const name = (caller ?? sender)?.account?.name ?? (isNamed ? credentials.name : defaultUser);
   return { name, isAtConsole: isFromConsole(headers) };

@@ -1,8 +1,8 @@
 /**
- * The connections of a server and how many answers each waits for, so that closing ends each
- * connection with its last answer. Node's own closeIdleConnections() leaves out connections without
- * any request yet (browsers and load balancers open such ahead); those would delay a close by a
- * minute. It also cuts off the end of answers that TLS has not sent yet.
+ * Tracks the pending responses of each connection, so that shutdown can close a connection after
+ * its last response. Node's closeIdleConnections() is not enough. It skips connections that have
+ * not sent a request yet, which browsers and load balancers open in advance and which would delay
+ * shutdown by a minute. It also truncates responses that TLS has not flushed.
  */
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
@@ -12,7 +12,7 @@ export class OpenConnections {
   #isClosing = false;
 
   constructor(server: Server) {
-    // Called by close().
+    // Node's server.close() calls this method.
     server.closeIdleConnections = () => this.endWhenIdle();
     server.on("connection", (socket: Socket) => {
       this.#awaited.set(socket, 0);
@@ -38,7 +38,7 @@ export class OpenConnections {
     const awaited = this.#awaited.get(socket);
     if (awaited === undefined) return;
     this.#awaited.set(socket, awaited + by);
-    // What was written is still sent.
+    // destroySoon() flushes pending writes first.
     if (this.#isClosing && awaited + by === 0) socket.destroySoon();
   }
 }

@@ -1,6 +1,6 @@
 /**
- * HTTP requests in progress, as the server's clients: subscriptions, replays and long queries are
- * listed, paused and ended like connections of RESP.
+ * Registers HTTP requests in progress as clients of the server, so that subscriptions, replays and
+ * long queries can be listed, paused and killed like RESP connections.
  */
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { accountOf, userNameIn } from "../../engine/auth/request-auth.ts";
@@ -18,11 +18,11 @@ import { namespaceParameter } from "./route.ts";
 export interface OpenRequestsOptions {
   readonly clients: Clients;
   readonly clock: Clock;
-  /** Absent: every client has all permissions. */
+  /** The user accounts. If omitted, every client has all permissions. */
   readonly users?: Users | undefined;
 }
 
-/** Time that a query has to end after its user was deleted. */
+/** The time that a request gets to finish after its user was deleted or lost access. */
 const ANSWER_MS = 1000;
 
 const listed = new WeakMap<FastifyRequest, OpenRequest>();
@@ -42,7 +42,7 @@ export function listRequests(server: FastifyInstance, options: OpenRequestsOptio
   });
 }
 
-/** To be awaited before the request runs: CLIENT PAUSE may hold it. Undefined: it does not. */
+/** Returns a promise to await if CLIENT PAUSE blocks the request, and undefined otherwise. */
 export function beforeRunning(request: FastifyRequest, writes: boolean): Promise<void> | undefined {
   return listed.get(request)?.admit(writes);
 }
@@ -119,16 +119,20 @@ class OpenRequest implements Client {
     const isKnown = this.#isAboutEvents ? accountOf(users, header) === change.account : isOn;
     if (!change.isDeleted && isKnown && !hasLost(change, this.#needs)) return;
     if (this.#isAboutEvents && !/^\/api\/v1\/(?:reload|command)$/.test(this.#path)) this.end();
-    // It may be the user's own DROP USER or new password, which is about to be answered.
+    // Allow time for the response, because this very request may have dropped the user or changed
+    // the password.
     else this.#ending ??= this.#options.clock.after(ANSWER_MS, () => this.end());
   }
 
-  /** It was answered, or ended. */
+  /** Called when the response is complete or the connection has closed. */
   closed(): void {
     this.#ending?.cancel();
   }
 
-  /** The permissions that a request needs until it ends. Streams of time series check their own. */
+  /**
+   * The permissions that the request must keep until it ends. Time-series streams check theirs
+   * separately.
+   */
   get #needs(): ReturnType<typeof consumerRequests> {
     const topic = this.#param("topic");
     const bucket = this.#param("bucket");
@@ -148,7 +152,7 @@ class OpenRequest implements Client {
     return this.#path.startsWith("/api/v1/");
   }
 
-  /** As the route is written: with the names of its parameters. */
+  /** The route's path pattern, with parameter names instead of values. */
   get #path(): string {
     return this.#request.routeOptions.url ?? "";
   }
@@ -163,7 +167,10 @@ class OpenRequest implements Client {
     return named ?? homeNamespace(this.#options.users?.find(this.userName)?.access);
   }
 
-  /** Of the URL: the server takes the namespace out of what it has read of it. */
+  /**
+   * The query parameters, parsed again from the URL because the server removes the namespace from
+   * `request.query`.
+   */
   get #query(): ReadonlyMap<string, string> {
     return new Map(new URL(this.#request.url, "http://localhost").searchParams);
   }

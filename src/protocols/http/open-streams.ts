@@ -1,6 +1,6 @@
 /**
- * Functions that end answers without an end of their own. They are called when the server closes,
- * also for an answer that begins only then: otherwise closing would wait for it.
+ * The functions that end long-lived responses when the server closes. A function added during
+ * shutdown is called immediately, so that shutdown does not wait for its response.
  */
 export class OpenStreams extends Set<() => void> {
   #isClosing = false;

@@ -19,7 +19,7 @@ const putPet = route({
   },
 });
 
-test("openApiDocument() says what the route says, titled schemas as components", () => {
+test("openApiDocument() describes a route, with titled schemas as components", () => {
   const document = JSON.parse(JSON.stringify(openApiDocument(routeGroup("Pets", { putPet }))));
   assert.equal(document.openapi, "3.1.0");
   const { put } = document.paths["/pets/{name}"];

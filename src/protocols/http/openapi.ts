@@ -1,6 +1,6 @@
 /**
- * The OpenAPI 3.1 document, made from the table of routes. Schemas with a title become components
- * that are referred to, so that generated clients have names for them.
+ * Generates the OpenAPI 3.1 document from the route table. Schemas with a title become referenced
+ * components, so that generated clients have names for them.
  */
 import { assert } from "../../base/assert.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
@@ -16,7 +16,7 @@ interface Components {
   readonly schemas: Map<string, unknown>;
 }
 
-/** The document; plain JSON. */
+/** Returns the OpenAPI document as a plain JSON object. */
 export function openApiDocument(routes: readonly Route[]): object {
   const components: Components = { schemas: new Map() };
   const paths: Record<string, Record<string, object>> = {};
@@ -105,7 +105,7 @@ function parametersOf(schema: Schema<unknown>, where: string, components: Compon
 
 function requestBody(each: Route, body: Schema<unknown>, components: Components): object {
   const content = { "application/json": { schema: hoist(body.json, components) } };
-  // Many values, one per line: what each is says the description.
+  // NDJSON is declared as a string; the description explains what each line contains.
   const lines = { "application/x-ndjson": { schema: { type: "string" } } };
   return {
     required: each.isBodyOptional !== true,

@@ -8,7 +8,7 @@ import type { TestContext } from "node:test";
 import { NodeStream } from "../../cluster/node-stream.ts";
 import { frontRequests } from "./front-requests.ts";
 
-/** It answers with its name and what it has got; /gone ends the connection. */
+/** Starts a server that echoes its name and the request. The path /gone closes the connection. */
 async function named(t: TestContext, name: string) {
   const server = createServer(async (request, response) => {
     const body = Buffer.concat(await request.toArray());
@@ -20,7 +20,7 @@ async function named(t: TestContext, name: string) {
   return { server, port: (server.address() as AddressInfo).port };
 }
 
-test("a front answers what programs send all the time, and passes on the rest", async (t) => {
+test("a gateway serves high-volume requests locally and proxies the rest", async (t) => {
   const meta = await named(t, "meta");
   const front = await named(t, "front");
   let takesPoints = true;

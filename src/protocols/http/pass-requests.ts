@@ -1,6 +1,6 @@
 /**
- * Passes requests on to another server, and its answers back, streams too. Each connection of a
- * client goes on as one of its own, so that the other server knows its clients.
+ * Proxies HTTP requests to another server, including streaming responses. Each client connection
+ * gets a separate upstream connection, so that the upstream server can identify its clients.
  */
 import { Agent, request as openRequest } from "node:http";
 import type {
@@ -20,27 +20,30 @@ import { withoutPrefix } from "./console/web-settings.ts";
 import type { WebSettings } from "./console/web-settings.ts";
 import { httpError, retryAfterSeconds } from "./http-errors.ts";
 
-/** About one connection, and not about the request. */
+/** Hop-by-hop headers, which are not forwarded. */
 const ofConnection = new Set(["connection", "keep-alive", "proxy-connection", "upgrade"]);
 
 export interface OtherServer {
   readonly route: MetaRoute;
-  /** For errors. */
+  /** The name of the upstream server in error messages. */
   readonly name: string;
   readonly web: WebSettings | undefined;
 }
 
-/** Calls one of the two. `url` is without the prefix. */
+/**
+ * Routes a request by calling either `answer` (serve it locally) or `pass` (proxy it). `url` has no
+ * path prefix.
+ */
 type Decide = (
   request: IncomingMessage,
   url: string,
   ways: Record<"answer" | "pass", () => void>,
 ) => void;
 
-/** Takes over the requests of a server. */
+/** Intercepts the server's requests, and lets `decide` serve each locally or proxy it. */
 export function passRequests(server: Server, to: OtherServer, decide: Decide): void {
   const { route, name, web } = to;
-  // The first listener answers; those behind it only count.
+  // The first listener is Fastify's handler; the others only count requests.
   const [answer, ...others] = server.listeners("request") as RequestListener[];
   const agents = new WeakMap<Duplex, Agent>();
   server.removeAllListeners("request");
@@ -57,7 +60,9 @@ export function passRequests(server: Server, to: OtherServer, decide: Decide): v
   for (const each of others) server.on("request", each);
 }
 
-/** What the other server cannot see for itself. */
+/**
+ * Returns headers that inform the upstream server of TLS and of a read-only console on this node.
+ */
 function addedHeaders({ socket }: IncomingMessage, web: WebSettings | undefined): string[] {
   return [
     ...(socket instanceof TLSSocket ? ["x-forwarded-proto", "https"] : []),
@@ -65,12 +70,12 @@ function addedHeaders({ socket }: IncomingMessage, web: WebSettings | undefined)
   ];
 }
 
-/** Opens one connection at a time, for one client. */
+/** Creates an agent that keeps at most one upstream connection for a client. */
 function agentOf(client: IncomingMessage["socket"], route: MetaRoute): Agent {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   agent.createConnection = (_options, done) => {
     const connecting = route.connect(client);
-    // An agent takes any stream that a request can be written to.
+    // The cast is safe, because an agent accepts any duplex stream as a connection.
     const opened = done as (error: Error | null, connection?: Duplex) => void;
     connecting.then(
       (connection) => opened(null, connection),
@@ -87,9 +92,9 @@ interface Exchange {
   readonly response: ServerResponse;
   readonly agent: Agent;
   readonly name: string;
-  /** Without the prefix. */
+  /** The request's URL without the path prefix. */
   readonly url: string;
-  /** Names and values of headers. */
+  /** Extra headers, as alternating names and values. */
   readonly added: readonly string[];
 }
 
@@ -113,13 +118,13 @@ function forward(exchange: Exchange, isAgain = false): void {
       answer.statusMessage ?? "",
       passedOn(answer.rawHeaders),
     );
-    // A stream may send nothing for long.
+    // Send the headers now, because a stream may stay silent for a long time.
     response.flushHeaders();
     answer.pipe(response);
     answer.once("error", () => response.destroy());
   });
   forwarded.on("error", (error) => {
-    // The connection broke after the answer, which is still being passed on.
+    // The upstream connection broke after a complete response, which is still being relayed.
     if (received?.complete === true) return;
     if (response.headersSent || response.destroyed) return void response.destroy();
     // The other server may have closed an idle connection just then, or died after it ran the
@@ -157,7 +162,7 @@ function fail({ url, response, name }: Exchange, thrown: Error): void {
   response.writeHead(status, {
     "content-type": "application/json; charset=utf-8",
     "retry-after": String(retryAfterSeconds),
-    // What the client still sends is read by nobody.
+    // Close the connection, because the rest of the request body will not be read.
     connection: "close",
   });
   response.end(JSON.stringify(isInflux ? { error: body.error.message } : body));

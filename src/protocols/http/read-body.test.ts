@@ -24,7 +24,7 @@ test("parseJson() says what is wrong with a body, on one line", () => {
   }
 });
 
-/** Reads a body; the value, or the error, and how many turns of the event loop that took. */
+/** Reads a body. Returns the value or the error, and the number of event loop ticks used. */
 async function read(text: string): Promise<{ readonly value: unknown; readonly turns: number }> {
   let turns = 0;
   const pause = async (): Promise<void> => void turns++;
@@ -35,7 +35,7 @@ async function read(text: string): Promise<{ readonly value: unknown; readonly t
 const long = `{"id":"\\\\","payload":"${'a\\"],[{'.repeat(30)}"}`;
 const many = Array.from({ length: 9000 }, () => long).join(" , ");
 
-test("readJson() reads what JSON.parse() does, however it is cut", async () => {
+test("readJson() matches JSON.parse() however the body is split", async () => {
   const texts = [
     `{"events":[${many}],"replace":true}`,
     `\ufeff { "a" : [1] , "events" : [ ${many} ] , "b" : [1] , "events" : [ ${many} ] }`,

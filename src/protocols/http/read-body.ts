@@ -1,6 +1,6 @@
 /**
- * Bodies of requests: JSON, however it was saved, or none. A large one is parsed in pieces
- * (json-scan.ts), with other requests served in between.
+ * Parses JSON request bodies, with or without a byte-order mark. A large body is parsed in pieces
+ * (json-scan.ts), and other requests are served in between.
  */
 import { isUtf8 } from "node:buffer";
 import type { IncomingHttpHeaders } from "node:http";
@@ -16,15 +16,15 @@ import type { Piece } from "./json-scan.ts";
 import type { BodyForm } from "./route.ts";
 import { allowStream } from "./streamed-body.ts";
 
-/** Types of a body that has a JSON value on each line. */
+/** The content types of newline-delimited JSON. */
 const lineTypes = ["application/x-ndjson", "application/ndjson", "application/jsonl"];
 
-/** A body that is read before the credentials are checked. */
+/** The largest body that is read before the credentials are checked. */
 const strangerBytesMax = 64 * 1024;
-/** Scanned in one turn of the event loop: a few ms. */
+/** The number of bytes scanned in one tick of the event loop, which takes a few milliseconds. */
 const scannedBytes = 1024 * 1024;
 
-/** Sizes of bodies that came without one. */
+/** The sizes of bodies that were sent without Content-Length. */
 const untold = new WeakMap<FastifyRequest, number>();
 
 /** Installs this parser in the server. Bodies that are not JSON are rejected on every path. */
@@ -61,7 +61,7 @@ export function readBodies(server: FastifyInstance, clock: Pick<Clock, "soon">):
   });
 }
 
-/** What a route says of its body; see Route. */
+/** The Fastify route config that passes a route's `bodyForm` to the body parser. */
 export interface BodyConfig {
   readonly bodyForm?: BodyForm | undefined;
 }
@@ -70,7 +70,7 @@ function formOf({ routeOptions }: FastifyRequest): BodyForm {
   return (routeOptions.config as BodyConfig).bodyForm ?? "value";
 }
 
-/** Whether the body goes to the route while it comes, and is never in memory as a whole. */
+/** Returns whether the body is streamed to the route instead of being buffered. */
 export function isStreamed(request: FastifyRequest): boolean {
   const header = request.headers["content-type"];
   if (header === undefined) return false;
@@ -78,12 +78,15 @@ export function isStreamed(request: FastifyRequest): boolean {
   return formOf(request) === "text or lines" && lineTypes.includes(type.trim());
 }
 
-/** The size of the body as far as the headers tell it, and it is read as a whole. */
+/**
+ * Returns the Content-Length of a buffered body, or 0 if the body is streamed or has no such
+ * header.
+ */
 export function toldBytes(request: FastifyRequest): number {
   return isStreamed(request) ? 0 : Number(request.headers["content-length"] ?? 0);
 }
 
-/** The size of a body that was read as a whole, if the headers have not told it. */
+/** Returns the size of a buffered body that had no Content-Length, or 0 for any other body. */
 export function untoldBytes(request: FastifyRequest): number {
   return untold.get(request) ?? 0;
 }
@@ -100,11 +103,11 @@ export function hasLargeBody(headers: IncomingHttpHeaders): boolean {
   return encoding !== undefined || Number(length) > strangerBytesMax;
 }
 
-/** The value of a body; undefined when it is empty. */
+/** Parses a body, calling `pause` between steps. Returns undefined for an empty body. */
 export async function readJson(given: Buffer, pause: () => Promise<void>): Promise<unknown> {
   const body = plainBytes(given);
   const scan = new JsonScan(body);
-  // Putting together what came took its time, too.
+  // Pause first, because concatenating a large body has already taken time.
   if (body.length > scannedBytes) await pause();
   while (!scan.step(scannedBytes)) await pause();
   const { pieces } = scan;
@@ -117,7 +120,8 @@ export async function readJson(given: Buffer, pause: () => Promise<void>): Promi
     throw new CronosError("TOO_LARGE", "Body has too many values besides its events");
   }
   await pause();
-  // Other bytes would become U+FFFD, and two names one.
+  // Let parseJson() reject invalid UTF-8, which would decode to U+FFFD and make different names
+  // equal.
   if (!isUtf8(body)) return parseJson(body);
   let items: unknown[] = [];
   let list: unknown[] = [];
@@ -134,7 +138,8 @@ export async function readJson(given: Buffer, pause: () => Promise<void>): Promi
   const value = parsePart(textAround(body, pieces), "Body", (text, at) => {
     return placeOf(body, placeBehind(pieces, Buffer.byteLength(text.slice(0, at))));
   });
-  // The scan has found it in an object. Of several with the name, the last one counts.
+  // The scan guarantees that the value is an object. If the field occurs twice, the last array
+  // wins.
   (value as Record<string, unknown>)[CUT_LIST] = list;
   return value;
 }
@@ -155,7 +160,7 @@ function notJson(fault: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `Body must be JSON: ${fault}`);
 }
 
-/** The text without what is in the pieces: the list is empty. */
+/** Returns the body's text without the pieces, which leaves the events array empty. */
 function textAround(body: Buffer, pieces: readonly Piece[]): string {
   let text = "";
   let at = 0;
@@ -168,7 +173,7 @@ function textAround(body: Buffer, pieces: readonly Piece[]): string {
   return text + body.toString("utf8", at);
 }
 
-/** The place in the body of one in textAround(). */
+/** Converts an offset in the result of textAround() to an offset in the body. */
 function placeBehind(pieces: readonly Piece[], at: number): number {
   let place = at;
   for (const { start, end, isLast } of pieces) {
@@ -177,13 +182,13 @@ function placeBehind(pieces: readonly Piece[], at: number): number {
   return place;
 }
 
-/** Line and column of a byte. */
+/** Returns the line and column of a byte offset. */
 function placeOf(body: Buffer, at: number): string {
   const before = body.toString("utf8", 0, at);
   return placeIn(before, before.length);
 }
 
-/** The value of a body that is small, or light. */
+/** Parses a body in one step. Returns undefined for an empty body. */
 export function parseJson(body: Buffer): unknown {
   if (body.length === 0) return undefined;
   return plainJson(body, "Body");

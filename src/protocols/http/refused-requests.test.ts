@@ -29,7 +29,7 @@ function serve(): HttpOptions {
 
 const topic = "/api/v1/topics/t";
 
-test("methodsByPath() finds the methods of a path, whatever its names are", () => {
+test("methodsByPath() finds the methods of a path, whatever its parameters are", () => {
   const methodsOf = methodsByPath(routes);
   assert.deepEqual(methodsOf("/api/v1/topics/a%2Fb/events"), ["POST"]);
   assert.deepEqual(methodsOf(`${topic}/events/x`), ["GET", "DELETE", "PATCH"]);
@@ -39,7 +39,7 @@ test("methodsByPath() finds the methods of a path, whatever its names are", () =
   }
 });
 
-test("a method that a path does not have is 405, and OPTIONS tells those that it has", async () => {
+test("an unsupported method gets 405, and OPTIONS lists the supported methods", async () => {
   const server = createServer(serve());
   const wrong = await server.inject({ method: "GET", url: `${topic}/events?x=1` });
   assert.deepEqual([wrong.statusCode, wrong.headers.allow], [405, "POST, OPTIONS"]);
@@ -69,7 +69,7 @@ test("HEAD answers as GET does, without a body; it does not subscribe", async ()
   }
 });
 
-test("a URL that cannot be read is an error like others", async () => {
+test("a malformed URL gets an error in the usual format", async () => {
   const server = createServer(serve());
   for (const [name, expected] of [
     ["%ZZ", "percent-encoded UTF-8"],
@@ -83,7 +83,7 @@ test("a URL that cannot be read is an error like others", async () => {
   }
 });
 
-test("bytes that are no request are answered in the same form", async (t) => {
+test("malformed HTTP gets an error in the usual format", async (t) => {
   const listener = await listenHttp(serve());
   t.after(() => listener.close());
   for (const [bytes, head, message] of [

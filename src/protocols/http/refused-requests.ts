@@ -11,18 +11,21 @@ import { httpError, statusError } from "./http-errors.ts";
 import type { Route } from "./route.ts";
 import { isStreamingBody } from "./streamed-body.ts";
 
-/** Of what follows bytes that are no request: more is not read, nor after such a silence. */
+/**
+ * After a malformed request, input is discarded until it exceeds this size or pauses for
+ * `silenceMsMax`.
+ */
 const restBytesMax = 64 * 1024 * 1024;
 const silenceMsMax = 5_000;
 
-/** What answers an error that was thrown. */
+/** A function that sends the error response for a thrown value. */
 export type AnswerError = (
   thrown: unknown,
   request: FastifyRequest,
   reply: FastifyReply,
 ) => FastifyReply;
 
-/** The methods that a path has; none when there is no such path. */
+/** Returns a function that lists the methods of a path. The list is empty for an unknown path. */
 export function methodsByPath(routes: readonly Route[]): (path: string) => readonly string[] {
   const patterns = new Map<string, { readonly pattern: RegExp; readonly methods: string[] }>();
   for (const { path, method } of routes) {
@@ -37,7 +40,7 @@ export function methodsByPath(routes: readonly Route[]): (path: string) => reado
   };
 }
 
-/** Answers a request without a matching route. */
+/** Returns the handler for requests that match no route. */
 export function refuseUnknown(
   routes: readonly Route[],
   answer: AnswerError,
@@ -70,7 +73,7 @@ const unreadable: Readonly<Record<string, readonly [status: number, message: str
   HPE_INVALID_URL: [400, "URL must be percent-encoded: it contains unencoded characters"],
 };
 
-/** Answers bytes that are no request, and ends the connection. */
+/** Responds to malformed HTTP with an error, and closes the connection. */
 export function refuseUnreadable(error: Error & { readonly code?: string }, socket: Socket): void {
   if (error.code === "ECONNRESET" || socket.destroyed) return;
   if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && isStreamingBody(socket)) return;

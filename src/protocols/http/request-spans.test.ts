@@ -14,7 +14,7 @@ const { traceparent, tracestate } = caller;
 const route = "/api/v1/topics/{topic}/events";
 
 function publish(http: string, id: string, headers: Record<string, string> = {}) {
-  // Long enough to come in several parts.
+  // The body is long enough to arrive in several chunks.
   const body = JSON.stringify({ id, delayMs: 0, payload: "secret".repeat(50_000) });
   const all = { "content-type": "application/json", ...headers };
   return fetch(`${http}/api/v1/topics/t/events`, { method: "POST", headers: all, body });

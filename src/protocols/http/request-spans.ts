@@ -1,6 +1,6 @@
 /**
- * A span for each request, by OpenTelemetry's conventions for HTTP servers. It has the route and
- * not the URL, which may hold ids, queries and passwords.
+ * Creates a trace span for each request, following OpenTelemetry's conventions for HTTP servers.
+ * The span records the route rather than the URL, which may contain ids, queries and passwords.
  */
 import type { FastifyInstance } from "fastify";
 import { startRequest } from "../../ports/trace-context.ts";
@@ -8,7 +8,7 @@ import { endSpan, isTracing } from "../../ports/tracing.ts";
 
 const knownMethods = /^(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS|TRACE|CONNECT)$/;
 
-/** To be called before other hooks are added, so that the span includes them. */
+/** Adds the tracing hook. Call this before adding other hooks, so that the span covers them. */
 export function traceRequests(server: FastifyInstance): void {
   if (!isTracing()) return;
   server.addHook("onRequest", (request, { raw: response }, done) => {
@@ -25,7 +25,7 @@ export function traceRequests(server: FastifyInstance): void {
     const { traceparent, tracestate } = request.headers;
     const { span, within } = startRequest(name, { attributes }, { traceparent, tracestate });
     response.once("close", () => {
-      // Otherwise the client has left before the answer.
+      // There is no status if the client disconnected before the response started.
       const status = response.headersSent ? response.statusCode : undefined;
       if (status !== undefined) span.setAttribute("http.response.status_code", status);
       endSpan(span, status !== undefined && status >= 500 ? String(status) : undefined);

@@ -1,8 +1,8 @@
 /**
- * A route: its path, its parameters, its responses and its handler. The table of routes (routes.ts)
- * defines both what is served and /openapi.json; no other list exists.
+ * Defines a route: its path, parameters, responses and handler. The route table (routes.ts) is the
+ * only source of both the served routes and /openapi.json.
  *
- * Paths are written as in OpenAPI: /api/v1/topics/{topic}.
+ * Paths use OpenAPI syntax: /api/v1/topics/{topic}.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { IncomingHttpHeaders } from "node:http";
@@ -35,7 +35,7 @@ import type { LoneCommands } from "../resp/lone-commands.ts";
 import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
 import type { ShardControl } from "../../sharding/shard-control.ts";
 
-/** What consumers of events need. */
+/** The operations that the subscribe and acknowledge routes use. */
 export type ConsumersApi = Pick<
   EncodedEventsApi,
   | "subscribeEncoded"
@@ -46,85 +46,97 @@ export type ConsumersApi = Pick<
   | "countsOfTopics"
 >;
 
-/** What the routes work on. */
+/** The services and the request context that route handlers use. */
 export interface HttpBackend {
   readonly events: EventsApi;
-  /** The events of a namespace. Without it there is "global" alone. */
+  /** Returns the events API of a namespace. If omitted, only the namespace "global" exists. */
   eventsOf?(namespace: string): EventsApi & ConsumersApi;
-  /** Users and permissions; without it every client has all permissions. */
+  /** The user accounts. If omitted, every client has all permissions. */
   readonly users?: Users;
-  /** API keys of time series; without it there are none. */
+  /** The service that manages time-series API keys, if the server supports them. */
   readonly seriesKeys?: KeyOperations;
-  /** Checks the permission to manage them; without it every client has it. */
+  /** The access control for time series. If omitted, every client may manage API keys. */
   readonly seriesAccess?: Pick<
     SeriesAccess,
     "authenticate" | "verify" | "sees" | "principalOf" | "isProtected" | "askerOf"
   >;
-  /** The running queries of time series; absent: there are none. */
+  /** The registry of running time-series queries, if the server has time series. */
   readonly queries?: Pick<QueryRegistry, "list" | "visibleTo" | "age"> | undefined;
-  /** Who asks for them; throws UNAUTHENTICATED. Absent: it may see all. */
+  /**
+   * Returns the identity that determines which running queries are visible, or throws
+   * UNAUTHENTICATED. If omitted, all queries are visible.
+   */
   asker?(): QueryAsker;
   readonly encoded: ConsumersApi;
-  /** Backlogs, searches and jobs; absent: there are none. */
+  /** The service for backlogs, searches and bulk jobs, if the server has one. */
   readonly monitors?: Pick<Monitors, "of"> | undefined;
   readonly webhooks?: Pick<Webhooks, "list" | "put" | "delete"> | undefined;
-  /** Commands of the Redis protocol, which are loaded when the first one comes. */
+  /** Returns the Redis commands, which are loaded on first use. */
   commands?(): Promise<LoneCommands>;
-  /** Buckets of documents; absent: there are none. */
+  /** The document service, if the server has one. */
   readonly documents?: HttpDocuments;
-  /** For workflows; absent: there are none. It checks no permissions. */
+  /** The database handle that the workflow routes need. It does not check permissions. */
   readonly library?: Database | undefined;
-  /** Whose request it is; absent: it may do everything, in the namespace "global". */
+  /**
+   * The user and namespace of the request. If omitted, the request has all permissions and uses the
+   * namespace "global".
+   */
   readonly caller?: Caller;
-  /** Absent: nothing is limited. */
+  /** The rate limits and quotas. If omitted, requests are not limited. */
   readonly limits?: Limits | undefined;
-  /** Of a request about limits; absent: it may do everything. */
+  /**
+   * The authenticated user or API key, set for the limit routes. If omitted, the request has all
+   * permissions.
+   */
   readonly sender?: SeriesPrincipal;
-  /** Of a request to /session. */
+  /** Information about the browser, set for requests to /session. */
   readonly browser?: Browser;
-  /** Full names of all namespaces. */
+  /** Returns the full names of all namespaces. */
   namespaces?(): Iterable<string>;
-  /** What this node is called. */
+  /** The name of this node. */
   readonly node?: string;
   readonly stats: StatsSource;
   readonly clock: Clock;
-  /** Why the server should get no traffic now; undefined when it is ready. */
+  /** Returns the reason why the server should get no traffic, or undefined if it is ready. */
   notReady(): string | undefined;
-  /** The nodes that keep the database; absent: it is in one process. */
+  /** Returns the state of the cluster. Omitted on a standalone server. */
   cluster?(): ClusterView;
-  /** Lets another node lead, and resolves with its name; absent: there is none. */
+  /**
+   * Transfers leadership to another node and returns that node's name. Omitted on a standalone
+   * server.
+   */
   transfer?(to?: string): Promise<string>;
-  /** Compares the rows of the nodes; absent: there is only one. */
+  /** Compares the data of the cluster's nodes. Omitted on a standalone server. */
   readonly verify?: ((after?: string) => Promise<Verification>) | undefined;
-  /** With several shards. */
+  /** Reports and changes the shard layout. Set only if there are several shards. */
   readonly shards?: Pick<ShardControl, "status" | "change"> | undefined;
-  /** The NATS servers that keep the log; absent: there are none. */
+  /** Reports on the NATS servers that store the log. Omitted if the log is not in NATS. */
   brokers?(): Promise<BrokerReport>;
   /**
-   * A backup of everything as it is now, in one file, or of the log behind another backup; absent:
-   * there are no files. Each chunk is valid until the next is asked for.
+   * Streams a full backup or, with `since`, the log after an earlier backup. Each chunk is valid
+   * until the next is requested. Omitted if the database has no files.
    */
   backup?(since?: BackupEnd): Promise<AsyncIterable<Uint8Array>>;
-  /** The process; absent: the routes run inside another program. */
+  /** Control of the server process. Omitted if the routes are embedded in another program. */
   readonly server?: ServerControl;
-  /** All metrics as Prometheus text. */
+  /** Returns all metrics in the Prometheus text format. */
   metrics(): Promise<{ readonly contentType: string; readonly text: string }>;
 }
 
 /** The sender of a request to /session. */
 export interface Browser {
   readonly headers: IncomingHttpHeaders;
-  /** It speaks TLS, with this server or with a proxy. */
+  /** Whether the browser uses TLS, either to this server or to a proxy. */
   readonly isSecure: boolean;
   readonly isOfOtherSite: boolean;
-  /** What it sends with a session may change nothing. */
+  /** Whether requests that use the browser's session are read-only. */
   readonly isReadOnly: boolean;
   readonly login: Login | undefined;
-  /** Those that are served. */
+  /** All routes that the server serves. */
   readonly routes: readonly Route[];
 }
 
-/** What is known where there is no cluster. */
+/** The cluster view that a standalone server reports. */
 export const alone: ClusterView = {
   node: "",
   leader: undefined,
@@ -135,20 +147,23 @@ export const alone: ClusterView = {
 
 export const noBrokers: BrokerReport = { servers: [], streams: [], findings: [] };
 
-/** A request to a route. */
+/** A validated request, as a route's handler receives it. */
 export interface RouteRequest<P, Q, B> {
   readonly params: P;
   readonly query: Q;
   readonly body: B;
-  /** Of the client, host:port. */
+  /** The client's address as host:port. */
   readonly address: string;
   /** The Accept header, "" when absent. */
   readonly accept: string;
-  /** The Last-Event-ID header, "" when absent: what a browser got last from a stream. */
+  /** The Last-Event-ID header, with which a client resumes a stream, or "" if it is absent. */
   readonly lastEventId: string;
-  /** For a long poll: aborted when the client disconnects or the server closes. */
+  /**
+   * Returns a signal for long polls, which is aborted when the client disconnects or the server
+   * closes.
+   */
   waitSignal(): AbortSignal;
-  /** Checks values that the schema of the body leaves to the route. */
+  /** Returns a validator for parts of the body that the handler validates itself. */
   checkOf<T>(schema: Schema<T>): Check<T>;
 }
 
@@ -158,17 +173,17 @@ export type AnyRequest = RouteRequest<unknown, unknown, unknown>;
 export interface RouteAnswer {
   readonly status: number;
   readonly body: object | string | Readable;
-  /** Default: application/json. */
+  /** The Content-Type of the body; application/json by default. */
   readonly contentType?: string;
   readonly headers?: Readonly<Record<string, string | string[]>>;
-  /** Ends a stream that may have no end of its own; called when the server closes. */
+  /** Ends a long-lived stream. It is called when the server closes. */
   readonly finish?: () => void;
 }
 
 /** One possible response, as described in the OpenAPI document. */
 export interface RouteResponse {
   readonly description: string;
-  /** What each content type looks like. */
+  /** The schema of the body for each content type. */
   readonly content: Readonly<Record<string, JsonSchema>>;
 }
 
@@ -179,36 +194,41 @@ export type BodyForm = "value" | "text" | "text or lines";
 export interface Route<P = unknown, Q = unknown, B = unknown> {
   readonly method: RouteMethod;
   readonly path: string;
-  /** operationId: unique, camelCase, a verb first. */
+  /** The OpenAPI operationId, which is unique, in camelCase, and starts with a verb. */
   readonly name: string;
-  /** What it runs. Absent: it is about the server, or it checks its permissions itself. */
+  /**
+   * The engine operation that the route runs. Omitted if the route concerns the server or checks
+   * permissions itself.
+   */
   readonly operation?: Operation;
-  /** Those arguments of the operation that decide whether it writes, and what it reaches. */
+  /**
+   * Extracts the operation's arguments that determine whether it writes and which data it accesses.
+   */
   argumentsOf?(request: RouteRequest<P, Q, B>): Arguments;
   readonly tag: string;
   readonly summary: string;
   readonly params: Schema<P>;
   readonly query: Schema<Q>;
-  /** Absent: the request has no body. */
+  /** The schema of the body. Omitted if the route takes no body. */
   readonly body?: Schema<B>;
-  /** No body is the same as an empty object. */
+  /** Whether a missing body is treated as an empty object. */
   readonly isBodyOptional?: boolean;
   readonly bodyBytesMax?: number;
   /**
-   * What the route gets as body: the value (default), the bytes of JSON text, or lines of JSON as
-   * a stream of any length besides.
+   * How the handler receives the body: parsed ("value", the default), as unparsed JSON bytes
+   * ("text"), or as either bytes or an NDJSON stream ("text or lines").
    */
   readonly bodyForm?: BodyForm;
-  /** Its requests neither count for the limits of their sender nor are refused by them. */
+  /** Whether the route is exempt from the sender's limits. */
   readonly isUnlimited?: boolean;
   readonly responses: Readonly<Record<number, RouteResponse>>;
   handle(request: RouteRequest<P, Q, B>, backend: HttpBackend): Promise<RouteAnswer>;
 }
 
-/** Query parameter of the routes that work on events: the namespace they are in. */
+/** The query parameter that selects the namespace of a request. */
 export const namespaceParameter = "namespace";
 
-/** Whether the answer is a stream of Server-Sent Events. */
+/** Returns whether the route responds with Server-Sent Events. */
 export function isEventStream({ responses }: Pick<Route, "responses">): boolean {
   return responses[200]?.content["text/event-stream"] !== undefined;
 }
@@ -217,7 +237,7 @@ export const sessionPath = "/session";
 
 export const commandPath = "/api/v1/command";
 
-/** Whether the route changes something, whatever its arguments are. */
+/** Returns whether the route writes regardless of its arguments. */
 export function isChanging({ method, path, operation }: Route): boolean {
   if (operation !== undefined) return operation.writes([]);
   return method !== "GET" && path !== sessionPath && path !== commandPath;
@@ -225,7 +245,7 @@ export function isChanging({ method, path, operation }: Route): boolean {
 
 export const queriesPath = "/api/v1/queries";
 
-/** Whether the route has the users and rights of time series. */
+/** Returns whether the route uses time-series authentication and permissions. */
 export function isOfSeries({ path }: Pick<Route, "path">): boolean {
   return path.startsWith("/api/v1/series/") || path === queriesPath;
 }
@@ -245,7 +265,9 @@ export interface UnnamedRoute<P = unknown, Q = unknown, B = unknown> extends Omi
   readonly tag?: string;
 }
 
-/** The keys are public: they are the operationIds of the OpenAPI document. */
+/**
+ * Routes by name. The names are public, because they are the operationIds of the OpenAPI document.
+ */
 export type Routes = Readonly<Record<string, UnnamedRoute>>;
 
 export function routeGroup(tag: string, routes: Routes): readonly Route[] {
@@ -254,29 +276,30 @@ export function routeGroup(tag: string, routes: Routes): readonly Route[] {
 
 const noFields = object({});
 
-/** Completes a route; params, query and body that are not given are empty. */
+/** Defines a route. `params` and `query` default to empty schemas. */
 export function route<P = object, Q = object, B = undefined>(
   definition: Omit<UnnamedRoute<P, Q, B>, "params" | "query"> & {
     readonly params?: Schema<P>;
     readonly query?: Schema<Q>;
   },
 ): UnnamedRoute {
-  // The server calls handle() only with what passed the schemas that P, Q and B come from.
+  // The cast below is safe, because the server validates a request against the schemas of P, Q and
+  // B before it calls handle().
   const isUnlimited = definition.operation?.isUnlimited === true;
   return { params: noFields, query: noFields, isUnlimited, ...definition } as UnnamedRoute;
 }
 
-/** A JSON answer of this shape. */
+/** Describes a JSON response for the OpenAPI document. */
 export function json<T>(description: string, schema: Schema<T>): RouteResponse {
   return { description, content: { "application/json": schema.json } };
 }
 
-/** Answers 200 with the object as JSON. */
+/** Returns a 200 response with the object as JSON. */
 export function ok(body: object): RouteAnswer {
   return { status: 200, body };
 }
 
-/** For routes that need a cluster. */
+/** Throws NOT_FOUND. Routes that need a cluster call this on a standalone server. */
 export function refuseAlone(): never {
   throw new CronosError("NOT_FOUND", "The server is not part of a cluster");
 }

@@ -1,6 +1,6 @@
 /**
- * The OpenAPI document is true: every operation in it answers, every route served is in it, and
- * every answer has the shape it promises.
+ * Checks the OpenAPI document against the server: every operation responds, every served route is
+ * documented, and every response matches its schema.
  */
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
@@ -27,14 +27,14 @@ interface Sample {
   readonly path?: Readonly<Record<string, string>>;
   readonly query?: string;
   readonly body?: object;
-  /** Default 200. */
+  /** The expected status; 200 by default. */
   readonly status?: number;
 }
 
 const event = { id: "new", at: 5, payload: "x", meta: { a: "b" } };
 const schedule = { cron: "* * * * *", payloadBase64: "AAE=", endAt: "2100-01-01T00:00:00Z" };
 
-/** A request that succeeds for every operation. */
+/** A valid sample request for each operation. */
 const samples: Readonly<Record<string, Sample>> = {
   publishEvent: { body: event, status: 201 },
   publishEvents: { body: { events: [event, { ...event, id: "b" }], allowDuplicate: false } },
@@ -247,14 +247,14 @@ async function serve(parts?: HttpBackend): Promise<FastifyInstance> {
   });
 }
 
-/** Closes when its first answer has begun, which ends a stream that has no end. */
+/** This server closes once its first response has begun, which ends a long-lived stream. */
 async function closingServer(): Promise<FastifyInstance> {
   const server = await serve();
   server.addHook("onSend", async () => void setImmediate(() => server.close()));
   return server;
 }
 
-test("every operation of the document answers as it says", async () => {
+test("every operation responds as the OpenAPI document says", async () => {
   const parts = await backend();
   const shared = await serve(parts);
   const validator = await OpenApiValidator.of(shared);
@@ -280,7 +280,7 @@ test("every operation of the document answers as it says", async () => {
   }
 });
 
-test("every operation that can be asked wrongly answers with the document's error", async () => {
+test("every operation rejects an invalid request with the documented error", async () => {
   const server = await serve();
   const validator = await OpenApiValidator.of(server);
   for (const { path, method, operation } of validator.operations) {
@@ -303,7 +303,7 @@ test("every route that is served is in the document", async () => {
   assert.deepEqual(servedRoutes(server).toSorted(), documented.toSorted());
 });
 
-test("a document's references lead somewhere and its operation ids are unique", async () => {
+test("the document's references resolve and its operation ids are unique", async () => {
   const { document, operations } = await OpenApiValidator.of(await serve());
   const names = operations.map(({ operation }) => operation.operationId);
   assert.equal(new Set(names).size, names.length);
@@ -325,7 +325,7 @@ function servedRoutes(server: FastifyInstance): string[] {
     parents[depth] = segment;
     if (methods === "") continue;
     for (const method of methods.split(", ")) {
-      // HEAD is a part of GET.
+      // HEAD is implied by GET and is not documented separately.
       if (method !== "HEAD") served.push(`${method} ${parents.join("")}`);
     }
   }

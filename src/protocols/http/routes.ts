@@ -1,6 +1,6 @@
 /**
- * The table of routes: all that the HTTP interface serves, and all that /openapi.json says. The
- * paths of InfluxDB (/write, /query, /ping) stay free for the series model.
+ * The route table, which defines the HTTP API and /openapi.json. The InfluxDB routes (/write,
+ * /query, /ping) are defined separately, in influx/.
  */
 import type { Route, UnnamedRoute } from "./route.ts";
 import { route, routeGroup } from "./route.ts";

@@ -21,13 +21,13 @@ function request(type: string, body: string): InfluxRequest {
   };
 }
 
-test("formParameters() puts the form before the URL", () => {
+test("formParameters() prefers form fields to URL parameters", () => {
   const form = formParameters(request("application/x-www-form-urlencoded", "q=a+b%21&db=d"));
   assert.deepEqual([form.get("q"), form.get("db"), form.get("epoch")], ["a b!", "d", "s"]);
   assert.equal(formParameters(request("text/plain", "q=x")).get("q"), undefined);
 });
 
-test("formParameters() reads the query from a file of a form of several parts", () => {
+test("formParameters() reads the query from a file in a multipart form", () => {
   const body = [
     "--xyz",
     'Content-Disposition: form-data; name="q"; filename="q.txt"',

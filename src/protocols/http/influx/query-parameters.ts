@@ -1,16 +1,16 @@
 /**
- * The parameters of a request to /query. Parameters come in the URL or in a form; in a form of
- * several parts the query may be a file of the name q.
+ * Reads the parameters of a /query request from the URL or from a form. In a multipart form, the
+ * query may be a file named q.
  */
 import { isError } from "../../../base/any-realm.ts";
 import { plainBytes } from "../../../base/plain-text.ts";
 import type { QueryParameters } from "../../../influxql/bind-parameters.ts";
 import type { InfluxRequest } from "./influx-route.ts";
 
-/** Parts of a form of several parts. */
+/** The maximum number of parts read from a multipart form. */
 const PARTS_MAX = 100;
 
-/** Parameters by name; what the form says comes before what the URL says. */
+/** Returns the request's parameters by name. Form fields override URL parameters. */
 export function formParameters(request: InfluxRequest): ReadonlyMap<string, string> {
   const type = String(request.headers["content-type"] ?? "");
   if (request.method !== "POST" || request.body.length === 0) return request.query;
@@ -38,11 +38,14 @@ function withDefaults(
   return new Map([...others, ...fields]);
 }
 
-/** Fields and files by name (RFC 7578). What is not well-formed is passed over. */
+/**
+ * Returns the fields and files of a multipart form (RFC 7578) by name. Malformed parts are skipped.
+ */
 function multipartFields(body: Buffer, boundary: string): Map<string, string> {
   const fields = new Map<string, string>();
   const mark = `--${boundary}`;
-  // Latin-1 keeps each byte a character, so that contents can be cut out and decoded after.
+  // Latin-1 maps each byte to one character, so the parts can be split first and decoded
+  // afterwards.
   const parts = body.toString("latin1").split(mark, PARTS_MAX);
   for (const part of parts.slice(1)) {
     const headEnd = part.indexOf("\r\n\r\n");
@@ -55,7 +58,7 @@ function multipartFields(body: Buffer, boundary: string): Map<string, string> {
   return fields;
 }
 
-/** The bound parameters of `params`, a JSON object. Throws what is wrong with it. */
+/** Parses the bound parameters in `params`. Throws if the text is not a JSON object. */
 export function boundParameters(text: string | undefined): QueryParameters {
   if (text === undefined || text === "") return {};
   let parsed: unknown;
@@ -65,7 +68,7 @@ export function boundParameters(text: string | undefined): QueryParameters {
     const reason = isError(error) ? error.message : "bad JSON";
     throw new Error(`error parsing query parameters: ${reason}`, { cause: error });
   }
-  // The Go client sends null for none.
+  // The Go client sends null if there are no parameters.
   if (parsed === null) return {};
   if (typeof parsed !== "object" || Array.isArray(parsed)) {
     throw new Error("error parsing query parameters: expected a JSON object");
@@ -73,7 +76,10 @@ export function boundParameters(text: string | undefined): QueryParameters {
   return Object.fromEntries(Object.entries(parsed));
 }
 
-/** Nanoseconds of the unit of times in the response; undefined: RFC 3339. Unknown units are ns. */
+/**
+ * Converts the `epoch` parameter to a time unit in nanoseconds, or to undefined for RFC 3339 times.
+ * An unknown unit means nanoseconds.
+ */
 export function epochUnit(epoch: string | undefined): bigint | undefined {
   if (epoch === undefined || epoch === "") return undefined;
   return epochUnits.get(epoch) ?? 1n;

@@ -1,4 +1,4 @@
-/** /query over HTTP: methods, forms of the answer, errors. */
+/** Tests the methods, response formats and errors of /query. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
@@ -14,7 +14,7 @@ async function serve(): Promise<Awaited<ReturnType<typeof influxServer>>["server
 
 const select = `/query?db=db&q=${encodeURIComponent("SELECT v, s FROM m GROUP BY h")}`;
 
-test("/query answers JSON, pretty JSON, chunks, CSV and MessagePack", async () => {
+test("/query returns JSON, pretty JSON, chunks, CSV and MessagePack", async () => {
   const server = await serve();
   const get = async (url: string, accept = ""): Promise<string> => {
     const { body } = await server.inject({ method: "GET", url, headers: { accept } });
@@ -39,7 +39,7 @@ test("/query answers JSON, pretty JSON, chunks, CSV and MessagePack", async () =
   await server.close();
 });
 
-test("/query answers MessagePack and packs with gzip", async () => {
+test("/query returns MessagePack and compresses with gzip", async () => {
   const server = await serve();
   const url = `${select}&epoch=s`;
   const headers = { accept: "application/x-msgpack", "accept-encoding": "gzip" };
@@ -59,7 +59,7 @@ test("/query answers MessagePack and packs with gzip", async () => {
   await server.close();
 });
 
-test("/query counts rows as held when it gathers them before it answers", async () => {
+test("/query counts rows as held in memory when it buffers the response", async () => {
   const { server, post } = await influxServer({ memoryBytes: 2 ** 21 });
   const lines = Array.from({ length: 30_000 }, (_, i) => `m v=${i} ${i}`).join("\n");
   assert.equal(await post("/write?db=db", lines), "204 ");
@@ -78,7 +78,7 @@ test("/query counts rows as held when it gathers them before it answers", async 
   await server.close();
 });
 
-test("/query refuses what is no query in the words of 1.x", async () => {
+test("/query rejects invalid queries with the messages of 1.x", async () => {
   const server = await serve();
   const cases: readonly (readonly [string, number, string])[] = [
     ["/query", 400, 'missing required parameter "q"'],
@@ -95,7 +95,7 @@ test("/query refuses what is no query in the words of 1.x", async () => {
   await server.close();
 });
 
-test("/query runs a statement after it answered 204 when it is asked to", async () => {
+test("/query with async=true responds with 204 and then runs the statement", async () => {
   const { server, post } = await influxServer();
   assert.equal(await post("/query?async=true&q=CREATE%20DATABASE%20x", ""), "204 ");
   const names = async (): Promise<string> => (await post("/query?q=SHOW%20DATABASES", "")) ?? "";
@@ -103,7 +103,7 @@ test("/query runs a statement after it answered 204 when it is asked to", async 
   await server.close();
 });
 
-test("/api/v2/query tells clients of 2.x where to ask", async () => {
+test("/api/v2/query points 2.x clients to /query", async () => {
   const { server, post } = await influxServer();
   assert.match(await post("/api/v2/query?org=o", "{}"), /^403 .*"Flux .*InfluxQL at \/query"/);
   await server.close();

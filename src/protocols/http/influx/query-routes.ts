@@ -1,4 +1,7 @@
-/** Queries: GET and POST /query of 1.x; and all other routes that read. */
+/**
+ * Implements GET and POST /query of InfluxDB 1.x, and lists the other InfluxDB routes that are not
+ * in write-routes.ts.
+ */
 import { Readable } from "node:stream";
 import { constants, createGzip } from "node:zlib";
 import { isError } from "../../../base/any-realm.ts";
@@ -24,9 +27,9 @@ import { isStreamForm, streamAnswer } from "./stream-answer.ts";
 import { otlpRoute } from "./otlp/otlp-route.ts";
 import { writeLpRoute } from "./write-lp-route.ts";
 
-/** Rows that are encoded at a time when the response is not chunked. */
+/** The number of rows encoded at a time when the response is not chunked. */
 const PIECE_ROWS = 1000;
-/** Default of chunk_size. */
+/** The default of the chunk_size parameter. */
 const CHUNK_ROWS = 10_000;
 const GZIP_CHUNK_BYTES = 64 * 1024;
 
@@ -149,7 +152,7 @@ async function drain(events: AsyncIterable<QueryEvent>): Promise<void> {
   }
 }
 
-/** Whether the form of the answer needs all rows before its first byte. */
+/** Returns whether the response format needs all rows before it can send its first byte. */
 function isGathered({ request, parameters }: Asked): boolean {
   const type = acceptedType(request);
   if (type === "application/x-msgpack") return true;
@@ -157,7 +160,10 @@ function isGathered({ request, parameters }: Asked): boolean {
   return type === "application/json" && isPretty && parameters.get("chunked") !== "true";
 }
 
-/** Errors of the query as a whole are thrown by its first event, and decide the status. */
+/**
+ * Waits for the first event, so that an error of the whole query is thrown before the status is
+ * sent.
+ */
 async function started(events: AsyncGenerator<QueryEvent>): Promise<AsyncIterable<QueryEvent>> {
   const first = await events.next();
   return joined(first.done === true ? [] : [first.value], events);
@@ -186,7 +192,10 @@ async function encoded(events: AsyncGenerator<QueryEvent>, asked: Asked): Promis
   return packed({ type, body: indentedJson(text) }, request);
 }
 
-/** The text, if it is one piece: most answers are, and a stream costs more than they do. */
+/**
+ * Returns a string if the response has only one chunk, and a stream otherwise. Most responses are
+ * short, and a stream would cost more than producing them.
+ */
 async function shortOrStream(pieces: AsyncGenerator<string>): Promise<string | Readable> {
   const first = await pieces.next();
   if (first.done === true) return "";
@@ -195,7 +204,7 @@ async function shortOrStream(pieces: AsyncGenerator<string>): Promise<string | R
   return Readable.from(joined([first.value, second.value], pieces));
 }
 
-/** A generator with the items that were already taken from it. */
+/** Yields the items that were already taken from a generator, followed by its remaining items. */
 async function* joined<T>(taken: readonly T[], rest: AsyncGenerator<T, void>): AsyncGenerator<T> {
   try {
     yield* taken;
@@ -205,7 +214,7 @@ async function* joined<T>(taken: readonly T[], rest: AsyncGenerator<T, void>): A
   }
 }
 
-/** Packed with gzip for clients that take it. */
+/** Builds the response, compressed with gzip if the client accepts it. */
 function packed(
   { type, body }: { readonly type: string; readonly body: string | Buffer | Readable },
   request: InfluxRequest,
@@ -219,7 +228,7 @@ function packed(
     return { status: 200, headers: { ...headers, "content-encoding": "gzip" }, body: bytes };
   }
   const source = body instanceof Readable ? body : Readable.from([body]);
-  // The fastest level is enough: it also compresses the repeated texts of results.
+  // The fastest level is enough, because results are very repetitive.
   const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: GZIP_CHUNK_BYTES });
   source.on("error", (error) => gzip.destroy(error));
   gzip.on("close", () => source.destroy());

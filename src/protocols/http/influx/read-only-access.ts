@@ -1,9 +1,9 @@
-/** The rights on time series of a web page that may only read. */
+/** Restricts time-series permissions for web pages that may only read. */
 import { CronosError } from "../../../base/errors.ts";
 import { changesSomething } from "../../../influxql/changes-something.ts";
 import type { InfluxBackend } from "./influx-route.ts";
 
-/** `reason` is the message for what would change something. */
+/** Wraps `access` so that every write throws PERMISSION_DENIED with the message `reason`. */
 export function readOnlyAccess(
   access: InfluxBackend["access"],
   reason: string,

@@ -9,7 +9,7 @@ export interface RequestCounts {
   queries: number;
 }
 
-/** By sender, in the order of their first request. */
+/** The request counts of each sender, in the order of the senders' first requests. */
 type Profile = Map<string, RequestCounts>;
 
 export class RequestTracker {
@@ -28,7 +28,9 @@ export class RequestTracker {
     }
   }
 
-  /** What comes in that time, or until it is aborted. */
+  /**
+   * Counts requests for `ms` milliseconds, or until the signal is aborted, and returns the counts.
+   */
   async watch(ms: number, signal: AbortSignal): Promise<ReadonlyMap<string, RequestCounts>> {
     const profile: Profile = new Map();
     this.#profiles.add(profile);

@@ -8,7 +8,7 @@ import type { InfluxRoute } from "./influx-route.ts";
 import { RequestTracker } from "./request-tracker.ts";
 import { serveInflux } from "./serve-influx.ts";
 
-test("answers have the headers of 1.x, other methods its 405", async () => {
+test("responses have the headers of 1.x, and unsupported methods get its 405", async () => {
   const { server } = await serve();
   const ask = (method: "GET" | "HEAD" | "OPTIONS" | "POST", url: string) => {
     return server.inject({ method, url, headers: { "x-request-id": "r1", origin: "http://x" } });
@@ -30,7 +30,7 @@ test("answers have the headers of 1.x, other methods its 405", async () => {
   await server.close();
 });
 
-test("any Content-Type will do, and a form is read as one", async () => {
+test("any Content-Type is accepted, and forms are parsed", async () => {
   const { server, post } = await serve();
   const form = "application/x-www-form-urlencoded";
   for (const type of ["", "foo", "text", "binary", "a b/c", "; x=1", "text/plain", form]) {
@@ -46,7 +46,7 @@ test("any Content-Type will do, and a form is read as one", async () => {
   await server.close();
 });
 
-test("a request that fails is told without its password", async () => {
+test("a failed request is logged without its password", async () => {
   const { writes, queries, access, clock } = await openQueryFixture();
   const broken: InfluxRoute = {
     methods: ["GET"],

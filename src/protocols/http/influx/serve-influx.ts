@@ -26,7 +26,7 @@ import { readOnlyAccess } from "./read-only-access.ts";
 const noBody = Buffer.alloc(0);
 const allMethods = ["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"] as const;
 
-/** What the framework accepts as a Content-Type: type/subtype, with parameters or without. */
+/** Matches the Content-Type values that Fastify accepts: type/subtype with optional parameters. */
 const mediaType = /^\s*[\w!#$%&'*+.^`|~-]+\/[\w!#$%&'*+.^`|~-]+\s*(?:;|$)/;
 
 export interface InfluxOptions {
@@ -61,7 +61,7 @@ export function serveInflux(server: FastifyInstance, options: InfluxOptions): vo
   });
 }
 
-/** Routes of one path, which have different methods. */
+/** Registers the routes that share one path and differ in their methods. */
 function addRoutes(
   scope: FastifyInstance,
   routes: readonly InfluxRoute[],
@@ -134,7 +134,7 @@ function routeOf(
   return routes.find(({ methods }) => methods.some((each) => each === method));
 }
 
-/** "user:address"; the address alone if no credentials were needed. */
+/** Returns "user:address", or only the address for anonymous requests and the default user. */
 function senderOf(caller: SeriesCaller, address: string): string {
   const isNamed = caller !== "nobody" && caller.label !== defaultUser;
   return isNamed ? `${caller.label}:${address}` : address;
@@ -171,11 +171,12 @@ function send(request: FastifyRequest, reply: FastifyReply, answer: InfluxAnswer
   reply.headers(headers);
   const isPlain = typeof body === "object" && Object.getPrototypeOf(body) === Object.prototype;
   const sent = isPlain ? `${goJson(body)}\n` : body;
-  // To the type of a text the framework would add a charset, which 1.x does not send.
+  // Send a Buffer, because for a string Fastify adds a charset to Content-Type, which InfluxDB 1.x
+  // does not send.
   return reply.send(typeof sent === "string" ? Buffer.from(sent) : sent);
 }
 
-/** The answer; an error with its body. */
+/** Encodes the error of a response, if there is one, into its body and headers. */
 function withBody(request: FastifyRequest, answer: InfluxAnswer): InfluxAnswer {
   const { status, error, detail } = answer;
   if (error === undefined) return answer;
@@ -186,7 +187,7 @@ function withBody(request: FastifyRequest, answer: InfluxAnswer): InfluxAnswer {
 
 const HEADER_CHARS_MAX = 4096;
 
-/** Text that can stand in a header: on one line, and short. */
+/** Makes text safe for a header by truncating it and replacing all but printable ASCII. */
 function headerText(text: string): string {
   return text.slice(0, HEADER_CHARS_MAX).replaceAll(/[^\x20-\x7e]/g, " ");
 }

@@ -1,4 +1,7 @@
-/** What all routes that write points do with their lines: check rights and limits, and store. */
+/**
+ * The common last step of all routes that write points: check permissions and limits, then store
+ * the lines.
+ */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { WriteLines } from "../../../engine/series/results/write-service.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
@@ -7,7 +10,7 @@ import { eachInTurns } from "./convert-lines.ts";
 import type { InfluxBackend, InfluxRequest } from "./influx-route.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 
-/** Rejects with PERMISSION_DENIED, LIMIT_EXCEEDED, and as SeriesWriteService.write(). */
+/** Rejects with PERMISSION_DENIED, LIMIT_EXCEEDED, or an error of SeriesWriteService.write(). */
 export async function storeLines(
   wanted: WriteLines,
   { caller, client, signal }: InfluxRequest,
@@ -17,7 +20,7 @@ export async function storeLines(
   const measurements = new Set<string>();
   if (caller !== "nobody" && caller.pattern !== undefined) {
     const { pattern } = caller;
-    // The first name that the key may not write is enough to refuse the request.
+    // One measurement that the API key may not write is enough to reject the request.
     const note = (name: string): void => {
       if (measurements.size === 0 && !pattern.matches(name)) measurements.add(name);
     };
@@ -28,7 +31,7 @@ export async function storeLines(
   return writes.write(wanted, { caller, client });
 }
 
-/** The same; a database that does not exist is created first if the caller is an administrator. */
+/** Works like storeLines(), but creates a missing database if the caller is an administrator. */
 export async function storeCreating(
   wanted: WriteLines,
   request: InfluxRequest,

@@ -1,4 +1,7 @@
-/** Streaming queries over a real connection: rows, windows, tokens, beats, and how they end. */
+/**
+ * Tests streaming queries over a real connection: rows, windows, resume tokens, heartbeats and
+ * termination.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fastify from "fastify";
@@ -11,7 +14,7 @@ import { serveInflux } from "./serve-influx.ts";
 interface Fixture extends SeriesEngine {
   /** Opens /query with these parameters. */
   get(parameters: Record<string, string>, headers?: Record<string, string>): Promise<Response>;
-  /** As the server does when it closes. */
+  /** Ends all open streams, as the server does when it closes. */
   drain(): void;
   close(): Promise<void>;
 }
@@ -53,7 +56,7 @@ async function openFixture(): Promise<Fixture> {
   };
 }
 
-/** Reads a body until it has this. */
+/** Reads a response body until it contains the expected text. */
 function reader({ body }: Response): (until: string) => Promise<string> {
   assert.ok(body);
   const source = body.pipeThrough(new TextDecoderStream()).getReader();
@@ -71,7 +74,7 @@ function reader({ body }: Response): (until: string) => Promise<string> {
   };
 }
 
-test("stream=sse sends each row with its token, and goes on from it", async () => {
+test("stream=sse sends each row with a token and resumes from that token", async () => {
   const db = await openFixture();
   const q = "SELECT v FROM cpu WHERE host = 'a'";
   const answer = await db.get({ q, stream: "sse" });
@@ -109,7 +112,7 @@ test("stream=ndjson sends windows as they close, and again when points come late
   await db.close();
 });
 
-test("a stream ends when its client goes", async () => {
+test("a stream ends when its client disconnects", async () => {
   const db = await openFixture();
   const { streams } = db.engine.seriesWork;
   const answer = await db.get({ q: "SELECT v FROM cpu", stream: "ndjson" });
@@ -119,7 +122,7 @@ test("a stream ends when its client goes", async () => {
   await db.close();
 });
 
-test("a stream that cannot be is refused like a query", async () => {
+test("an invalid streaming query is rejected like any other query", async () => {
   const db = await openFixture();
   const ask = async (parameters: Record<string, string>): Promise<string> => {
     const answer = await db.get(parameters);
@@ -131,7 +134,7 @@ test("a stream that cannot be is refused like a query", async () => {
   await db.close();
 });
 
-test("a new stream begins with a warning about names that there are not", async () => {
+test("a new stream begins with a warning about unknown names", async () => {
   const db = await openFixture();
   const q = 'SELECT count(laod) FROM cpu WHERE host = "a" GROUP BY time(1m) FILL(0)';
   const messageOf = (name: string): string => {
@@ -144,14 +147,14 @@ test("a new stream begins with a warning about names that there are not", async 
   const events = reader(await db.get({ q: q.replace('"a"', "'a'"), stream: "sse" }));
   const data = `{"messages":[${messageOf("laod")}]}`;
   assert.equal(await events("]}\n\n"), `: open\n\nevent: warning\ndata: ${data}\n\n`);
-  // Its data may come later.
+  // The stream stays open, because matching data may be written later.
   const early = reader(await db.get({ q: "SELECT v FROM mem", stream: "ndjson" }));
   await db.write("mem v=1 1");
   assert.match(await early("}\n"), /^\n\{"series"/);
   await db.close();
 });
 
-test("a stream ends when the right to read it is taken back", async () => {
+test("a stream ends when the read permission is revoked", async () => {
   const { engine, get, close } = await openFixture();
   const { seriesUsers: users, seriesAccess, seriesWrites } = engine;
   await users.create({ name: "ad", password: "x", isAdmin: true });

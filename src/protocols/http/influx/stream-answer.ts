@@ -1,15 +1,16 @@
 /**
- * Streaming queries over HTTP: GET /query?…&stream=sse|ndjson keeps the connection open.
+ * Sends the results of a streaming query (GET /query?…&stream=sse|ndjson) on an open connection.
  *
- *   ndjson   {"series":[{…}],"token":"…"} "\n"     {"gap":true,"token":"…"} "\n"
- *            {"messages":[{"level":"warning","text":"…"}]} "\n" may be the first line
- *            {"error":"…"} "\n" is the last line; an empty line now and then: still here
- *   sse      id: token, data: {"series":[{…}]}     event: gap, id: token, data: {}
- *            event: warning, data: {"messages":[{…}]} may be the first one
- *            event: end, data: {} or {"error":"…"} is the last one; ": still here" as a comment
+ *              ndjson, one per line           sse
+ *   warnings   {"messages":[{…}]}             event: warning, data: {"messages":[{…}]}
+ *   rows       {"series":[{…}],"token":"…"}   id: token, data: {"series":[{…}]}
+ *   gap        {"gap":true,"token":"…"}       event: gap, id: token, data: {}
+ *   heartbeat  an empty line                  the comment ": still here"
+ *   end        nothing or {"error":"…"}       event: end, data: {} or {"error":"…"}
  *
- * The stream is read only as fast as the client reads: for a stalled client nothing is computed or
- * buffered. Rows that go to many clients are encoded once.
+ * Warnings, each {"level":"warning","text":"…"}, come first. The stream is read only as fast as the
+ * client reads, so nothing is computed or buffered for a stalled client. Rows that go to many
+ * clients are encoded once.
  */
 import { PassThrough } from "node:stream";
 import { toCronosError } from "../../../base/errors.ts";
@@ -21,7 +22,7 @@ import { startHeartbeat } from "../heartbeat.ts";
 import { jsonText, seriesJson } from "./encode-json.ts";
 import type { InfluxAnswer } from "./influx-route.ts";
 
-/** Text collected before the client has to take some. */
+/** The amount of text buffered for a client before backpressure applies. */
 const WAITING_CHARS_MAX = 64 * 1024;
 
 export type StreamForm = "sse" | "ndjson";
@@ -32,14 +33,14 @@ export function isStreamForm(text: string): text is StreamForm {
 
 export interface StreamAnswerOptions {
   readonly form: StreamForm;
-  /** Of times, ns; undefined: RFC 3339. */
+  /** The time unit in nanoseconds, or undefined for RFC 3339 times. */
   readonly unit: bigint | undefined;
   readonly clock: Clock;
-  /** Told before everything else. */
+  /** Warnings to send before the first row. */
   readonly warnings: readonly string[];
 }
 
-/** Text of chunks that several clients get, by unit of times. */
+/** A cache of encoded chunks by time unit, shared by all clients that receive the same chunk. */
 const texts = new WeakMap<SeriesChunk, Map<bigint | undefined, string>>();
 
 export function streamAnswer(
@@ -56,7 +57,7 @@ export function streamAnswer(
   void writeItems(body, items, (item) => itemText(item, form, unit)).then((failure) => {
     if (!body.destroyed) body.end(lastText(failure, form));
   });
-  // The client learns at once that the stream is open, not with the first row.
+  // Write something now, so that the client sees the stream open before the first row.
   body.write(form === "sse" ? ": open\n\n" : "\n");
   if (warnings.length > 0) body.write(warningText(warnings, form));
   const type = form === "sse" ? "text/event-stream" : "application/x-ndjson";

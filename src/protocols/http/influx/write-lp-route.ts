@@ -8,9 +8,12 @@ import { influxError } from "./influx-route.ts";
 import { storeCreating } from "./store-lines.ts";
 import { unpacked } from "./write-routes.ts";
 
-/** Bytes of a line, and characters of its error, in the response. */
+/**
+ * The maximum length of a rejected line (in bytes) and of its error (in characters) in the
+ * response.
+ */
 const SHOWN_MAX = 1000;
-/** Bytes whose lines are counted between two pauses. */
+/** The number of bytes scanned for line feeds between two pauses. */
 const STEP_BYTES = 256 * 1024;
 
 const precisions: ReadonlyMap<string, string> = new Map([
@@ -59,7 +62,9 @@ function invalid(query: ReadonlyMap<string, string>, name: string, expected: str
   return influxError(400, `invalid ${name} ${shown}: expected ${expected}`);
 }
 
-/** Clients recognize the two messages. */
+/**
+ * Builds the error response for rejected lines. Clients match on the exact text of both messages.
+ */
 async function refusal(
   lines: Buffer,
   { refusedLines = [], stored = 0, dropped = 0, unreadable = 0 }: WriteOutcome,

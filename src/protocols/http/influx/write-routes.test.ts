@@ -7,7 +7,7 @@ function error(status: number, text: string): string {
   return `${status} ${JSON.stringify({ error: text })}\n`;
 }
 
-test("POST /write answers as 1.x", async () => {
+test("POST /write responds like InfluxDB 1.x", async () => {
   const { server, post } = await serve();
   const long = Buffer.alloc(25_000_001);
   const cases: readonly (readonly [string, string | Buffer, string])[] = [
@@ -67,7 +67,7 @@ test("POST /db/{db}/series takes JSON as 0.8 did", async () => {
   await server.close();
 });
 
-test("POST /write takes bodies of any content type, and packed ones", async () => {
+test("POST /write accepts any content type and compressed bodies", async () => {
   const { server, post } = await serve();
   const url = "/write?db=db";
   const gzip = { "content-encoding": "gzip" };

@@ -1,6 +1,6 @@
 /**
- * Writing points: POST /write of 1.x, POST /api/v2/write as 1.8 has it, JSON as 0.8 took it. And
- * /ping.
+ * Implements /ping and the routes that write points: /write of InfluxDB 1.x, /api/v2/write as in
+ * 1.8, and the JSON route of 0.8.
  */
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
@@ -25,7 +25,6 @@ const precisionsV2: ReadonlyMap<string, string> = new Map([
 
 const noContent: InfluxAnswer = { status: 204 };
 
-/** Where the points go. */
 interface WriteTarget {
   readonly database: string;
   readonly policy: string;
@@ -74,7 +73,7 @@ const writeV2: InfluxRoute = {
 
 const slashMissing = 'is missing a slash; not in "database/retention-policy" format';
 
-/** The interface of 0.8: JSON, answered with 200 and nothing. */
+/** The write route of InfluxDB 0.8, which takes JSON and responds with an empty 200. */
 const writeJson: InfluxRoute = {
   methods: ["POST"],
   path: "/db/{db}/series",
@@ -133,10 +132,11 @@ export function writeError(error: unknown, database: string): InfluxAnswer {
 
 const unpack = promisify(gunzip);
 
-/** The body as text, or the answer to one that cannot be unpacked. */
+/** Returns the decompressed body, or an error response if it cannot be decompressed. */
 export async function unpacked({ body, headers }: InfluxRequest): Promise<Buffer | InfluxAnswer> {
   const encoding = String(headers["content-encoding"] ?? "identity").toLowerCase();
-  // No text starts with these bytes: some clients compress without setting Content-Encoding.
+  // Also check for gzip's magic bytes, because some clients compress without setting
+  // Content-Encoding. No valid text starts with them.
   const isPacked = /^(x-)?gzip$/.test(encoding) || (body[0] === 0x1f && body[1] === 0x8b);
   if (!isPacked && encoding === "identity") return body;
   if (!isPacked) return influxError(415, `Content-Encoding must be gzip: got ${encoding}`);

@@ -1,4 +1,4 @@
-/** Filters of events and dead letters, in a query string and in a body. */
+/** Defines and parses the filters for events and dead letters, in query strings and in bodies. */
 import { invalid } from "../../../base/invalid-argument.ts";
 import type { EventState } from "../../../engine/events/events-api.ts";
 import type { EventFilter } from "../../../engine/monitor/filter.ts";
@@ -10,7 +10,7 @@ import type { ValueOf } from "../schema.ts";
 
 const TEXT_CHARS_MAX = 1000;
 
-/** Words for several states. */
+/** Aliases that a filter may use for one or more event states. */
 const stateWords: Readonly<Record<string, readonly EventState[]>> = {
   unfinished: unfinishedStates,
   waiting: ["ready", "retrying"],
@@ -57,7 +57,10 @@ interface Spelled {
   readonly to?: ValueOf<ReturnType<typeof time>>;
 }
 
-/** The fields with states and times as the engine takes them. `place` is for errors. */
+/**
+ * Converts a filter's states and times to the engine's types. `place` prefixes the field names in
+ * error messages.
+ */
 export function filterOf<Fields extends Spelled>(
   { state, from, to, ...rest }: Fields,
   place: string,

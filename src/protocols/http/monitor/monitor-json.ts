@@ -1,4 +1,4 @@
-/** What the monitor shows, as JSON. */
+/** The schemas and JSON conversions for the responses of the monitoring routes. */
 import type { StoredEvent } from "../../../engine/events/events-api.ts";
 import type { EventLife } from "../../../engine/monitor/topic-reads.ts";
 import type { Listed } from "../../../engine/monitor/search-events.ts";
@@ -19,7 +19,7 @@ const backlogFields = {
   oldestDueAt: at("Due time of the oldest waiting or delivered event"),
 };
 
-/** In the answers to GET. */
+/** The status fields that GET responses add to a topic. */
 export const topicStandingFields = {
   ...backlogFields,
   nextDueAt: at("When the next pending event is due"),
@@ -149,7 +149,10 @@ export function lifeJson(
   };
 }
 
-/** A text that is cut inside a character ends before it, and so stays text. */
+/**
+ * Converts a listed event to JSON. A truncated payload is cut back to a character boundary, so that
+ * it remains valid UTF-8.
+ */
 export function listedJson<Event extends StoredEvent>(item: Listed<Event>): object {
   const { payload, ...rest } = item;
   const isCut = payload.length > 0 && payload.length < item.payloadBytes;

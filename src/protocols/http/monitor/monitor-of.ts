@@ -1,4 +1,4 @@
-/** The monitor of a request's caller. */
+/** Looks up the monitor service for the namespace and user of a request. */
 import { CronosError } from "../../../base/errors.ts";
 import type { Monitor } from "../../../engine/monitor/monitor.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";

@@ -1,4 +1,7 @@
-/** What fires and settles in a topic, as Server-Sent Events. A slow client misses some. */
+/**
+ * Streams a topic's activity (events that fire, are acknowledged, fail and so on) as Server-Sent
+ * Events. Notices are dropped for a slow client.
+ */
 import { PassThrough } from "node:stream";
 import type { Monitor } from "../../../engine/monitor/monitor.ts";
 import type { Clock } from "../../../ports/clock.ts";

@@ -1,4 +1,4 @@
-/** What users do: the changes that operators have made, and the queries that run now. */
+/** The routes that show user activity: the audit log and the running queries. */
 import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { eventId, topicName } from "../event-json.ts";

@@ -1,4 +1,4 @@
-/** Bindings: topics whose due events write documents. */
+/** The routes for bindings, which make a topic's due events write documents. */
 import { isArray } from "../../../bson/types.ts";
 import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -109,7 +109,10 @@ const putBinding = route({
   },
 });
 
-/** To end or replace a binding takes the right to write to its bucket. False: there is none. */
+/**
+ * Checks that the caller may write to the bucket of an existing binding, which is required to
+ * replace or delete the binding. Returns false if it does not exist.
+ */
 function requireOld(place: CallersDocuments, bindings: DocumentBindings, name: string): boolean {
   const binding = bindings.list(place.context).find((each) => each.name === name);
   if (binding === undefined) return false;

@@ -1,7 +1,7 @@
 /**
- * The messages of Prometheus' remote write and read (prompb/remote.proto), as much of them as is
- * used here. Packed they are a Snappy block, see snappy.ts. A message of 2 bytes is an object of
- * hundreds: what is large is read and written a series at a time.
+ * Defines the parts of the Prometheus remote write and read messages (prompb/remote.proto) that the
+ * server uses. On the wire each message is a Snappy block; see snappy.ts. Two encoded bytes can
+ * decode to an object of hundreds of bytes, so large messages are processed one series at a time.
  */
 import protobuf from "protobufjs/light.js";
 import { isError } from "../../../../base/any-realm.ts";
@@ -15,7 +15,7 @@ export interface Label {
 
 export interface Sample {
   readonly value: number;
-  /** Unix ms. */
+  /** The time of the sample in Unix ms. */
   readonly timestamp: number;
 }
 
@@ -24,7 +24,7 @@ export interface TimeSeries {
   readonly samples: readonly Sample[];
 }
 
-/** `type` is the place of the operator in =, !=, =~, !~. */
+/** A label matcher. `type` selects the operator: 0 is =, 1 is !=, 2 is =~ and 3 is !~. */
 export interface Matcher extends Label {
   readonly type: number;
 }
@@ -67,7 +67,7 @@ export const readResponse = codecOf<{
 
 interface Codec<T> {
   encode(message: T): Buffer;
-  /** Throws INVALID_ARGUMENT for what is no such message. */
+  /** Throws INVALID_ARGUMENT if the bytes are not a valid message of this type. */
   decode(bytes: Uint8Array): T;
 }
 

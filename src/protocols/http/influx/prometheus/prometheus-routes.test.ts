@@ -12,7 +12,7 @@ const up = [
   { name: "job", value: "a b" },
 ];
 
-test("what Prometheus writes is stored as by 1.x, and read again", async () => {
+test("Prometheus samples are stored as in 1.x and can be read back", async () => {
   const { server, post } = await influxServer();
   const samples = [1, NaN, 0.5].map((value, at) => ({ value, timestamp: 1000 * (at + 1) }));
   const nameless = { labels: [{ name: "x", value: "" }], samples: samples.slice(0, 1) };
@@ -37,7 +37,7 @@ test("what Prometheus writes is stored as by 1.x, and read again", async () => {
   await server.close();
 });
 
-test("remote write 2.0 is stored, and told what of it", async () => {
+test("remote write 2.0 stores samples and reports how many", async () => {
   const { server, post } = await influxServer();
   // Request { symbols, TimeSeries { labels_refs, samples, histograms } }
   const symbols = ["", "__name__", "up"].map((text) => bytesField(4, text));
@@ -67,7 +67,7 @@ test("remote write 2.0 is stored, and told what of it", async () => {
   await server.close();
 });
 
-test("markers of series that have ended are stored, and read again as they were", async () => {
+test("staleness markers are stored and read back unchanged", async () => {
   const { server, post } = await influxServer();
   const sample = (value: number, timestamp: number): Buffer => {
     return timeSeries.encode({ labels: [], samples: [{ value, timestamp }] });
@@ -89,7 +89,7 @@ test("markers of series that have ended are stored, and read again as they were"
   await server.close();
 });
 
-test("what is no request of Prometheus is refused", async () => {
+test("malformed Prometheus requests are rejected", async () => {
   const { server, post } = await influxServer();
   const samples = [{ value: 1, timestamp: 1 }];
   const long = { labels: [{ name: "a", value: "x".repeat(1_000_000) }], samples };
@@ -142,7 +142,7 @@ test("any label is stored, read, copied and deleted", async () => {
   await server.close();
 });
 
-test("a bad series refuses no other, and every loss is reported", async () => {
+test("an invalid series does not affect the others, and every loss is reported", async () => {
   const { server, post, dropped } = await influxServer();
   const series = (name: string, value: number, ...more: Buffer[]): Buffer => {
     const labels = [...up, { name, value: "x" }];

@@ -1,4 +1,4 @@
-/** Remote write and remote read of Prometheus, at the paths where 1.x has them. */
+/** Implements Prometheus remote write and remote read, at the same paths as InfluxDB 1.x. */
 import { CronosError } from "../../../../base/errors.ts";
 import { parseQuery } from "../../../../influxql/parse.ts";
 import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
@@ -13,9 +13,9 @@ import { linesOfSamples, version2Marks } from "./remote-write.ts";
 import { packSnappy, unpackSnappy } from "../../../../base/snappy.ts";
 
 const PIECE_ROWS = 1000;
-/** Bytes of a request to write, unpacked: vmagent sends up to 8 MiB, Prometheus less. */
+/** The maximum decompressed size of a write request. vmagent sends up to 8 MiB, Prometheus less. */
 const WRITTEN_BYTES_MAX = 10_000_000;
-/** Bytes of a request to read, unpacked. */
+/** The maximum decompressed size of a read request. */
 const ASKED_BYTES_MAX = 1_000_000;
 
 const write: InfluxRoute = {
@@ -38,10 +38,13 @@ const write: InfluxRoute = {
   },
 };
 
-/** Losses that the sender can avoid. NaN and exemplars are in ordinary requests. */
+/**
+ * The drop reasons that cause an error response, because the sender can avoid them. NaN values and
+ * exemplars occur in normal requests, so they cause none.
+ */
 const refusals = ["invalid", "refused", "native_histogram"] as const;
 
-/** The answer has headers if the samples were read. */
+/** Stores the samples of a request. The response has headers only if the samples could be read. */
 async function writeSamples(
   request: InfluxRequest,
   backend: InfluxBackend,
@@ -57,7 +60,8 @@ async function writeSamples(
   const version = versionOf(String(headers["content-type"] ?? ""));
   if (version === undefined) return influxError(415, unknownMessage);
   const message = unpacked(body, WRITTEN_BYTES_MAX);
-  // Read as version 1 it is empty: its samples would be acknowledged and lost.
+  // A version 2 body looks empty when read as version 1, so its samples would be acknowledged and
+  // lost.
   const marks: true[] = [];
   if (version === 1) await eachInTurns(version2Marks(message), (mark) => marks.push(mark));
   if (marks.length > 0) return influxError(415, unnamedVersion2);
@@ -77,7 +81,10 @@ const unknownMessage =
 const unnamedVersion2 =
   "Content-Type must have proto=io.prometheus.write.v2.Request for a body of remote write 2.0";
 
-/** Of the message: 1 unless the type says otherwise; undefined: it is none that is written. */
+/**
+ * Returns the remote write version that a Content-Type names (1 by default), or undefined for an
+ * unknown message type.
+ */
 function versionOf(type: string): 1 | 2 | undefined {
   const [, message = "prometheus.WriteRequest"] = /;\s*proto="?([^";\s]*)/i.exec(type) ?? [];
   if (message === "prometheus.WriteRequest") return 1;
@@ -113,7 +120,7 @@ const read: InfluxRoute = {
 
 export const prometheusRoutes: readonly InfluxRoute[] = [write, read];
 
-/** What a body was before it was packed. Throws INVALID_ARGUMENT. */
+/** Decompresses a Snappy body. Throws INVALID_ARGUMENT. */
 function unpacked(body: Buffer, bytesMax: number): Buffer {
   const message = unpackSnappy(body, bytesMax);
   if (message !== undefined) return message;

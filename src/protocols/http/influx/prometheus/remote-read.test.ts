@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { readRequest } from "./messages.ts";
 import { selectsOf } from "./remote-read.ts";
 
-test("selectsOf() makes matchers conditions on tags", () => {
+test("selectsOf() translates matchers to tag conditions", () => {
   const first = [
     { type: 0, name: "__name__", value: "node load" },
     { type: 3, name: "path", value: "/a|b" },

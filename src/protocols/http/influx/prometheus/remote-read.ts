@@ -10,7 +10,7 @@ import { staleSample } from "./stale-marker.ts";
 import { labelOfTag, tagOfLabel } from "./label-tags.ts";
 import { compareNames } from "../../../../engine/series/state/series-state.ts";
 
-/** Bytes of an answer before it is packed. */
+/** The maximum size of a response before compression. */
 const RESPONSE_BYTES_MAX = 100_000_000;
 
 const nameLabel = "__name__";
@@ -30,7 +30,10 @@ const quoters = {
   regex: (source: string): string => `/${source.replaceAll("/", "\\/")}/`,
 };
 
-/** The queries of a request as InfluxQL. Throws INVALID_ARGUMENT for what is no request. */
+/**
+ * Translates the queries of a ReadRequest to InfluxQL. Throws INVALID_ARGUMENT if the request is
+ * malformed.
+ */
 export function selectsOf(request: Buffer): ReadSelect[] {
   return readRequest.decode(request).queries.map(selectOf);
 }
@@ -38,7 +41,8 @@ export function selectsOf(request: Buffer): ReadSelect[] {
 function selectOf({ from, to, matchers }: Query): ReadSelect {
   const parameters: Record<string, unknown> = {};
   const literal: Literal = (kind, text) => {
-    // The text of a query cannot have these characters everywhere.
+    // InfluxQL cannot quote these characters in every kind of literal, so such values become bound
+    // parameters.
     if (!/[\n\r\0]/.test(text)) return quoters[kind](text);
     const name = `p${Object.keys(parameters).length}`;
     parameters[name] = { [kind]: text };
@@ -56,7 +60,10 @@ function selectOf({ from, to, matchers }: Query): ReadSelect {
   return { text, parameters };
 }
 
-/** Expressions of Prometheus are about the whole value, and their dot matches a newline. */
+/**
+ * Translates a matcher to a tag condition. Prometheus anchors regular expressions at both ends, and
+ * its dot matches a newline.
+ */
 function conditionOn({ type, name, value }: Matcher, literal: Literal): string {
   const operator = operators[type];
   if (operator === undefined) {
@@ -68,8 +75,9 @@ function conditionOn({ type, name, value }: Matcher, literal: Literal): string {
 }
 
 /**
- * The ReadResponse to one query, of its events. Rejects with INVALID_ARGUMENT if it failed, with
- * TOO_LARGE if it is. A series is written piece by piece: what follows a message goes on with it.
+ * Encodes the result of one query as a ReadResponse. Rejects with INVALID_ARGUMENT if the query
+ * failed, or with TOO_LARGE. A series is encoded chunk by chunk, which works because protobuf
+ * merges concatenated messages.
  */
 export async function responseOf(events: AsyncIterable<QueryEvent>): Promise<Buffer> {
   const all: Buffer[] = [];
@@ -104,7 +112,10 @@ function labelsOf({ tags }: ResultSeries): Label[] {
     .toSorted((a, b) => compareNames(a.name, b.name));
 }
 
-/** In the order of time, encoded; markers are written apart. */
+/**
+ * Encodes the samples of a series in time order. Staleness markers are encoded separately, as raw
+ * bytes.
+ */
 function samplesOf({ rows }: ResultSeries): Buffer[] {
   const pieces: Buffer[] = [];
   let samples: Sample[] = [];

@@ -33,7 +33,7 @@ test("linesOfSamples() makes a line of each sample", async () => {
   assert.deepEqual(await read(bytesField(1, bytesField(4, "x")), 1), ["", 1]);
 });
 
-test("linesOfSamples() finds the labels of version 2 in the list of texts", async () => {
+test("linesOfSamples() resolves version 2 labels in the symbol table", async () => {
   const texts = ["", "__name__", "up", "job", "a"];
   const line = "up,__name__=up,job=a value=1.5 2\n";
   assert.deepEqual(await read(symbolic(texts, [1, 2, 3, 4]), 2), [line, 0]);
@@ -49,7 +49,7 @@ test("linesOfSamples() finds the labels of version 2 in the list of texts", asyn
   await assert.rejects(read(many, 2), hasCode("TOO_LARGE"));
 });
 
-test("linesOfSamples() takes no memory for empty series, and refuses what would", async () => {
+test("linesOfSamples() uses no memory for empty series, and rejects oversized requests", async () => {
   assert.deepEqual(await read(Buffer.alloc(2_000_000, Buffer.from([0x0a, 0])), 1), ["", 0]);
   assert.deepEqual(await read(request("x".repeat(500_000), 100), 1), ["", 100]);
   await assert.rejects(read(request("x".repeat(30_000), 2000), 1), hasCode("TOO_LARGE"));

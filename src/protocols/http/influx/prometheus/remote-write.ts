@@ -1,9 +1,10 @@
 /**
- * What Prometheus writes, as 1.x stores it: the name of the metric is the measurement, labels are
- * tags (the name, too), the sample is the field `value`. The marker of a series that has ended is
- * the field `stale`, which is true. Everything else is counted as dropped, series by series.
+ * Converts a Prometheus write request to line protocol, with the mapping of InfluxDB 1.x: the
+ * metric name is the measurement, all labels (including the name) are tags, and the sample is the
+ * field `value`. A staleness marker becomes `stale=true`. Everything else is counted as dropped,
+ * series by series.
  *
- * Requests of version 2 have each text once, and labels are places in this list.
+ * In version 2 of the protocol, labels are indexes into the request's symbol table.
  */
 import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../../../../base/as-buffer.ts";
@@ -16,16 +17,16 @@ import type { DropTally } from "../drop-tally.ts";
 import { holdsMarker } from "./stale-marker.ts";
 import { tagOfLabel } from "./label-tags.ts";
 
-/** Texts of a request of version 2. */
+/** The maximum size of the symbol table in a version 2 request. */
 const SYMBOLS_MAX = 1_000_000;
-/** Fields that are read between two pauses. */
+/** The number of protobuf fields read between two pauses. */
 const STEP_FIELDS = 256;
 
 const nameLabel = "__name__";
 const namelessMeasurement = "prom_metric_not_specified";
 
 const bytesTag = (field: number): number => (field << 3) | wireBytes;
-/** The fields of a request and of its series that differ between the versions. */
+/** The protobuf tags that differ between the two protocol versions. */
 const tagsOf = {
   1: { series: bytesTag(1), exemplar: bytesTag(3), histogram: bytesTag(4) },
   2: { series: bytesTag(5), exemplar: bytesTag(4), histogram: bytesTag(3) },
@@ -37,12 +38,14 @@ const singleReferenceTag = (1 << 3) | wireVarint;
 
 interface Reading {
   readonly version: 1 | 2;
-  /** Undefined: not UTF-8. */
+  /** The symbol table. An entry is undefined if the symbol is not valid UTF-8. */
   readonly symbols: readonly (string | undefined)[];
   readonly drops: DropTally;
 }
 
-/** Reads a request that was unpacked. Throws INVALID_ARGUMENT or TOO_LARGE. */
+/**
+ * Yields a line for each sample of a decompressed request. Throws INVALID_ARGUMENT or TOO_LARGE.
+ */
 export function* linesOfSamples(request: Buffer, version: 1 | 2, drops: DropTally): LineSteps {
   const symbols: (string | undefined)[] = [];
   for (const bytes of version === 2 ? fieldsOf(request, symbolTag) : []) {
@@ -58,7 +61,10 @@ export function* linesOfSamples(request: Buffer, version: 1 | 2, drops: DropTall
   }
 }
 
-/** Yields true if it has series of version 2. The versions have no field in common. */
+/**
+ * Yields true if the request contains a version 2 series. The two versions share no top-level field
+ * number.
+ */
 export function* version2Marks(request: Buffer): Generator<true | undefined> {
   for (const bytes of fieldsOf(request, tagsOf[2].series)) {
     yield bytes && true;
@@ -66,7 +72,7 @@ export function* version2Marks(request: Buffer): Generator<true | undefined> {
   }
 }
 
-/** Undefined is a place to pause. */
+/** Yields each field that has the tag `wanted`, and undefined where the caller may pause. */
 function* fieldsOf(message: Uint8Array, wanted: number): Generator<Uint8Array | undefined> {
   const reader = new ProtobufReader(message);
   for (let tag = reader.tag(), seen = 1; tag !== 0; tag = reader.tag(), seen++) {
@@ -104,7 +110,7 @@ function* linesOfSeries(bytes: Uint8Array, reading: Reading): LineSteps {
   yield;
 }
 
-/** The field and time of a line; undefined: the sample is dropped. */
+/** Returns the field and timestamp of a sample's line, or undefined if the sample is dropped. */
 function sampleText(sample: Uint8Array, name: string, drops: DropTally): string | undefined {
   const reader = new ProtobufReader(sample);
   let value = 0;
@@ -120,13 +126,13 @@ function sampleText(sample: Uint8Array, name: string, drops: DropTally): string 
   return undefined;
 }
 
-/** The labels of one series, or the first thing that is wrong with them. */
+/** Collects the labels of one series, and records the first error in `fault`. */
 class Labels {
   fault: string | undefined;
   readonly #reading: Reading;
   readonly #values = new Map<string, string>();
   #length = 0;
-  /** Version 2: the reference to a name, until that to its value comes. */
+  /** In version 2, the symbol index of a label name whose value has not been read yet. */
   #open: number | undefined;
 
   constructor(reading: Reading) {
@@ -137,7 +143,7 @@ class Labels {
     return this.#values.get(nameLabel) || namelessMeasurement;
   }
 
-  /** Takes a label of version 1, or packed references of version 2. */
+  /** Reads one version 1 label, or a packed list of version 2 symbol references. */
   read(bytes: Uint8Array): void {
     if (this.fault !== undefined) return;
     const reader = new ProtobufReader(bytes);
@@ -167,7 +173,7 @@ class Labels {
     this.#open = this.#open === undefined ? place : undefined;
   }
 
-  /** The start of its lines; undefined: see `fault`. */
+  /** Returns the series key that starts each line, or undefined if `fault` is set. */
   key(): string | undefined {
     if (this.#open !== undefined) this.fault ??= "has an odd number of labels_refs";
     return this.fault === undefined ? seriesKey(this.metric, [...this.#values]) : undefined;

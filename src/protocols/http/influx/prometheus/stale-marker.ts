@@ -1,6 +1,6 @@
 /**
- * Prometheus' staleness markers: the last sample of a series that has ended is a certain NaN. They
- * are read and written as bytes, because NaNs in JavaScript may lose what tells them apart.
+ * Encodes and detects Prometheus staleness markers: a NaN with a specific bit pattern that ends a
+ * series. Markers are handled as bytes, because JavaScript may not preserve the bits of a NaN.
  */
 import { bytesField, varintSize, wireVarint, writeVarint } from "../../../../base/protobuf.ts";
 
@@ -9,14 +9,14 @@ const staleValue = Buffer.from([0x09, 0x02, 0, 0, 0, 0, 0, 0xf0, 0x7f]);
 const samplesField = 2;
 const timestampTag = (2 << 3) | wireVarint;
 
-/** A marker as a part of an encoded TimeSeries; `timestamp`: Unix ms. */
+/** Encodes a staleness marker at `timestamp` (Unix ms) as a sample field of a TimeSeries. */
 export function staleSample(timestamp: number): Buffer {
   const time = Buffer.alloc(1 + varintSize(timestamp));
   writeVarint(time, writeVarint(time, 0, timestampTag), timestamp);
   return bytesField(samplesField, Buffer.concat([staleValue, time]));
 }
 
-/** Whether an encoded Sample is a marker. */
+/** Returns whether an encoded Sample is a staleness marker. */
 export function holdsMarker(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(staleValue);
 }
