@@ -38,7 +38,7 @@ export interface Schema<T> {
   /** The schema that is checked before the route is called, if it is less strict than `json`. */
   readonly checked?: JsonSchema;
   readonly isOptional?: boolean;
-  /** Never there; carries the type. */
+  /** A phantom property that only carries the type. It does not exist at run time. */
   readonly [valueType]?: T;
 }
 
@@ -50,7 +50,10 @@ export interface OptionalSchema<T> extends Schema<T> {
 /** The type of a schema's valid values. */
 export type ValueOf<S> = S extends Schema<infer T> ? T : never;
 
-/** Gives the value back if it is right; throws INVALID_ARGUMENT, which names it by its place. */
+/**
+ * Returns the value if it is valid. Otherwise throws INVALID_ARGUMENT, with `place` as the field's
+ * name.
+ */
 export type Check<T> = (value: unknown, place: string) => T;
 
 type Fields = Readonly<Record<string, Schema<unknown>>>;
@@ -68,7 +71,10 @@ export function string(keywords: Text = {}): Schema<string> {
   return { json: { type: "string", ...keywords } };
 }
 
-/** Generators of clients take an integer without a format for 32 bits, too few for a time in ms. */
+/**
+ * Returns an int64 schema. Without the format, client generators assume 32 bits, too few for a time
+ * in milliseconds.
+ */
 export function integer(keywords: Numbers = {}): Schema<number> {
   return { json: { type: "integer", format: "int64", ...keywords } };
 }
@@ -98,19 +104,19 @@ export function array<T>(
 }
 
 /**
- * Values that the route checks itself, one by one: an invalid one does not reject the whole
- * request.
+ * Documents a schema but leaves its validation to the route, so that one invalid item does not fail
+ * the whole request.
  */
 export function unchecked(schema: Schema<unknown>): Schema<unknown> {
   return { json: schema.json, checked: {} };
 }
 
-/** Any JSON value. */
+/** Returns a schema that accepts any JSON value. */
 export function anything(keywords: Pick<JsonSchema, "description"> = {}): Schema<unknown> {
   return { json: { ...keywords } };
 }
 
-/** An object used as a map from strings to values. */
+/** Returns the schema of an object that maps arbitrary strings to `values`. */
 export function record<T>(
   values: Schema<T>,
   keywords: Pick<JsonSchema, "description" | "minProperties"> = {},
@@ -136,7 +142,7 @@ export function object<F extends Fields>(
   return { json, checked: objectOf(({ json: documented, checked = documented }) => checked) };
 }
 
-/** One of two. `description` is what an error says was expected. */
+/** Returns the union of two schemas. Error messages use `description` as the expected value. */
 export function either<A, B>(
   a: Schema<A>,
   b: Schema<B>,

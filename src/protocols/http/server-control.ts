@@ -1,10 +1,13 @@
-/** What the routes about the server process ask of it, and the forms of its answers. */
+/**
+ * The interface through which routes inspect and reload the server process, and the schemas of its
+ * results.
+ */
 import { array, integer, number, object, optional, record, string } from "./schema.ts";
 import type { ValueOf } from "./schema.ts";
 
 export interface ServerControl {
   status(): Promise<ServerStatus>;
-  /** Throws INVALID_ARGUMENT, and has changed nothing then. */
+  /** Reloads the settings. If they are invalid, throws INVALID_ARGUMENT and changes nothing. */
   reload(): Reloaded;
 }
 

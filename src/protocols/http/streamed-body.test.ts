@@ -27,9 +27,10 @@ test("a body that is a stream may take longer than other requests", async () => 
   };
   const stream = await begin("/stream");
   const other = await begin("/other");
-  // Only now, so that the headers of both requests arrive in time on a slow machine.
+  // The timeout is set only now, so that the headers of both requests arrive in time on a slow
+  // machine.
   server.headersTimeout = server.requestTimeout = 1;
-  // The stream began earlier, so its time is over too.
+  // The stream started earlier, so it has exceeded the request timeout too.
   assert.equal(await other.status, 408);
   stream.sent.end("b");
   assert.equal(await stream.status, 200);

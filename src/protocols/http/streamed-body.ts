@@ -1,21 +1,24 @@
-/**
- * Bodies that routes read as streams. They may take longer to arrive than other requests, as long
- * as something comes.
- */
+/** Exempts streamed request bodies from the request timeout, as long as data keeps arriving. */
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 
-/** Also while the server does not read on, because it has to write first. */
+/**
+ * The idle timeout of a streamed body. It also runs while the server has paused reading for
+ * backpressure.
+ */
 const SILENCE_MS_MAX = 120_000;
 
 const sockets = new WeakSet<Socket>();
 
-/** The time for a request is over: whether it does not count for this connection. */
+/**
+ * Returns whether the connection is streaming a body, and is therefore exempt from the request
+ * timeout.
+ */
 export function isStreamingBody(socket: Socket): boolean {
   return sockets.has(socket);
 }
 
-/** Gives the request's body all the time that it takes. */
+/** Replaces the request timeout with an idle timeout until the request ends. */
 export function allowStream(request: IncomingMessage): void {
   const { socket } = request;
   const end = (): void => void socket.destroy();

@@ -18,7 +18,7 @@ async function subscribe(more: Partial<EncodedSubscribeOptions> = { group: "g" }
   return { stream, held, clock, subscriber: held.subscriber };
 }
 
-test("each delivery is a message with its delivery id, then comes an end", async () => {
+test("each delivery is a message with its delivery id, and an end message comes last", async () => {
   const { stream, held, subscriber } = await subscribe({ group: "g", handlers: 2 });
   assert.deepEqual(held.options, { topic: "t", group: "g", handlers: 2, batchSize: 1 });
   assert.equal(subscriber.deliver(fakeDelivery("d/7", ["line\nbreak"])), true);
@@ -39,7 +39,7 @@ test("each delivery is a message with its delivery id, then comes an end", async
   assert.ok(held.released);
 });
 
-test("without a group, ids say where to go on, before the first delivery too", async () => {
+test("without a group, message ids are resume positions, even before the first delivery", async () => {
   const { stream, subscriber } = await subscribe({});
   subscriber.deliver(fakeDelivery("d/7", ["a"]));
   stream.finish();
@@ -48,18 +48,18 @@ test("without a group, ids say where to go on, before the first delivery too", a
   assert.match(messages[2] ?? "", /^event: delivery\nid: behind d\/7\ndata: .*"deliveryId":"d\/7"/);
 });
 
-test("open() rejects with what the engine refuses", async () => {
+test("open() rejects with the engine's error", async () => {
   await assert.rejects(subscribe({ topic: "" }), { code: "INVALID_ARGUMENT" });
 });
 
-test("the last message tells why the engine ended it", async () => {
+test("the last message says why the engine ended the subscription", async () => {
   const { stream, subscriber } = await subscribe();
   subscriber.ended("Subscription x was opened again");
   subscriber.revoked?.(fakeDelivery("d", ["a"]), "too late to tell");
   assert.match(await text(stream.body), /event: end\ndata: \{"error":\{.*opened again"\}\}\n\n$/);
 });
 
-test("nothing more is taken while the client does not read", async () => {
+test("deliveries pause while the client does not read", async () => {
   const { stream, subscriber, held } = await subscribe();
   const delivery = fakeDelivery("d", ["x".repeat(1_000)]);
   let taken = 1;
@@ -75,7 +75,7 @@ test("nothing more is taken while the client does not read", async () => {
   assert.equal((await reading).match(/event: delivery/g)?.length, taken + 1);
 });
 
-test("what comes before the subscription is open waits for it", async () => {
+test("an early delivery is held until the subscription is open", async () => {
   const events = new FakeEvents();
   const open = events.subscribeEncoded.bind(events);
   events.subscribeEncoded = async (options, subscriber) => {
@@ -90,7 +90,7 @@ test("what comes before the subscription is open waits for it", async () => {
   assert.match(await text(stream.body), /^: subscribed\n\nevent: delivery\nid: early\n/);
 });
 
-test("a client that goes away is a consumer that is gone", async () => {
+test("the subscription is closed when the client disconnects", async () => {
   const { stream, held, clock } = await subscribe();
   stream.body.destroy();
   await turn();
@@ -99,7 +99,7 @@ test("a client that goes away is a consumer that is gone", async () => {
   await clock.advance(60_000);
 });
 
-test("a comment comes now and then", async () => {
+test("an idle stream sends heartbeat comments", async () => {
   const { stream, clock } = await subscribe();
   for (let passed = 0; passed < 35_000; passed += 1_000) await clock.advance(1_000);
   const sent = String(stream.body.read());

@@ -1,19 +1,19 @@
 /**
- * A subscription as Server-Sent Events:
+ * Sends a subscription's deliveries as Server-Sent Events:
  *
  *   : subscribed
  *   event: delivery   id: <delivery id>   data: <the delivery as JSON>
- *   event: revoked    data: {"deliveryId": …, "reason": …}   it is not this client's any more
- *   event: end        data: {"error": …} or {}               the last one
- *   : still here      now and then, so that proxies do not take silence for death
+ *   event: revoked    data: {"deliveryId": …, "reason": …}   the client has lost the delivery
+ *   event: end        data: {"error": …} or {}               the last message
+ *   : still here      a heartbeat, so that proxies do not close an idle connection
  *
- * Without a group the id of a delivery is a position in the topic; a message with only an id at the
- * start has one, too. A browser that reconnects sends the last id it received, and the subscription
- * continues after it.
+ * Without a group, a message's id is a position in the topic, and the stream starts with a message
+ * that has only an id. A browser that reconnects sends the last id it received, and the
+ * subscription resumes after it.
  *
  *   opening ──▶ open ⇄ full ──▶ ended
  *
- * Full: the socket's buffer is full. The engine delivers nothing more until it is drained.
+ * While the socket's buffer is full, the engine delivers nothing more.
  */
 import { PassThrough } from "node:stream";
 import type { Readable } from "node:stream";
@@ -32,14 +32,14 @@ import { storedEventJson } from "./event-json.ts";
 import { startHeartbeat } from "./heartbeat.ts";
 import { httpError } from "./http-errors.ts";
 
-/** Unsent characters above which the engine must pause. */
+/** The amount of unsent text at which deliveries pause. */
 const waitingBytesMax = 64 * 1024;
 
 export class SubscriptionStream implements EncodedSubscriber {
   readonly origin: EncodedSubscriber["origin"];
   readonly #body = new PassThrough({ highWaterMark: waitingBytesMax });
   #subscription: EncodedSubscription | undefined;
-  /** Came before the subscription was open. */
+  /** A delivery that arrived before open() finished. */
   #early: EncodedDelivery | undefined;
 
   private constructor(address: string) {
@@ -58,12 +58,12 @@ export class SubscriptionStream implements EncodedSubscriber {
     return stream;
   }
 
-  /** What the client gets. When it is closed, the consumer is gone. */
+  /** The response body. Closing it closes the subscription. */
   get body(): Readable {
     return this.#body;
   }
 
-  /** Ends it, because the server closes. */
+  /** Releases the subscription and ends the stream when the server shuts down. */
   finish(): void {
     void this.#subscription?.release().catch(() => {});
     this.#end({});
@@ -92,7 +92,7 @@ export class SubscriptionStream implements EncodedSubscriber {
       heart.cancel();
       void subscription.close().catch(() => {});
     });
-    // The client learns at once that it is subscribed, not with the first delivery.
+    // Write something now, so that the client sees the stream open before the first delivery.
     this.#write(": subscribed\n\n");
     const resumeId = subscription.resumeId();
     if (resumeId !== undefined) this.#write(`id: ${resumeId}\n\n`);
@@ -107,7 +107,7 @@ export class SubscriptionStream implements EncodedSubscriber {
     return `event: delivery\nid: ${id}\ndata: ${JSON.stringify(data)}\n\n`;
   }
 
-  /** Whether the stream takes more at once. */
+  /** Writes text, and returns false if the stream is full or has ended. */
   #write(text: string): boolean {
     return !this.#body.writableEnded && !this.#body.destroyed && this.#body.write(text);
   }

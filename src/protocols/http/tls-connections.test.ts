@@ -40,7 +40,7 @@ test("TlsConnections does not wait for clients that it has refused", async (t) =
   client.destroy();
 });
 
-test("TlsConnections serves both at a further address, until it is closed", async (t) => {
+test("TlsConnections serves HTTP and HTTPS at an additional address until it is closed", async (t) => {
   const further = "127.0.0.2";
   if (process.platform !== "linux") {
     t.skip(`${further} is no address of this system`);
@@ -57,13 +57,13 @@ test("TlsConnections serves both at a further address, until it is closed", asyn
     const [answer] = await once(response, "data");
     assert.equal(String(answer), isEncrypted);
   }
-  // In use: it is left out.
+  // An address that is already in use is skipped.
   await connections.listenAt(further, port);
   connections.close();
   await assert.rejects(once(get(options), "response"), { code: "ECONNREFUSED" });
 });
 
-test("addressesOf() looks up localhost alone", async () => {
+test("addressesOf() resolves only localhost", async () => {
   assert.deepEqual(await addressesOf("db.example"), ["db.example"]);
   const addresses = await addressesOf("localhost");
   assert.ok(addresses.every((address) => ["127.0.0.1", "::1"].includes(address)));

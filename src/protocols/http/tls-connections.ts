@@ -1,4 +1,7 @@
-/** HTTPS beside HTTP: the server's connections go through a TlsPort before it sees them. */
+/**
+ * Serves HTTPS and HTTP on one port, by passing each connection through a TlsPort before the HTTP
+ * server sees it.
+ */
 import { lookup } from "node:dns/promises";
 import type { Server } from "node:http";
 import { createServer } from "node:net";
@@ -20,7 +23,7 @@ export class TlsConnections {
   /** Rejected plain-text connections that are not closed yet. */
   readonly #refused = new Set<Socket>();
 
-  /** To be made when everything else that listens for connections does. */
+  /** Wraps the server's "connection" listeners, so all of them must already be registered. */
   constructor(server: Server, { tls, clock }: TlsConnectionsOptions) {
     const serve = connectionHandler(server);
     const refuse = (socket: Socket): void => {
@@ -34,7 +37,9 @@ export class TlsConnections {
     server.on("connection", (socket: Socket) => this.#gate.take(socket));
   }
 
-  /** Listens at one more address of the host; it may be in use, as with a server without TLS. */
+  /**
+   * Listens at an additional address. An address that is in use is skipped, as it is without TLS.
+   */
   async listenAt(host: string, port: number): Promise<void> {
     const listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
       this.#gate.take(socket);
@@ -46,7 +51,7 @@ export class TlsConnections {
     if (listener.listening) this.#listeners.push(listener);
   }
 
-  /** Takes no new ones; closes those that the server was not given. */
+  /** Stops accepting connections, and closes any that were not handed to the HTTP server. */
   close(): void {
     for (const socket of this.#refused) socket.destroy();
     for (const listener of this.#listeners) listener.close();
@@ -54,7 +59,10 @@ export class TlsConnections {
   }
 }
 
-/** What a server does with a connection, whatever will be put before it. */
+/**
+ * Returns a function that calls the server's current "connection" listeners, even after they have
+ * been replaced.
+ */
 export function connectionHandler(server: Server): (connection: ClientSocket) => void {
   const takers = server.listeners("connection");
   return (connection) => {
@@ -63,8 +71,8 @@ export function connectionHandler(server: Server): (connection: ClientSocket) =>
 }
 
 /**
- * All addresses that a listener at `host` should have. For "localhost" fastify creates additional
- * servers, whose connections are not accessible.
+ * Returns all addresses to listen at for `host`. "localhost" is resolved here, because Fastify
+ * would create additional servers whose connections cannot be intercepted.
  */
 export async function addressesOf(host: string): Promise<readonly string[]> {
   if (host.toLowerCase() !== "localhost") return [host];

@@ -1,11 +1,10 @@
 /**
- * Answers that are given before the request's body has come in whole: it is larger than the path
- * takes, or of a wrong type. Closing the connection while the client still sends would reset it,
- * and the client would report a broken connection instead of the error. So the response is sent at
- * once and whole, and the connection ends when the rest of the body has been read and discarded, up
- * to a limit.
+ * Handles responses that are sent before the request body has fully arrived, for example because it
+ * is too large or has the wrong type. Closing the connection while the client is still sending
+ * would reset it, and the client would never see the error. So the response is sent immediately,
+ * and the connection closes after the rest of the body has been discarded, up to a limit.
  *
- * A client that sends Expect: 100-continue gets the 100 only if the body is acceptable.
+ * A client that sends Expect: 100-continue gets the 100 only if the body's size is acceptable.
  */
 import { Readable } from "node:stream";
 import type { IncomingMessage } from "node:http";
@@ -13,17 +12,17 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { Clock } from "../../ports/clock.ts";
 import { hasBody, isStreamed } from "./read-body.ts";
 
-/** Of the rest of a body: more is not read, nor for longer. */
+/** The rest of a body is discarded up to this size, and for at most `restMsMax`. */
 const restBytesMax = 64 * 1024 * 1024;
 const restMsMax = 30_000;
 
 export interface UnreadBodyOptions {
   readonly clock: Clock;
-  /** Called when the server closes: what waits for clients then ends. */
+  /** The functions that the server calls at shutdown to stop waiting for clients. */
   readonly endless: Set<() => void>;
 }
 
-/** Installs this behaviour in the server. */
+/** Adds the hooks that handle Expect: 100-continue and discard unread bodies. */
 export function answerBeforeBody(server: FastifyInstance, options: UnreadBodyOptions): void {
   askFirst(server);
   // oxlint-disable-next-line max-params -- the framework's hook
@@ -37,18 +36,21 @@ export function answerBeforeBody(server: FastifyInstance, options: UnreadBodyOpt
   });
 }
 
-/** The text at once; its end when the rest of the body is read, or read long enough. */
+/**
+ * Returns a stream that emits `text` immediately, and ends when the request body has been discarded
+ * or a limit is reached.
+ */
 function untilBodyEnds(
   text: string | Buffer,
   body: IncomingMessage,
   { clock, endless }: UnreadBodyOptions,
 ): Readable {
   const answer = new Readable({ read() {} });
-  // First: a server that is closing ends it at once.
+  // Push the text before registering `end`, which a closing server calls immediately.
   answer.push(text);
   let rest = restBytesMax;
   const end = (): void => {
-    // Whatever comes first ends it, once.
+    // Several events call end(); only the first call has an effect.
     if (!endless.delete(end)) return;
     patience.cancel();
     answer.push(null);

@@ -9,7 +9,7 @@ export function waitSignal(reply: FastifyReply, onClosing: Set<() => void>): Abo
   const abort = (): void => {
     onClosing.delete(abort);
     socket.off("close", abort);
-    // Only a client that is still connected reads this.
+    // The message can assume a shutdown, because a disconnected client never sees it.
     controller.abort(new CronosError("UNAVAILABLE", "The server is stopping: repeat the request"));
   };
   reply.raw.once("close", abort);

@@ -1,4 +1,4 @@
-/** Buckets of documents, and their indexes. */
+/** The routes that manage buckets and their indexes. */
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import { areEqual } from "../../../bson/compare.ts";
@@ -265,7 +265,7 @@ const dropIndex = route({
   responses: { 200: json("It existed", object({ deleted: boolean() })) },
   async handle({ params: { bucket, name } }, backend) {
     const place = documentsOf(backend);
-    // "*" would be all of them.
+    // The engine would treat "*" as a request to drop all indexes.
     if (name === "*") throw invalid("path.name", name, "the name of one index");
     await place.settled(place.documents.dropIndexes(place.context, bucket, name));
     return ok({ deleted: true });

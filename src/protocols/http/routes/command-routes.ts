@@ -1,4 +1,4 @@
-/** Commands of the Redis protocol over HTTP, for web pages and the shell. */
+/** The route that runs Redis commands over HTTP, for the console and the shell. */
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
@@ -13,7 +13,7 @@ const BODY_BYTES_MAX = 32 * 1024 * 1024;
 const runCommand = route({
   method: "POST",
   path: "/api/v1/command",
-  // Its commands count, as they do over RESP.
+  // The request is exempt because each of its commands counts against the limits, as over RESP.
   isUnlimited: true,
   summary: "Run a command of the Redis protocol, or a list of them as one transaction",
   bodyBytesMax: BODY_BYTES_MAX,

@@ -1,4 +1,6 @@
-/** Dead letters: events whose attempts are used up. */
+/**
+ * The routes that list, redrive and purge dead letters (events that have used up their attempts).
+ */
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { DeadLetterBody, deadLetterJson, eventId, topicName } from "../event-json.ts";
 import { json, ok, route, routeGroup } from "../route.ts";

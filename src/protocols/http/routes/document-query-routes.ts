@@ -1,6 +1,6 @@
 /**
- * Queries over the documents of a bucket. Each can be asked with parameters of a URL, or with a
- * body that says the same, for long ones.
+ * The routes that query, update and delete documents by filter. Each query has a GET route with URL
+ * parameters and, for long queries, a POST route with the same fields in the body.
  */
 import type { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
@@ -54,13 +54,13 @@ interface Question {
   readonly argumentsOf?: (fields: RequestFields) => Arguments;
   readonly summary: string;
   readonly fields: Readonly<Record<string, Schema<unknown>>>;
-  /** What is in the URL also with a body. */
+  /** The response format parameters, which are in the URL even for POST. */
   readonly form: Readonly<Record<string, Schema<string>>>;
   readonly responses: Route["responses"];
   readonly answer: Answering;
 }
 
-/** A route that takes its question from the URL. */
+/** Defines a GET route that reads the query's fields from the URL. */
 function asked(path: string, question: Question): Routes {
   const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
   const served = route({
@@ -80,7 +80,7 @@ function asked(path: string, question: Question): Routes {
   return { [name]: served };
 }
 
-/** A route that takes it from the body. */
+/** Defines a POST route that reads the query's fields from the body. */
 function posted(path: string, question: Question): Routes {
   const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
   const served = route({
@@ -103,7 +103,7 @@ function posted(path: string, question: Question): Routes {
   return { [name]: served };
 }
 
-/** The same query as GET and as POST; `postedName` is the operation that takes a body. */
+/** Defines both routes for a query. `postedName` is the operationId of the POST route. */
 function both(
   paths: { readonly get: string; readonly post: string; readonly postedName: string },
   question: Question,
@@ -165,7 +165,10 @@ const find: Answering = async ({ bucket, fields, form, accept }, place) => {
   return streamDocuments(place, cursor, { isNdjson: isNdjson(form, accept), style: styleOf(form) });
 };
 
-/** The first page has asked for everything else. */
+/**
+ * Rejects all fields except `after` and `pageSize`, because the request for the first page fixed
+ * the query.
+ */
 function checkNextPage(fields: RequestFields): void {
   const others = Object.keys(findFields).filter((name) => name !== "after" && name !== "pageSize");
   const other = others.find((name) => fields.has(name));
@@ -300,7 +303,7 @@ const updateMany = posted(`${bucketPath}/update`, {
   },
 });
 
-/** As the engine has it, with what to do instead. */
+/** Returns the engine's error for a multi-document replacement, extended with advice. */
 function replacesMany(): CronosError {
   return mqlError(
     "FailedToParse",

@@ -1,4 +1,4 @@
-/** Documents of a bucket: inserting them, and reading and changing one by its _id. */
+/** The routes that insert documents, and that read, change or delete one document by its _id. */
 import { Readable } from "node:stream";
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
@@ -81,13 +81,16 @@ const insertDocuments = route({
   },
 });
 
-/** A document that a path names. */
+/** The path parameters that identify a document. */
 interface NamedDocument {
   readonly bucket: string;
   readonly id: string;
 }
 
-/** The filter for it. If the path may also mean a text, that is looked for, too. */
+/**
+ * Returns the filter for the _id in the path. It matches the string form of an ObjectId if only
+ * that document exists.
+ */
 async function withId(place: CallersDocuments, params: NamedDocument): Promise<BsonDocument> {
   const [id, text] = idsInPath(params.id);
   const own = equalTo(id);
@@ -217,7 +220,7 @@ const patchDocument = route({
   },
 });
 
-/** Reads the document and writes it as one operation. */
+/** Applies a merge patch by reading and replacing the document atomically. */
 function merge(
   { documents, context }: CallersDocuments,
   change: FindAndModifyRequest,

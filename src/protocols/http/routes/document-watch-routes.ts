@@ -1,4 +1,4 @@
-/** Changes of documents as they happen. */
+/** The route that streams the changes of a bucket's documents. */
 import { invalid } from "../../../base/invalid-argument.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { streamChanges } from "../documents/change-stream.ts";
@@ -48,7 +48,7 @@ const watchDocuments = route({
     if (format === "json") throw invalid("query.format", format, "ndjson, or none for SSE");
     const feed = place.documents.watch(place.context, { bucket, after });
     try {
-      // The token counts only when it is durable that the bucket is watched.
+      // The resume token is valid only after the registration of the watch is durable.
       await place.context.settled();
     } catch (error) {
       feed.close();

@@ -1,4 +1,4 @@
-/** Stored events: look one up, list what is pending, cancel and reschedule. */
+/** The routes that look up, list, cancel and reschedule stored events. */
 import type { ChangedEvents } from "../../../engine/events/events-api.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
@@ -58,7 +58,7 @@ const Selector = object(selectorFields, {
   description: "Which unfinished events: exactly one of ids, prefix, meta",
 });
 
-/** Where the events were. */
+/** The number of selected events in each state before the change. */
 const whereFields = {
   pending: integer({ description: "Affected events that were not yet due" }),
   ready: integer({ description: "Affected events that were waiting for a handler" }),
@@ -225,7 +225,7 @@ function rescheduled({ changed, ...where }: ChangedEvents): ValueOf<typeof Resch
   return { rescheduled: changed, ...where };
 }
 
-/** The time to which events are moved. */
+/** Returns the new due time of a reschedule request, which must have `at` or `delayMs`. */
 function newTime(body: Parameters<typeof dueTime>[0], clock: Clock): number {
   const at = dueTime(body, { now: clock.now(), field: "body" });
   if (at !== undefined) return at;

@@ -1,4 +1,4 @@
-/** Consumer groups and where they are. */
+/** The routes that manage consumer groups and their positions. */
 import type { GroupInfo, SeekPosition } from "../../../engine/events/events-api.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";

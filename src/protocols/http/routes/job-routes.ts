@@ -1,4 +1,7 @@
-/** Jobs: cancelling, moving, retrying and purging many events, and deleting keys, at a pace. */
+/**
+ * The routes for bulk jobs, which cancel, reschedule, retry or purge many events, or delete many
+ * keys, optionally at a limited rate.
+ */
 import { jobActions, jobStates } from "../../../engine/monitor/job.ts";
 import type { Job } from "../../../engine/monitor/job.ts";
 import { dueFields, dueTime, topicName } from "../event-json.ts";

@@ -1,4 +1,4 @@
-/** Keys by prefix. Their values are read and changed with commands. */
+/** The route that lists keys by prefix. Values are read and written through command-routes.ts. */
 import { isUtf8 } from "node:buffer";
 import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";

@@ -1,4 +1,7 @@
-/** Limits and quotas. These routes are never limited: nobody can lock themselves out of them. */
+/**
+ * The routes that manage limits and quotas. They are exempt from limits, so that administrators
+ * cannot lock themselves out.
+ */
 import { CronosError } from "../../../base/errors.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";

@@ -1,4 +1,6 @@
-/** Looking at events without touching them: what is due when, searches, errors, rates. */
+/**
+ * The read-only routes for monitoring events: the timeline, searches, dead-letter errors and rates.
+ */
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { deadLetterFields, storedFields, topicName } from "../event-json.ts";
 import {

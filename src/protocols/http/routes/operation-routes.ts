@@ -1,4 +1,4 @@
-/** For operators: health, metrics, figures, retention. */
+/** The routes for operators: health, metrics, statistics, the cluster, retention and backups. */
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import type { RetentionOptions } from "../../../engine/events/retention-api.ts";
@@ -45,7 +45,10 @@ const getHealth = route({
   },
 });
 
-/** It differs from /health before the listener runs: see server/probe-responder.ts. */
+/**
+ * This route differs from /health only before the listener has started; see
+ * server/probe-responder.ts.
+ */
 const getLiveness = {
   ...getHealth,
   path: "/health/live",

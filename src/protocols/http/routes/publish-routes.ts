@@ -1,4 +1,4 @@
-/** Publishing: one event, or many in one request. */
+/** The routes that publish a single event or a batch. */
 import { inSlices } from "../../../engine/common/in-slices.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { admitEvents } from "../admit-request.ts";
@@ -17,7 +17,10 @@ import {
   unchecked,
 } from "../schema.ts";
 
-/** A payload of 4 MB (the most there is) is 5.6 MB of base64; text is seldom escaped to more. */
+/**
+ * The size limit of a body with one payload. The largest payload, 4 MB, is 5.6 MB in base64, and
+ * escaped text is rarely longer.
+ */
 export const publishBytesMax = 8 * 1024 * 1024;
 const batchBytesMax = 32 * 1024 * 1024;
 const batchEventsMax = 10_000;

@@ -1,4 +1,4 @@
-/** Replaying stored events, as JSON or as newline-delimited JSON. */
+/** The route that replays stored events as JSON or NDJSON. */
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { ndjson } from "../documents/document-stream.ts";
@@ -43,7 +43,7 @@ const replayEvents = route({
       status: 200,
       body,
       contentType: isNdjson ? ndjson : "application/json; charset=utf-8",
-      // Half a replay must not look like a whole one: the connection is broken off.
+      // Abort the connection, so that a partial replay cannot be mistaken for a complete one.
       finish: () => body.destroy(),
     };
   },

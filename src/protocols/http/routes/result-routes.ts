@@ -1,4 +1,4 @@
-/** Results of events, failure policies and batches. */
+/** The routes for event results, failure policies and batches. */
 import { CronosError } from "../../../base/errors.ts";
 import { unknownBatch } from "../../../engine/events/batch-queries.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";

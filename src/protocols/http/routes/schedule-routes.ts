@@ -1,4 +1,4 @@
-/** Recurring schedules: events published by a cron line. */
+/** The routes for recurring schedules, which publish events according to a cron expression. */
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import type { Schedule, ScheduleInput } from "../../../engine/events/events-api.ts";
 import { RUN_SCHEDULES_MAX } from "../../../engine/monitor/schedule-lists.ts";
@@ -211,7 +211,7 @@ export const scheduleRoutes = routeGroup("Schedules", {
   deleteSchedule,
 });
 
-/** As JSON, with their last runs. */
+/** Converts schedules to JSON, including the last run of each. */
 async function shown(schedules: readonly Schedule[], backend: HttpBackend): Promise<object[]> {
   return ((await findMonitor(backend)?.withLastRuns(schedules)) ?? schedules).map(scheduleJson);
 }

@@ -1,6 +1,6 @@
 /**
- * API keys of databases of time series. These routes need all permissions for time series, and do
- * the same as CREATE, SHOW and DROP API KEY of InfluxQL.
+ * The routes that manage the API keys of time-series databases. They require all time-series
+ * permissions, and correspond to InfluxQL's CREATE, SHOW and DROP API KEY.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { HttpBackend } from "../route.ts";

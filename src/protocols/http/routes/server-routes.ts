@@ -1,4 +1,4 @@
-/** For administrators: the process that answers, and its settings. */
+/** The administrator routes that report this node's status and reload its settings. */
 import { CronosError } from "../../../base/errors.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";

@@ -6,7 +6,7 @@ import { wholeServer } from "../../../../test/support/whole-server.ts";
 
 const protection = { requirepass: "secret" };
 
-test("one login counts for all paths, until it is ended", async (t) => {
+test("a login is valid for all paths until logout", async (t) => {
   const { http } = await wholeServer(t, protection);
   const page = new Page(http);
   const statuses = async (): Promise<readonly number[]> => {
@@ -33,7 +33,7 @@ test("one login counts for all paths, until it is ended", async (t) => {
   await assert.rejects(finished(stream.resume()));
 });
 
-test("a wrong password is refused and logged; GET /session never is", async (t) => {
+test("a wrong password is rejected and logged; GET /session is never rejected", async (t) => {
   const { http, logged } = await wholeServer(t, protection);
   const { status, headers } = await new Page(http).logIn("default", "wrong");
   assert.deepEqual([status, headers["set-cookie"]], [401, undefined]);

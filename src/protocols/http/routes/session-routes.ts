@@ -1,4 +1,4 @@
-/** One login for a browser: a cookie that counts for all paths. */
+/** The routes with which a browser logs in and out. The session cookie is valid for all paths. */
 import { CronosError } from "../../../base/errors.ts";
 import { accountOf, userNameIn, verifyHeader } from "../../../engine/auth/request-auth.ts";
 import { binary } from "../../../engine/auth/binary.ts";
@@ -53,7 +53,8 @@ const createSession = route({
     const name = binary(body.user);
     const password = binary(body.password);
     await users.verify(name, password, address);
-    // A password of an earlier version is stored anew at its first use, which would end the login.
+    // A password stored by an earlier version is rehashed on first use. Do that before creating the
+    // session, because a changed hash ends the user's sessions.
     const isRight = users.authenticate(name, password) !== undefined;
     if (isRight) await users.renewPasswords(name, password).catch(() => undefined);
     const account = users.authenticate(name, password);
@@ -90,7 +91,10 @@ const deleteSession = route({
 
 export const sessionRoutes = routeGroup("Session", { getSession, createSession, deleteSession });
 
-/** Returns what removes their cookies. Those of other servers on the host are left alone. */
+/**
+ * Ends the request's sessions, and returns the Set-Cookie values that delete their cookies. Cookies
+ * of other servers on the same host are kept.
+ */
 async function endSessions({ logins }: Users, { headers, isSecure }: Browser): Promise<string[]> {
   const own = sessionCookies(headers.cookie).filter(({ token }) => logins.find(token));
   await Promise.all(own.map(({ token }) => logins.end(token)));

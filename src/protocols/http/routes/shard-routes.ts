@@ -1,4 +1,4 @@
-/** For operators: the shards, and changing them while the database runs. */
+/** The operator routes that show the shards and change their layout while the database runs. */
 import { CronosError } from "../../../base/errors.ts";
 import { REPLICAS_MAX, REPLICAS_MIN } from "../../../cluster/assignment.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";

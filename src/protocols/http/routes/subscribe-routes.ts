@@ -1,4 +1,7 @@
-/** Subscribing with Server-Sent Events, and acknowledging by delivery id with ordinary requests. */
+/**
+ * The routes that subscribe to a topic with Server-Sent Events, and that settle deliveries by their
+ * id.
+ */
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
@@ -245,7 +248,7 @@ async function settle(
     return [];
   } catch (thrown) {
     const error = toCronosError(thrown);
-    // What is not about this one delivery fails the request as a whole.
+    // An error that is not specific to this delivery fails the whole request.
     if (error.kind !== "request") throw error;
     return [{ deliveryId: id, message: error.message }];
   }

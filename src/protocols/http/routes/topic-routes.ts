@@ -1,4 +1,4 @@
-/** Topics, their settings and partitions. */
+/** The routes that manage topics, their settings and their partitions. */
 import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { topicName } from "../event-json.ts";

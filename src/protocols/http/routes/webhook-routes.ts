@@ -1,4 +1,4 @@
-/** Webhooks: groups whose events the server posts to a URL. */
+/** The routes that manage webhooks, with which the server posts a group's events to a URL. */
 import { CronosError } from "../../../base/errors.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";

@@ -1,4 +1,7 @@
-/** Workflows and their runs. The server changes a run as the library does, but executes none. */
+/**
+ * The routes that list and control workflow runs. They change a run as the library does, but only
+ * workers execute it.
+ */
 import { CronosError } from "../../../base/errors.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";

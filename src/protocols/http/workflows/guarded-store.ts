@@ -11,7 +11,10 @@ import type { Caller } from "../../../engine/operations/gate.ts";
 import type { Arguments, Operation } from "../../../engine/operations/operation.ts";
 import type { JobStore, Writer } from "../../../jobs/job-store.ts";
 
-/** Concurrent signals to one run conflict with each other; one of them always commits. */
+/**
+ * The maximum number of transaction attempts. Concurrent signals to one run conflict, but one of
+ * them commits in each round.
+ */
 const TRIES = 1000;
 
 export function guardedStore(db: Database, caller: Caller): JobStore {

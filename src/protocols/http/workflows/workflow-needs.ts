@@ -1,4 +1,7 @@
-/** The permissions for an action on a run: those of the calls that the library makes for it. */
+/**
+ * Lists the permissions that each action on a workflow run requires, based on the calls that the
+ * library makes for it.
+ */
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { ruleSetsOf } from "../../../engine/auth/access.ts";
 import type { Access } from "../../../engine/auth/access.ts";
