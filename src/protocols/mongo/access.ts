@@ -1,4 +1,4 @@
-/** Which operation a command is (engine/operations), and the check of its permissions. */
+/** Maps MongoDB commands to engine operations (engine/operations), and checks their permissions. */
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import { adminRequest } from "../../engine/auth/admin-request.ts";
 import { replicaSetRule } from "../../engine/auth/roles.ts";
@@ -7,7 +7,10 @@ import type { Operation, Place } from "../../engine/operations/operation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Call, Decode, MongoCommand, OperationCall } from "./command.ts";
 
-/** The collection that the first argument names. Without one, the whole database. */
+/**
+ * Returns the command's scope: the collection that its first argument names, or else the whole
+ * database.
+ */
 export function placeOf({ args }: Call): Place {
   const name = args.value(args.name);
   const bucket = typeof name === "string" && name !== "" ? name : undefined;
@@ -22,13 +25,19 @@ export function onDatabase(operation: Operation): Decode {
   return ({ args }) => [{ namespace: args.database, operation }];
 }
 
-/** An administrative command, which needs what `command` needs over RESP. */
+/**
+ * Declares an administrative command that requires the same permissions as the Redis command
+ * `command`.
+ */
 export function onServer(command: string): Decode {
   const operation = { needs: () => [adminRequest(command)], writes: () => false };
   return ({ args }) => [{ namespace: args.database, operation }];
 }
 
-/** The same operation, with more said in its own request: see engine/auth/roles.ts. */
+/**
+ * Returns the operation with `more` merged into its first access request, so that roles can
+ * distinguish the command. See engine/auth/roles.ts.
+ */
 export function withAction(call: OperationCall, more: Partial<AccessRequest>): OperationCall {
   const { operation } = call;
   const needs: Operation["needs"] = (args, place) => {
@@ -49,7 +58,7 @@ export function writesAny(calls: readonly OperationCall[]): boolean {
   return calls.some(({ operation, args = [] }) => operation.writes(args));
 }
 
-/** Throws Unauthorized unless the client may run all of them. */
+/** Throws Unauthorized unless the client may run all operations in `calls`. */
 export function checkAccess(call: Call, name: string, calls: readonly OperationCall[]): void {
   const { client, args } = call;
   const { account } = client;

@@ -1,8 +1,8 @@
-/** Commands of MongoDB's protocol and the limits of their user and database (engine/limits). */
+/** Applies the limits of the user and the database (engine/limits) to MongoDB commands. */
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { Call, MongoCommand, OperationCall } from "./command.ts";
 
-/** They end the use of something. */
+/** Commands that release resources, and are therefore never limited. */
 const freeNames: ReadonlySet<string> = new Set(["killCursors", "endSessions", "killSessions"]);
 
 /** Limits never refuse handshakes, logins, pings, or the end of work that was admitted. */
@@ -10,7 +10,7 @@ export function isUnlimited({ name, operations, endsTransaction }: MongoCommand)
   return operations === "login" || endsTransaction === true || freeNames.has(name);
 }
 
-/** Throws LIMIT_EXCEEDED. */
+/** Counts a command against the limits. Throws LIMIT_EXCEEDED. */
 export function admitCall(
   call: Call,
   { command, operations }: { command: MongoCommand; operations: readonly OperationCall[] },
@@ -23,7 +23,8 @@ export function admitCall(
   const named = new Set(operations.map(({ namespace }) => namespace));
   const place = { account, namespaces: named.size === 0 ? [call.args.database] : [...named] };
   const amounts = { requests: 1, bytes: call.args.bytes };
-  // Drivers give a cursor up at an error: a long result could never be read.
+  // getMore is counted but never rejected. Drivers abandon a cursor after an error, so a long
+  // result could never be read.
   if (command.name === "getMore") limits.charge(place, amounts);
   else limits.admit({ ...place, amounts, slot, batch: call.context.transaction });
 }

@@ -6,7 +6,10 @@ import { cappedLimits } from "../../models/documents/capped.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Fields } from "./request/fields.ts";
 
-/** The options of a collection that is to be capped; undefined: it is not. */
+/**
+ * Returns the capped-collection options of a create command, or undefined if the collection is not
+ * capped.
+ */
 export function cappedOptions(args: Fields): BsonDocument | undefined {
   const size = args.count("size");
   const max = args.count("max");

@@ -1,8 +1,11 @@
-/** What a client keeps when another listener resumes its connection: see served-socket.ts. */
+/**
+ * Saves and restores a client's state when another listener takes over its connection. See
+ * served-socket.ts.
+ */
 import type { MongoClient } from "./client.ts";
 
 export interface ClientState {
-  /** Absent: it has not logged in. */
+  /** The name of the authenticated user, if the client has logged in. */
   readonly user?: string | undefined;
   readonly metadata: MongoClient["metadata"];
   readonly reachedAt: string;
@@ -12,7 +15,10 @@ export function stateOf({ hasProved, userName, metadata, connection }: MongoClie
   return { user: hasProved ? userName : undefined, metadata, reachedAt: connection.reachedAt };
 }
 
-/** Disconnects the client if its user was deleted or disabled meanwhile. */
+/**
+ * Restores a client's state, or disconnects the client if its user has since been deleted or
+ * disabled.
+ */
 export function restoreState(client: MongoClient, { user, metadata }: ClientState): void {
   client.metadata = metadata;
   if (user === undefined) return;

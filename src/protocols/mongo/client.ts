@@ -13,32 +13,32 @@ import type { ScramConversation } from "./login/scram-conversation.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import type { TopologyVersion } from "./topology.ts";
 
-/** A client that has only closed its sending side still gets answers that take no longer. */
+/** How long a read may keep running after the client has closed its side of the connection. */
 const ABANDONED_MS = 1_000;
-/** Databases for which a connection has a session of its own. */
+/** The maximum number of databases for which a connection keeps separate engine sessions. */
 const SESSIONS_MAX = 8;
 
-/** What the client is to its connection. */
+/** The part of a connection that MongoClient uses. */
 export interface ClientConnection {
-  /** host:port of both ends. */
+  /** The client's address as host:port. `localAddress` has the same format. */
   readonly remoteAddress: string;
   readonly localAddress: string;
-  /** Where the client has reached this server: what hello tells it to use. */
+  /** The address at which the client reached this server, which hello advertises back to it. */
   readonly reachedAt: string;
   readonly isWaiting: boolean;
-  /** Ends it at once, as if its network had broken. */
+  /** Closes the connection immediately, as if the network had failed. */
   destroy(): void;
-  /** Ends it when what was asked is answered. */
+  /** Closes the connection after the pending requests have been answered. */
   closeSoon(): void;
 }
 
 export interface RunningCommand {
   readonly name: string;
   readonly database: string;
-  /** Undefined: it names none. */
+  /** The collection that the command names, if any. */
   readonly collection: string | undefined;
   readonly writes: boolean;
-  /** Monotonic ms. */
+  /** The start time, in milliseconds on the monotonic clock. */
   readonly since: number;
 }
 
@@ -50,15 +50,18 @@ export class MongoClient implements Client {
   readonly slot = new ConnectionSlot();
   readonly server: MongoServer;
   readonly connection: ClientConnection;
-  /** Of the last command outside of a transaction. */
+  /** The engine session of the last command outside a transaction. */
   session: Session;
-  /** Of the last command. */
+  /** The engine context of the last command. */
   callContext: CallContext | undefined;
-  /** The command that has no answer yet. */
+  /** The command in progress, if any. */
   running: RunningCommand | undefined;
-  /** By database: to enter another namespace costs a wait for the disk while others write. */
+  /**
+   * One session per database, because switching a session's namespace waits for the disk while
+   * other clients write.
+   */
   readonly #sessions = new Map<string, Session>();
-  /** What the client says of itself in its first hello. */
+  /** The driver and application information from the client's first hello. */
   metadata: { readonly name: string; readonly version: string; readonly app: string } | undefined;
   account: Account;
   isLoggedIn: boolean;
@@ -67,17 +70,22 @@ export class MongoClient implements Client {
   lastCommand = "NULL";
   commands = 0;
   cancelWait: ((why: WaitEnd) => void) | undefined;
-  /** The listener of a node is closing: all further commands fail. */
+  /** Whether all further commands fail because this node's listener is closing. */
   isRefused = false;
-  /** It is connected to another process: see relay.ts. */
+  /**
+   * Whether this is a proxied session, whose client is connected to another process. See relay.ts.
+   */
   isGuest = false;
-  /** The last command has waited for documents. */
+  /** Whether the last command waited for new documents. */
   hasWaited = false;
-  /** In the answer to a hello that has waited, until that answer is sent. */
+  /** The topology version in the reply to an awaited hello, until that reply is sent. */
   awaitedVersion: TopologyVersion | undefined;
-  /** In the last answer to a hello that is answered again and again. */
+  /** The topology version in the last reply to a streaming (exhaust) hello. */
   sentVersion: TopologyVersion | undefined;
-  /** Else it is the default user, as whoever connects while that one needs no password. */
+  /**
+   * Whether the client has authenticated. If not, it acts as the default user, provided that user
+   * needs no password.
+   */
   hasProved = false;
   readonly #connectedAt: number;
   #abandoning: Timer | undefined;
@@ -133,7 +141,10 @@ export class MongoClient implements Client {
     return interruptions?.hasOperations === true ? () => interruptions.interrupt() : undefined;
   }
 
-  /** Ends a read that is still running after a while, since nobody may be left to answer. */
+  /**
+   * Interrupts the current read if it is still running after `ABANDONED_MS`, because the client has
+   * probably disconnected.
+   */
   abandonRead(): void {
     const { running } = this;
     if (running === undefined || running.writes) return;
@@ -154,13 +165,13 @@ export class MongoClient implements Client {
 
   limitsChanged(): void {
     const { account, session, slot } = this;
-    // Drivers have connections that only watch the server.
+    // The monitoring connections of drivers do not count towards connection limits.
     const isWatching = !this.hasProved && isMonitoring(this.lastCommand);
     if (!this.isLoggedIn || isWatching) return;
     this.server.engine.limits?.assignSlot(slot, { account, namespaces: [session.namespaceName] });
   }
 
-  /** Where commands for a database work. */
+  /** Returns the engine session for a database, and makes it the current session. */
   sessionFor(database: string): Session {
     let session = this.#sessions.get(database);
     if (session === undefined) {
@@ -178,7 +189,7 @@ export class MongoClient implements Client {
     return session;
   }
 
-  /** It has proved that it knows a password of this user. Throws LIMIT_EXCEEDED. */
+  /** Switches to an account after successful authentication. Throws LIMIT_EXCEEDED. */
   become(account: Account): void {
     const { limits } = this.server.engine;
     if (limits?.isOn === true) limits.admit({ account, amounts: {}, slot: this.slot });
@@ -195,7 +206,7 @@ export class MongoClient implements Client {
     this.isLoggedIn = isOpen(this.account);
   }
 
-  /** Waits for documents until cancelWait is called. */
+  /** Starts a wait for new documents of up to `ms`, which cancelWait() ends early. */
   wait(ms: number): Wait {
     this.hasWaited = true;
     const cancelled = new Promise<void>((resolve) => {
@@ -208,7 +219,7 @@ export class MongoClient implements Client {
     this.server.engine.users.refused(this.userName, { reason, object }, this.remoteAddress);
   }
 
-  /** The connection is closed. */
+  /** Releases the client's resources after its connection has closed. */
   reset(): void {
     this.cancelWait?.("gone");
     if (!this.isGuest) this.server.relayLink?.closed(this.id);

@@ -1,8 +1,9 @@
 /**
- * The time that every answer of a replica set has: operationTime, and $clusterTime, which clients
- * send back. Here it is the clock's, so what clients send back is not needed.
+ * Provides operationTime and $clusterTime, which every reply of a replica set contains. Both come
+ * from the server's clock, so the $clusterTime that clients send back is ignored.
  *
- *   Timestamp   seconds, and as its increment the milliseconds within the second, plus 1
+ * A Timestamp holds the Unix seconds, and its increment is the millisecond within that second plus
+ * 1.
  */
 import { Binary, Timestamp } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -19,7 +20,7 @@ export function timestampOf(unixMs: number): Timestamp {
   return new Timestamp(Math.floor(unixMs / 1000), (unixMs % 1000) + 1);
 }
 
-/** Unix ms. */
+/** Converts a Timestamp to Unix ms. */
 export function timeOf({ seconds, increment }: Timestamp): number {
   return seconds * 1000 + Math.min(999, Math.max(0, increment - 1));
 }
@@ -29,7 +30,7 @@ type ChangeTimes = Pick<Documents, "startTimeOf">;
 export class ClusterTime {
   readonly #clock: Clock;
   readonly #changes: ChangeTimes | undefined;
-  /** The newest time that was told, and the fields that told it. */
+  /** The latest time reported so far. `#fields` caches the encoded fields for the time `#at`. */
   #newest = 0;
   #at = 0;
   #fields: Buffer = Buffer.alloc(0);
@@ -39,20 +40,20 @@ export class ClusterTime {
     this.#changes = changes;
   }
 
-  /** It never goes back, whatever the clock does. */
+  /** The current time, which never falls behind a reported time even if the clock goes back. */
   get now(): number {
     return Math.max(this.#newest, this.#clock.now());
   }
 
   /**
-   * The time of an operation that begins now. A change stream that starts at this time has the
-   * changes of a write, and all changes that a read does not see.
+   * Returns the time of an operation that starts now. A change stream that starts at this time
+   * includes the changes of a write, and all changes that a read does not see.
    */
   of(operation: "read" | "write"): number {
     return this.#changes?.startTimeOf(operation) ?? this.now;
   }
 
-  /** Both fields as elements of a document. */
+  /** Returns $clusterTime and operationTime as encoded BSON elements. */
   fields(at = this.of("read")): Buffer {
     if (at === this.#at) return this.#fields;
     this.#at = at;

@@ -1,6 +1,6 @@
 /**
- * A span for each command, by OpenTelemetry's conventions for databases. It ends when the answer
- * may be sent, which is when all that it tells is durable.
+ * Creates a trace span for each command, following OpenTelemetry's conventions for databases. The
+ * span ends when the reply may be sent, which is when the data it reports is durable.
  */
 import type { Span } from "@opentelemetry/api";
 import { readField } from "../../bson/read.ts";
@@ -17,15 +17,21 @@ import type { Reply } from "./dispatch.ts";
 import { commandNameOf } from "./wire/message.ts";
 import type { Message } from "./wire/message.ts";
 
-/** Commands whose value is a collection. That of others may be the name of a user. */
+/**
+ * Matches the commands whose first value is a collection name. In other commands it may be a user
+ * name, which must not be traced.
+ */
 const onCollection = new RegExp(
   "^(?:find|insert|update|delete|findAndModify|aggregate|count|distinct|create|drop|collMod|" +
     "(?:create|drop|list)Indexes)$",
 );
-/** Of the name of a database or a collection, which is not checked yet. */
+/**
+ * The length to which database and collection names are truncated, because they have not been
+ * validated yet.
+ */
 const NAME_CHARACTERS_MAX = 255;
 
-/** As dispatch(). */
+/** Calls dispatch() inside a trace span. */
 export function dispatchInSpan(
   client: MongoClient,
   message: Message,
@@ -65,7 +71,7 @@ function nameIn(body: Buffer, field: string): string | undefined {
   return typeof value === "string" ? value.slice(0, NAME_CHARACTERS_MAX) : undefined;
 }
 
-/** The span has failed if the command has, or one of its statements. */
+/** Ends the span, and marks it as failed if the command or any of its statements failed. */
 function end(span: Span, answer: Buffer): void {
   const errors = readField(answer, "writeErrors");
   const [first] = isArray(errors) ? errors : [];

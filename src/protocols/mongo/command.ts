@@ -1,6 +1,6 @@
 /**
- * What a command of MongoDB's protocol is made of. The commands are in commands/, the table of all
- * in commands.ts, and what comes before each of them in dispatch.ts.
+ * The types that define a MongoDB command. The commands are in commands/, their table is in
+ * commands.ts, and the checks that precede every command are in dispatch.ts.
  */
 import type { Timestamp } from "../../bson/types.ts";
 import type { MaybePromise, Once } from "../../engine/documents/documents-api.ts";
@@ -15,21 +15,21 @@ import type { ClientSession } from "./sessions/client-session.ts";
 export interface Call {
   readonly client: MongoClient;
   readonly args: CommandArguments;
-  /** In the command's database, and in its transaction if it has one. */
+  /** The engine context for the command's database and, if there is one, its transaction. */
   readonly context: CallContext;
   /** The client's session, if the command is part of a transaction. */
   readonly transaction: ClientSession | undefined;
-  /** The write may be sent again. Each of its statements is named by its place: statementOnce(). */
+  /** The identity of a retryable write. statementOnce() adds the index of each statement. */
   readonly once?: Omit<Once, "statement"> | undefined;
-  /** Of a read with the concern "snapshot": what its answer is to tell as atClusterTime. */
+  /** The atClusterTime to return, if the read concern is "snapshot". */
   readonly snapshotTime?: Timestamp | undefined;
-  /** All that there are. */
+  /** The table of all commands. */
   readonly commands: CommandLookup;
 }
 
 export interface CommandLookup {
   readonly all: readonly MongoCommand[];
-  /** By its exact name. */
+  /** Looks up a command by its case-sensitive name or alias. */
   find(name: string): MongoCommand | undefined;
 }
 
@@ -43,19 +43,27 @@ export type Decode = (call: Call) => readonly OperationCall[];
 
 export interface MongoCommand {
   readonly name: string;
-  /** Other spellings. */
+  /** Alternative spellings of the command's name. */
   readonly aliases?: readonly string[];
-  /** Its arguments, beside those that every command may have; absent: any. */
+  /**
+   * The arguments that the command accepts besides the generic ones. If omitted, it accepts any.
+   */
   readonly takes?: readonly string[];
-  /** What it runs. Commands that run none are for everybody ("login"), or for any "user". */
+  /**
+   * Returns the operations to check permissions for. Alternatively, "login" allows every client and
+   * "user" allows every logged-in user.
+   */
   readonly operations: "login" | "user" | Decode;
-  /** It may be part of a transaction. */
+  /** Whether the command is allowed in a transaction. */
   readonly inTransaction?: true;
-  /** The read concern may be "snapshot". */
+  /** Whether the command supports the read concern "snapshot". */
   readonly readsSnapshots?: true;
-  /** commitTransaction and abortTransaction. */
+  /** Whether the command is commitTransaction or abortTransaction. */
   readonly endsTransaction?: true;
-  /** The same txnNumber again gives the same answer. */
+  /**
+   * Whether the command is a retryable write, for which repeating a txnNumber returns the original
+   * reply.
+   */
   readonly isRetryable?: true;
   readonly run: (call: Call) => MaybePromise<Answer>;
 }

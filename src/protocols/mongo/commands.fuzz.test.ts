@@ -1,4 +1,4 @@
-/** Commands with any arguments are answered, and none of them is a surprise to the server. */
+/** Checks that commands with arbitrary arguments get a reply and cause no internal error. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
@@ -8,11 +8,11 @@ import type { BsonValue } from "../../bson/types.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { mongoCommands } from "./commands.ts";
 
-/** Those that end connections, or what others do. */
+/** Commands that are skipped because they close connections or disturb other clients. */
 const unfit = new Set(["killOp", "configureFailPoint", "dropUser", "updateUser", "createUser"]);
 const commands = mongoCommands.all.filter(({ name }) => !unfit.has(name));
 
-/** Values that commands expect somewhere, so that many of them come far. */
+/** Plausible argument values, so that many commands get past validation. */
 const usual: fc.Arbitrary<BsonValue> = fc.oneof(
   fc.constantFrom<BsonValue[]>("c", "test.c", "", "*", "a_1", 0, 1, 7n, true, null),
   fc.constantFrom<BsonValue[]>(

@@ -1,4 +1,7 @@
-/** aggregate: pipelines, and what begins with a stage about the server instead of documents. */
+/**
+ * Implements the aggregate command, including change streams and pipelines whose first stage
+ * reports on the server.
+ */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { statisticsRule } from "../../../engine/auth/roles.ts";
@@ -26,7 +29,7 @@ function firstStage(pipeline: BsonArray): readonly [name: string, argument: Bson
   return stage ?? ["", null];
 }
 
-/** What is written can't be read linearizably: the command ends with the write. */
+/** Rejects the read concern "linearizable" for a pipeline that ends with $out or $merge. */
 function checkReadConcern({ args }: Call, pipeline: BsonArray): void {
   if (args.document("readConcern")?.get("level") !== "linearizable") return;
   const last = pipeline.at(-1);

@@ -1,4 +1,6 @@
-/** bulkWrite: statements of several kinds, for several collections. */
+/**
+ * Implements the bulkWrite command, which mixes inserts, updates and deletes across collections.
+ */
 import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
@@ -42,7 +44,7 @@ interface Statement extends Target {
   readonly fields: RawFields;
 }
 
-/** The collections that the statements are for. */
+/** Returns the collections that the command lists in nsInfo. */
 function targetsOf(call: Call): readonly Target[] {
   return call.args.documents("nsInfo").map((bytes) => {
     const fields = new RawFields("bulkWrite.nsInfo", bytes).checkAll(["ns", "collectionUUID"]);
@@ -68,7 +70,7 @@ function statementOf(bytes: Buffer, targets: readonly Target[]): Statement {
 const { insertMany, updateMany, deleteMany } = documentOperations;
 const operationOf = { insert: insertMany, update: updateMany, delete: deleteMany };
 
-/** One for each kind of statement and collection. */
+/** Returns one operation for each distinct pair of statement kind and collection. */
 function operationsIn(call: Call): readonly OperationCall[] {
   const targets = targetsOf(call);
   const found = new Map<string, OperationCall>();
@@ -80,11 +82,11 @@ function operationsIn(call: Call): readonly OperationCall[] {
   return [...found.values()];
 }
 
-/** What a statement did, as the answer has it, and as it is counted. */
+/** The result of a statement: its entry in the reply, and its contribution to the totals. */
 interface Outcome {
   readonly shown: Readonly<Record<string, BsonValue | undefined>>;
   readonly counted: Partial<Record<keyof Counts, number>>;
-  /** It was done before. */
+  /** Whether an earlier attempt of this retryable write had already applied the statement. */
   readonly isRepeated?: boolean | undefined;
 }
 

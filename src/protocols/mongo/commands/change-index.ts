@@ -1,4 +1,4 @@
-/** collMod with `index`: changes the options of one. */
+/** Implements the `index` option of collMod, which changes the options of an index. */
 import { areEqual } from "../../../bson/compare.ts";
 import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";

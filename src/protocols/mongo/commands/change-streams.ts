@@ -1,4 +1,4 @@
-/** $changeStream: opens a feed of changes as its argument says. */
+/** Implements the $changeStream stage: parses its options and opens a change feed. */
 import { isDocument, Timestamp } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -15,7 +15,7 @@ import { Fields } from "../request/fields.ts";
 import { isViewInfo } from "../view-options.ts";
 import { furtherStages } from "./further-stages.ts";
 
-/** How long getMore waits for changes if it does not say. */
+/** How long getMore waits for changes if the client sets no maxTimeMS. */
 export const STREAM_WAIT_MS = 1000;
 
 const options = [
@@ -55,7 +55,7 @@ export function openChangeStream(
     isEverywhere,
     after: resumeToken(fields),
     from: startTime(fields),
-    // Drivers may send a write before the stream that the program has opened first.
+    // A driver may send a write before it opens a stream that the application requested earlier.
     includesPending: true,
     showsDefinitions: shown.isExpanded,
   });
@@ -63,7 +63,7 @@ export function openChangeStream(
   return afterwards(opened, (feed) => new ChangeStream({ feed, clock, shown, transform }));
 }
 
-/** The events after the other stages of the pipeline. */
+/** Runs change events through the stages that follow $changeStream. */
 async function transformed(
   call: Call,
   events: readonly BsonDocument[],
@@ -81,7 +81,7 @@ async function transformed(
   };
 }
 
-/** Without its token an event is no place to go on from. */
+/** Throws if the pipeline has changed an event's _id, which is its resume token. */
 function checkTokens(documents: readonly Buffer[], events: readonly BsonDocument[]): void {
   const tokens = new Set(events.map((event) => tokenIn(event.get("_id"))));
   for (const document of documents) {
@@ -101,7 +101,9 @@ function tokenIn(id: BsonValue | undefined): BsonValue | undefined {
   return isDocument(id) && id.size === 1 ? id.get("_data") : undefined;
 }
 
-/** Which collections have images, by what is set now. */
+/**
+ * Returns a function that checks whether a collection currently has pre- and post-images enabled.
+ */
 function imagesOf({ client }: Call): ShownDocuments["hasImages"] {
   const { documents, engine } = client.server;
   const { context } = engine.openSession();

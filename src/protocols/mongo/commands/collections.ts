@@ -1,4 +1,4 @@
-/** Collections: create, drop, renameCollection, collMod, listCollections. */
+/** Implements create, drop, renameCollection, collMod and listCollections. */
 import { areEqual } from "../../../bson/compare.ts";
 import { Binary, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -30,15 +30,15 @@ const actions = ["error", "warn"] as const;
 
 export const clusteredIndex = "clusteredIndex";
 const images = "changeStreamPreAndPostImages";
-/** Options that are kept and returned, but have no meaning for the collection itself. */
+/** Options that are stored and returned, but do not affect how the collection is stored. */
 const storageOptions = [
   "storageEngine",
   "indexOptionDefaults",
   "flags",
-  // Read by change streams.
+  // Change streams read this option.
   images,
 ] as const;
-/** Kinds of collections that do not exist here. */
+/** Options that request an unsupported kind of collection. */
 const missingKinds = ["encryptedFields"];
 
 function optionsIn(args: Fields): BucketOptions {
@@ -58,7 +58,10 @@ function oneOf<T extends string>(text: string, values: readonly T[], field: stri
   throw invalidChoice(`create.${field}`, text);
 }
 
-/** Documents are always in the order of their _id: such a collection is like all others. */
+/**
+ * Validates the clusteredIndex option. It changes nothing in storage, because documents are always
+ * ordered by _id.
+ */
 function clusteredIndexOf(args: Fields): BsonDocument {
   const spec = args.value(clusteredIndex);
   if (!isDocument(spec)) {
@@ -175,7 +178,10 @@ function collMod(call: Call): MaybePromise<Answer> {
   });
 }
 
-/** The other options with new images or limits; undefined: there is nothing new. */
+/**
+ * Returns `options.others` with collMod's changes to pre- and post-images and capped limits, or
+ * undefined if there are no such changes.
+ */
 function changedOthers({ options }: BucketInfo, args: Fields): BsonDocument | undefined {
   const withImages = documentOf({ [images]: args.document(images) });
   const given = [...withImages, ...changedLimits(options, args)];

@@ -5,7 +5,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { FoundDocuments } from "../cursors/batch-source.ts";
 
-test("getMore ends a cursor that fails at once, and drivers do not ask again", async (t) => {
+test("getMore closes a cursor that fails synchronously, with an error that drivers do not retry", async (t) => {
   const fixture = await mongoFixture();
   t.after(() => fixture.close());
   const socket = fixture.connect();

@@ -1,4 +1,4 @@
-/** getMore and killCursors. */
+/** Implements getMore and killCursors. */
 import { isCronosError } from "../../../base/errors.ts";
 import { documentOf, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -65,12 +65,12 @@ function finish({ client }: Call, cursor: OpenCursor, batch: Batch): Answer {
   return cursorAnswer({ ns: cursor.ns, id, documents, isFirst: false, resumeToken });
 }
 
-/** A cursor that has failed cannot go on. */
+/** Closes a failed cursor, and throws its error in the form that drivers expect. */
 function fail({ client }: Call, { id, source, isSnapshot }: OpenCursor, error: unknown): never {
   client.cancelWait = undefined;
   client.server.cursors.end(id);
   if (source instanceof ChangeStream) throw ofChangeStream(error);
-  // Drivers would ask again after this kind, and then only learn that the cursor is gone.
+  // OVERLOADED becomes CursorKilled, because drivers would retry it only to find the cursor closed.
   if (!isCronosError(error, "OVERLOADED")) throw isSnapshot ? ofSnapshot(error) : error;
   throw mqlError("CursorKilled", error.message, { kind: "OVERLOADED" });
 }
@@ -97,7 +97,7 @@ function killCursors({ args, client }: Call): Answer {
 export const cursorCommands: CommandRows = {
   getMore: {
     takes: ["collection", "batchSize", "term", "lastKnownCommittedOpTime", "readConcern"],
-    // A cursor is of the user who has opened it.
+    // No permission check is needed, because only the user who opened a cursor can read it.
     operations: "user",
     inTransaction: true,
     run: getMore,

@@ -1,4 +1,4 @@
-/** listDatabases and dropDatabase. */
+/** Implements listDatabases and dropDatabase. */
 import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
@@ -23,7 +23,7 @@ export function requireAdmin({ args }: Call): void {
   throw mqlError("Unauthorized", text, { kind: "PERMISSION_DENIED" });
 }
 
-/** Databases that MongoDB's clients can name, and that the user may use. */
+/** Returns the namespaces that are valid MongoDB database names and are visible to the user. */
 function databasesFor({ client, context }: Call): readonly string[] {
   const names = client.server.documents.listNamespaces(context).filter((name) => {
     try {
@@ -33,7 +33,7 @@ function databasesFor({ client, context }: Call): readonly string[] {
       return false;
     }
   });
-  // As in MongoDB it is always there: clients send it commands about the server.
+  // As in MongoDB, "admin" always exists, because clients send server commands to it.
   const all = [...new Set(["admin", ...names])].toSorted();
   const { access } = client.account;
   const usable = new Set(usableNames(all, undefined, access));
@@ -61,7 +61,7 @@ async function listDatabases(call: Call): Promise<BsonDocument> {
   });
 }
 
-/** Whether a document of a list is wanted. */
+/** Compiles the `filter` argument of a list command into a predicate. */
 export function matcher(filter: BsonDocument | undefined): (document: BsonDocument) => boolean {
   if (filter === undefined || filter.size === 0) return () => true;
   const compiled = compileFilter(filter, filterContext);
@@ -71,7 +71,7 @@ export function matcher(filter: BsonDocument | undefined): (document: BsonDocume
 export const databaseCommands: CommandRows = {
   listDatabases: {
     takes: ["filter", "nameOnly", "authorizedDatabases"],
-    // Only those are listed that the user may use.
+    // Any user may call this, because the result includes only the databases visible to that user.
     operations: "user",
     run: listDatabases,
   },

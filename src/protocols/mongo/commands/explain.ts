@@ -1,4 +1,4 @@
-/** explain: how a query is done. */
+/** Implements the explain command, which reports a query's plan and execution statistics. */
 import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type {
@@ -21,7 +21,7 @@ import { serverVersion } from "./server-version.ts";
 
 const verbosities = ["queryPlanner", "executionStats", "allPlansExecution"] as const;
 
-/** The query of a command that can be explained. */
+/** Extracts the query from the command to be explained. */
 function queryOf(args: CommandArguments): ExplainRequest {
   switch (args.name) {
     case "find":
@@ -44,7 +44,7 @@ function queryOf(args: CommandArguments): ExplainRequest {
   }
 }
 
-/** The first statement of a write: more cannot be explained at a time. */
+/** Returns the query of an update or delete, which must have exactly one statement. */
 function statementOf(args: CommandArguments, name: "updates" | "deletes"): FindRequest {
   const statements = args.array(name) ?? args.missing(name);
   const [first] = statements;
@@ -67,7 +67,7 @@ function explain(call: Call): MaybePromise<Answer> {
 }
 
 interface ExplainOptions {
-  /** As it was sent. */
+  /** The original command, which the reply echoes. */
   readonly command?: BsonDocument;
   readonly verbosity?: string;
 }
@@ -117,7 +117,8 @@ function executionStats(
     executionStages: isCount
       ? new Map([...found.winningPlan, ["nCounted", wholeNumber(documentsReturned)]])
       : found.winningPlan,
-    // Plans are compared by a few entries of their indexes, not by running them.
+    // The list is empty because the planner compares plans by sampling their indexes, not by
+    // running them.
     allPlansExecution: verbosity === "allPlansExecution" ? [] : undefined,
   });
 }

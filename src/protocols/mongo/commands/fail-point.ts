@@ -1,4 +1,7 @@
-/** configureFailPoint, if the server allows it: see fail-points.ts. */
+/**
+ * Implements configureFailPoint, which is available only if fail points are enabled. See
+ * fail-points.ts.
+ */
 import { documentOf } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onServer } from "../access.ts";

@@ -1,4 +1,4 @@
-/** Sizes of collections and databases: collStats, dbStats, dataSize; and validate. */
+/** Implements collStats, dbStats, dataSize and validate. */
 import { Binary, documentOf, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { validating } from "../../../engine/auth/roles.ts";
@@ -17,7 +17,7 @@ import { maxTimeIn } from "../request/query-options.ts";
 import { isViewInfo } from "../view-options.ts";
 
 const nothing: BucketStats = { documents: 0, bytes: 0, indexes: [] };
-/** Documents lie in the order of their ids: that index takes no space of its own. */
+/** The _id index takes no space, because documents are stored in _id order. */
 const idIndex = { name: "_id_", bytes: 0 };
 
 function statsOf({ client, context }: Call, bucket: string): MaybePromise<BucketStats> {
@@ -28,7 +28,7 @@ function statsOf({ client, context }: Call, bucket: string): MaybePromise<Bucket
   });
 }
 
-/** Sizes are divided by the scale and cut off. */
+/** Divides a size by the scale factor, rounding down. */
 function scaled(bytes: number, scale: number): number | bigint {
   return wholeNumber(Math.floor(bytes / scale));
 }
@@ -39,7 +39,7 @@ function scaleIn({ args }: Call): number {
   throw mqlError(51024, `BSON field 'scale' value must be >= 1, actual value '${scale}'`);
 }
 
-/** The sizes of a collection, as collStats and $collStats tell them. */
+/** Returns a collection's statistics in the format of collStats and $collStats. */
 export async function collectionFigures(
   call: Call,
   bucket: string,
@@ -78,7 +78,7 @@ export interface DatabaseFigures {
   readonly indexBytes: number;
 }
 
-/** Of the session's database. */
+/** Returns the totals for the database of the call's context. */
 export async function databaseFigures(call: Call): Promise<DatabaseFigures> {
   const { client, context } = call;
   const all = client.server.documents.listBuckets(context).filter((each) => !each.isRemoved);
@@ -127,7 +127,7 @@ async function dataSize(call: Call): Promise<BsonDocument> {
   });
 }
 
-/** Reads everything: what an operator does who does not trust an index. */
+/** Reads a whole collection and checks that its indexes and counts match its documents. */
 function validate(call: Call): MaybePromise<BsonDocument> {
   const { args, client, context } = call;
   const bucket = collectionIn(args);

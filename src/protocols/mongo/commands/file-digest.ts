@@ -1,4 +1,4 @@
-/** filemd5: the MD5 of a file in GridFS, with which older drivers check what they have written. */
+/** Implements filemd5, with which older drivers verify a file that they have written to GridFS. */
 import { createHash } from "node:crypto";
 import { readField } from "../../../bson/read.ts";
 import { Binary, documentOf } from "../../../bson/types.ts";
@@ -8,7 +8,7 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call, CommandRows } from "../command.ts";
 import type { Answer } from "../request/answer.ts";
 
-/** Chunks that are read at a time. */
+/** The maximum number of GridFS chunks read at a time. */
 const CHUNKS_MAX = 16;
 const BYTES_MAX = 16 * 1024 * 1024;
 

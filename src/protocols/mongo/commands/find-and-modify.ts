@@ -1,4 +1,4 @@
-/** findAndModify: changes one document and returns it. */
+/** Implements findAndModify, which updates or deletes one document and returns it. */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import { documentOf } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -68,7 +68,10 @@ function answerOf(request: FindAndModifyRequest, result: FindAndModifyResult): A
   };
 }
 
-/** Errors of the document that was found, not of the request, begin as in MongoDB. */
+/**
+ * Adds MongoDB's message prefix to errors that concern the matched document rather than the
+ * request.
+ */
 function named(error: unknown): unknown {
   if (isUnexpected(error)) return error;
   const { code, message, details } = toCronosError(error);

@@ -1,4 +1,7 @@
-/** Pipelines on documents that are in no collection: figures of the server, events. */
+/**
+ * Runs pipelines on documents that do not come from a collection, such as server statistics and
+ * change events.
+ */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -7,7 +10,7 @@ import type { Call } from "../command.ts";
 import { FoundDocuments, ListedDocuments } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
 
-/** What the rest of a pipeline makes of documents that are in no collection. */
+/** Runs all stages of the pipeline except the first on the documents in `found`. */
 export function furtherStages(
   call: Call,
   found: readonly BsonDocument[],
@@ -15,7 +18,7 @@ export function furtherStages(
 ): MaybePromise<BatchSource> {
   const rest = request.pipeline.slice(1);
   if (rest.length === 0) return new ListedDocuments(found.map(encodeDocument));
-  // As a literal: texts in it that begin with "$" are no fields.
+  // Use $literal so that strings starting with "$" are not taken for field paths.
   const literal = new Map([["$literal", found]]);
   const pipeline = [new Map([["$documents", literal]]), ...rest];
   const { documents } = call.client.server;

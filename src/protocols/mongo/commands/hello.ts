@@ -1,7 +1,8 @@
 /**
- * hello, with which every connection begins: what this server is, and where. Alone it is the
- * primary of a replica set of one, because clients use sessions, transactions and change streams
- * only with a set. In a cluster each node is a member; those that follow pass all commands on.
+ * Implements hello, the handshake that reports the server's role, addresses and limits. A
+ * standalone server appears as the primary of a one-member replica set, because drivers use
+ * sessions, transactions and change streams only with replica sets. In a cluster each node is a
+ * member, and followers proxy all other commands to the leader.
  */
 import { BsonDate, documentOf, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -15,13 +16,13 @@ import { knownCompressors } from "../wire/compression.ts";
 import { MESSAGE_BYTES_MAX } from "../wire/message-reader.ts";
 import { startLogin } from "./login.ts";
 
-/** MongoDB 8.0. */
+/** The wire protocol version of MongoDB 8.0. */
 export const WIRE_VERSION = 25;
 export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 export const STATEMENTS_MAX = 100_000;
 export const SESSION_MINUTES = 30;
 
-/** What MongoDB's own servers begin such ids with. */
+/** The prefix that MongoDB uses for election ids. */
 const electionStart = "7fffffff";
 const TEXT_MAX = 128;
 
@@ -36,7 +37,7 @@ async function hello(
   if (waiting !== undefined) await waiting;
   const compression = args.array("compression") ?? [];
   const login = args.document("speculativeAuthenticate");
-  // The node that leads will do the login.
+  // A follower skips speculative authentication, because the leader handles the login.
   const isHere = login !== undefined && server.leader === undefined;
   const speculation = isHere ? await speculate(client, login) : undefined;
   const known = server.leader === undefined ? knownCompressors(compression) : [];
@@ -65,7 +66,10 @@ async function hello(
   });
 }
 
-/** For a hello that asks to be answered when the topology changes. */
+/**
+ * Returns a promise that resolves when the topology changes or the wait times out. Returns
+ * undefined if this hello does not wait.
+ */
 function untilChange(client: MongoClient, args: CommandArguments): Promise<void> | undefined {
   const { topology } = client.server;
   const given = args.document("topologyVersion");
@@ -87,7 +91,10 @@ function untilChange(client: MongoClient, args: CommandArguments): Promise<void>
   });
 }
 
-/** A speculation that fails is as none: the client then logs in with commands. */
+/**
+ * Starts speculative authentication. A failure is ignored, because the client then falls back to
+ * saslStart.
+ */
 async function speculate(
   client: MongoClient,
   login: BsonDocument,
@@ -99,7 +106,7 @@ async function speculate(
   }
 }
 
-/** The replica set, and what this server is in it. */
+/** Describes the replica set and this server's role in it. */
 export function membership({ server, connection }: MongoClient) {
   const me = server.publicAddress ?? connection.reachedAt;
   const view = server.cluster?.();
@@ -121,7 +128,7 @@ export function membership({ server, connection }: MongoClient) {
   };
 }
 
-/** Only the first hello of a connection may say who the client is. */
+/** Stores the client's metadata, which only the first hello of a connection may contain. */
 function noteClient(client: MongoClient, facts: BsonDocument | undefined): void {
   if (facts === undefined) return;
   if (client.metadata !== undefined) {

@@ -1,4 +1,4 @@
-/** createIndexes, listIndexes and dropIndexes. */
+/** Implements createIndexes, listIndexes and dropIndexes. */
 import { encodeDocument } from "../../../bson/write.ts";
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -25,9 +25,12 @@ import { maxTimeIn } from "../request/query-options.ts";
 import { isExpiry, isTimeseries } from "../expiring.ts";
 import { searchIndexCommands } from "./search-indexes.ts";
 
-/** Fields of an index that are kept and returned, but have no meaning here. */
+/** Index options that are stored and returned, but have no effect. */
 const keptFields: readonly string[] = ["storageEngine", "comment"];
-/** Of kinds of indexes whose requests the engine refuses by their key. */
+/**
+ * The options of special index types (such as text, geospatial and vector), which are passed on to
+ * the engine.
+ */
 const otherKinds: readonly string[] = (
   "weights default_language language_override textIndexVersion wildcardProjection " +
   "2dsphereIndexVersion bits min max bucketSize dimensions distance"
@@ -116,13 +119,14 @@ function listIndexes(call: Call): MaybePromise<Answer> {
   });
 }
 
-/** Those of a collection as clients know them, with that of _id. */
+/** Returns the specifications of a collection's client-visible indexes, including the _id index. */
 export function allIndexes(
   { client, context }: Call,
   { name, options }: BucketInfo,
 ): readonly BsonDocument[] {
   const all = client.server.documents.listIndexes(context, name);
-  // MongoDB has no such state: whoever finds a unique index here relies on it.
+  // Hide failed indexes. MongoDB has no such state, so a client would rely on any unique index that
+  // is listed.
   const others = all
     .filter(({ state }) => state !== "failed")
     .filter((index) => !isExpiry(options, index) && searchIndexOf(index) === undefined)

@@ -1,4 +1,7 @@
-/** saslStart, saslContinue, logout: logins with SCRAM-SHA-256, for the users of all protocols. */
+/**
+ * Implements saslStart, saslContinue and logout. Clients authenticate with SCRAM-SHA-256, as the
+ * same users that the other protocols use.
+ */
 import { Binary, documentOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -9,7 +12,7 @@ import { Fields } from "../request/fields.ts";
 
 const mechanism = "SCRAM-SHA-256";
 
-/** Begins a login, also as a part of hello. */
+/** Starts a SCRAM conversation, for saslStart or for speculative authentication in hello. */
 export async function startLogin(client: MongoClient, fields: Fields): Promise<BsonDocument> {
   const wanted = fields.text("mechanism");
   if (wanted !== mechanism) {
@@ -57,7 +60,7 @@ function conversation(payload: string, done: boolean): BsonDocument {
   return documentOf({ conversationId: 1, done, payload: new Binary(0, Buffer.from(payload)) });
 }
 
-/** It is binary data, of old clients a string in base64. */
+/** Returns the SASL payload, which is binary data or, from old clients, a base64 string. */
 function payloadOf(fields: Fields): string {
   const payload: BsonValue | undefined = fields.value("payload");
   if (payload instanceof Binary) return payload.bytes.toString("utf8");

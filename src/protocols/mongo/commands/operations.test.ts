@@ -8,7 +8,7 @@ const size = { $size: { $range: [0, "$$this"] } };
 const sizes = { $map: { input: { $range: [0, 1_000_000] }, in: size } };
 const endless = bson([{ $documents: [{}] }, { $project: { n: { $max: sizes } } }]);
 
-test("currentOp filters operations, and a read ends when its client is gone", async (t) => {
+test("currentOp filters operations, and a read ends when its client disconnects", async (t) => {
   const fixture = await mongoFixture();
   const operator = fixture.connect();
   const idle = fixture.connect();

@@ -1,4 +1,7 @@
-/** currentOp and killOp. An operation is a connection of any protocol, with its command. */
+/**
+ * Implements currentOp and killOp. Each connection of any protocol, with its current command, is
+ * one operation.
+ */
 import { readDocument } from "../../../bson/read.ts";
 import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
@@ -13,7 +16,7 @@ import type { Call, CommandRows } from "../command.ts";
 import type { MongoServer } from "../mongo-server.ts";
 import { wholeNumber } from "../request/answer.ts";
 
-/** What `op` says for a command; "command" for all others. */
+/** The value of the `op` field for each command. Commands that are not listed have "command". */
 const kinds: ReadonlyMap<string, string> = new Map([
   ["find", "query"],
   ["getMore", "getmore"],
@@ -23,7 +26,7 @@ const kinds: ReadonlyMap<string, string> = new Map([
 ]);
 
 export interface OperationOptions {
-  /** Also connections that have neither a command nor a transaction. */
+  /** Whether to include connections that have no running command or open transaction. */
   readonly withIdle: boolean;
   readonly withOtherUsers: boolean;
 }
@@ -31,7 +34,7 @@ export interface OperationOptions {
 /** A process that does not answer in this time is left out. */
 const ANSWER_MS_MAX = 1_000;
 
-/** Those of all processes that serve the port. */
+/** Returns the current operations of all processes that serve the MongoDB port. */
 export async function operationsInProgress(
   call: Call,
   { withIdle, withOtherUsers }: OperationOptions,
@@ -65,7 +68,7 @@ function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDoc
   const name = Buffer.from(userName, "latin1").toString("utf8");
   const timeOpenMicros = wholeNumber((transaction?.ageMs ?? 0) * 1000);
   const last = client instanceof MongoClient ? client.running : undefined;
-  // Drivers keep a hello waiting all the time.
+  // A waiting hello does not count as activity, because drivers always keep one pending.
   const running = last?.name === "hello" || last?.name === "isMaster" ? undefined : last;
   const ms = running === undefined ? 0 : at.now - running.since;
   const database = running?.database ?? String(facts["namespace"] ?? "");
@@ -82,13 +85,14 @@ function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDoc
     microsecs_running: wholeNumber(Math.floor(ms * 1000)),
     op: kinds.get(running?.name ?? "") ?? "command",
     ns: running === undefined ? database : `${database}.${running.collection ?? "$cmd"}`,
-    // Filters and documents are left out: who may list clients need not be allowed to read data.
+    // Omit filters and documents, because permission to list clients does not imply permission to
+    // read data.
     command: documentOf({ [String(facts["cmd"] ?? "NULL")]: running?.collection ?? 1 }),
     transaction: transaction && documentOf({ timeOpenMicros }),
   });
 }
 
-/** Its arguments are a filter on the operations. */
+/** Runs currentOp, whose arguments are a filter on the operations. */
 async function currentOp(call: Call): Promise<BsonDocument> {
   const given = new Map(call.args.own);
   const withIdle = isTrue(given.get("$all"));
@@ -106,7 +110,8 @@ export const operationCommands: CommandRows = {
     operations: onServer("client|kill"),
     run({ args, client }) {
       const other = client.server.clients.get(args.number("op") ?? args.missing("op"));
-      // A driver would send a read again if its connection were closed.
+      // Prefer interrupting to disconnecting, because a driver retries a read whose connection was
+      // closed.
       if (other?.interrupt === undefined) other?.end();
       else other.interrupt();
       return documentOf({ info: "attempting to kill op" });

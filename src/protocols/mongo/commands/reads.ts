@@ -1,4 +1,4 @@
-/** find, count and distinct. */
+/** Implements find, count and distinct. */
 import { bsonTypes, documentOf } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
@@ -30,16 +30,16 @@ import {
   queryArguments,
 } from "../request/find-request.ts";
 
-/** How long getMore of a tailable cursor waits if it does not say. */
+/** How long getMore on an awaitData cursor waits if the client sets no maxTimeMS. */
 const AWAIT_MS = 1000;
-/** Values that are written between two looks at the clock. */
+/** The number of distinct values encoded between two checks of the time slice. */
 const STEP_VALUES = 2048;
 
 async function tail({ client, context }: Call, request: FindRequest): Promise<BatchSource> {
   const { clock, documents } = client.server;
   const { bucket, filter, projection, collation } = request;
   const info = documents.findBucket(context, bucket);
-  // As in MongoDB, such a cursor is at its end at once: there is no document to wait behind.
+  // As in MongoDB, a tailable cursor on an empty collection is exhausted immediately.
   if (info === undefined || (await documents.stats(context, bucket)).documents === 0) {
     return new ListedDocuments([]);
   }
@@ -50,7 +50,7 @@ async function tail({ client, context }: Call, request: FindRequest): Promise<Ba
   const environment = { now: clock.now(), collation: collation && makeCollation(collation) };
   const wanted = compileFilter(filter ?? new Map<string, BsonValue>(), environment);
   const shown = projection && compileProjection(projection, { ...environment, filter: wanted });
-  // The feed comes first: after it the session sees all that is written so far.
+  // Open the feed before the query, so that no insert is missed between the two.
   const feed = documents.watch(context, { bucket });
   const found = documents.find(context, { ...request, hint: new Map([["$natural", 1]]) });
   return afterwards(
@@ -121,7 +121,7 @@ const distinct: CommandRow = {
   },
 };
 
-/** The values in their order as an array in BSON; it yields where others may have a turn. */
+/** Sorts the values and encodes them as a BSON array. Yields where the caller may pause. */
 function* sortedArray(values: BsonArray): Generator<undefined, Buffer> {
   const sorted = yield* sortedInSteps(values, orderOf);
   const writer = new BsonWriter();
@@ -135,7 +135,7 @@ function* sortedArray(values: BsonArray): Generator<undefined, Buffer> {
   return writer.finish();
 }
 
-/** At once if it has only one step. */
+/** Runs a generator in time slices, or synchronously if it finishes in its first step. */
 function soonDone<T>(steps: Generator<undefined, T>, clock: Clock): MaybePromise<T> {
   const first = steps.next();
   if (first.done === true) return first.value;

@@ -43,7 +43,10 @@ function config(call: Call): BsonDocument {
   });
 }
 
-/** The set exists from the first start, and its members are the nodes of the cluster. */
+/**
+ * Accepts replSetInitiate without changing anything. The replica set always exists, and its members
+ * are the cluster's nodes.
+ */
 function initiate(call: Call): BsonDocument {
   requireAdmin(call);
   const { setName } = call.client.server;

@@ -1,4 +1,6 @@
-/** rolesInfo, and the commands for user-defined roles, which do not exist here. */
+/**
+ * Implements rolesInfo, and rejects the commands for user-defined roles, which are not supported.
+ */
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { binary } from "../../../engine/auth/binary.ts";
@@ -35,7 +37,7 @@ const unsupported: CommandRow = {
 };
 
 export const roleCommands: CommandRows = {
-  // The built-in roles are no secret.
+  // Any user may call this, because it only describes the built-in roles.
   rolesInfo: {
     takes: ["showBuiltinRoles", "showPrivileges", "showAuthenticationRestrictions"],
     operations: "user",

@@ -27,7 +27,10 @@ function searchIndexesOf(call: Call, bucket: string): readonly SearchIndex<Index
   return searchIndexesIn(documents.listIndexes(context, bucket));
 }
 
-/** The same after an update, which replaces the parts. */
+/**
+ * Derives a search index's id from its name, so that the id survives an update, which replaces the
+ * underlying indexes.
+ */
 function idOf(name: string): string {
   const bytes = Buffer.from(name, "utf8").toString("latin1");
   return keyToBytes(sha256(bytes)).toString("hex", 0, ID_BYTES);
@@ -102,7 +105,7 @@ function dropSearchIndex(call: Call): BsonDocument {
   return new Map();
 }
 
-/** The documents of $listSearchIndexes. */
+/** Returns the output of the $listSearchIndexes stage. */
 export function listSearchIndexes(
   call: Call,
   bucket: string,

@@ -1,4 +1,6 @@
-/** Commands about the server, with which clients and tools find out what they talk to. */
+/**
+ * Implements the commands that describe the server, such as buildInfo, serverStatus and hostInfo.
+ */
 import { arch, cpus, hostname, platform, release, totalmem } from "node:os";
 import { BsonDate, documentOf, Double, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -72,7 +74,10 @@ async function serverStatus({ client }: Call): Promise<BsonDocument> {
   });
 }
 
-/** What exporters read instead of the single commands. */
+/**
+ * Runs getDiagnosticData, which metrics exporters call instead of serverStatus and
+ * replSetGetStatus.
+ */
 async function diagnosticData(call: Call): Promise<BsonDocument> {
   const status = await serverStatus(call);
   const now = new BsonDate(call.client.server.clock.now());
@@ -95,7 +100,7 @@ function hostInfo({ client }: Call): BsonDocument {
   });
 }
 
-/** Parameters that clients ask for. */
+/** The server parameters that getParameter reports. */
 const parameters: BsonDocument = documentOf({
   featureCompatibilityVersion: documentOf({ version: compatibilityVersion }),
   authenticationMechanisms: ["SCRAM-SHA-256"],
@@ -113,7 +118,7 @@ function getParameter({ args, client }: Call): BsonDocument {
   return new Map(found);
 }
 
-/** The server's log is on its standard error. */
+/** Returns an empty log, because the server logs to standard error. */
 function getLog({ args }: Call): BsonDocument {
   const name = args.text(args.name);
   if (name === "*") return documentOf({ names: ["global", "startupWarnings"] });

@@ -1,4 +1,4 @@
-/** Sessions of clients, and the ends of their transactions. */
+/** Implements the commands that start and end sessions, and that commit and abort transactions. */
 import { Binary, documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { writeSession } from "../../../models/documents/receipts.ts";
@@ -14,7 +14,7 @@ const done: BsonDocument = new Map();
 
 function startSession({ client }: Call): BsonDocument {
   const bytes = Buffer.from(client.server.random.bytes(16));
-  // The version and the variant of a random UUID.
+  // Set the version and variant bits of a random (version 4) UUID.
   bytes[6] = ((bytes[6] as number) & 0x0f) | 0x40;
   bytes[8] = ((bytes[8] as number) & 0x3f) | 0x80;
   return documentOf({
@@ -23,7 +23,7 @@ function startSession({ client }: Call): BsonDocument {
   });
 }
 
-/** Rolls back what is open in the sessions, and closes their cursors. */
+/** Rolls back the open transactions of the given sessions, and closes their cursors. */
 async function endSessions({ args, client }: Call): Promise<BsonDocument> {
   const { sessions, cursors, documents } = client.server;
   const all = args.array(args.name) ?? args.missing(args.name);
@@ -36,7 +36,7 @@ async function endSessions({ args, client }: Call): Promise<BsonDocument> {
   return done;
 }
 
-/** The session and the number of the transaction that a command is to end. */
+/** Returns the session and number of the transaction to commit or abort. */
 function transactionOf({ args, transaction }: Call): readonly [ClientSession, bigint] {
   if (transaction !== undefined) return [transaction, transactionNumber(args)];
   const text = `${args.name} must be run within a transaction: lsid and txnNumber are missing`;
@@ -45,7 +45,7 @@ function transactionOf({ args, transaction }: Call): readonly [ClientSession, bi
 
 export const sessionCommands: CommandRows = {
   startSession: { takes: [], operations: "user", run: startSession },
-  // A session is known by its id alone: there is nothing to refresh.
+  // There is nothing to refresh, because a session id stays usable without being registered.
   refreshSessions: { takes: [], operations: "user", run: () => done },
   endSessions: { takes: [], operations: "user", run: endSessions },
   killSessions: {

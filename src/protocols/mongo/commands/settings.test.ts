@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { mongoCommander } from "../../../../test/support/mongo-fixture.ts";
 
-test("commands of install scripts succeed if what they ask for is true", async (t) => {
+test("install-script commands succeed if the requested state already holds", async (t) => {
   const ask = await mongoCommander(t);
   const cases: readonly (readonly [command: object, code?: number])[] = [
     [{ replSetInitiate: 1 }],

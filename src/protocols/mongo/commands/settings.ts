@@ -1,6 +1,6 @@
 /**
- * Commands of install scripts and exporters about settings and maintenance that this server does
- * not need. None of them changes anything, and each answers with what is true.
+ * Implements configuration and maintenance commands that install scripts and exporters send but
+ * this server does not need. They change nothing, and report the actual state.
  */
 import { BsonDate, documentOf, Double } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
@@ -19,7 +19,10 @@ function setVersion({ args }: Call): BsonDocument {
   throw mqlError(4926900, `${text}; expected '${compatibilityVersion}'`);
 }
 
-/** Whatever was set: every write is on disk when it is acknowledged. */
+/**
+ * Returns fixed default concerns whatever was set, because every write is on disk when it is
+ * acknowledged.
+ */
 function defaultConcerns({ client }: Call): BsonDocument {
   return documentOf({
     defaultReadConcern: documentOf({ level: "local" }),

@@ -1,4 +1,4 @@
-/** shardCollection, and enableSharding, which scripts for MongoDB send before it. */
+/** Implements shardCollection, and accepts enableSharding, which MongoDB scripts send first. */
 import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";

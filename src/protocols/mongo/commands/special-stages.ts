@@ -1,4 +1,7 @@
-/** Pipelines that begin with figures instead of documents of a collection. */
+/**
+ * Implements the first pipeline stages that produce server information instead of reading a
+ * collection.
+ */
 import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -10,7 +13,7 @@ import { allIndexes } from "./indexes.ts";
 import { operationsInProgress } from "./operations.ts";
 import { listSearchIndexes } from "./search-indexes.ts";
 
-/** The documents that such a stage begins with. */
+/** A function that produces the output documents of a first stage. */
 type Stage = (
   call: Call,
   bucket: string,
@@ -38,7 +41,7 @@ async function collStats(call: Call, bucket: string, argument: BsonValue): Promi
   ];
 }
 
-/** How often an index was used is not counted. */
+/** Runs $indexStats. Index usage is not tracked, so the access counts are 0. */
 function indexStats(call: Call, bucket: string): readonly BsonDocument[] {
   const { client, context } = call;
   const { documents, clock } = client.server;
@@ -53,7 +56,7 @@ function indexStats(call: Call, bucket: string): readonly BsonDocument[] {
   });
 }
 
-/** Those that have written, and this one. */
+/** Runs $listLocalSessions, which lists the caller's session and the sessions that have written. */
 function localSessions(call: Call, _bucket: string, argument: BsonValue): readonly BsonDocument[] {
   const { client, args } = call;
   const { clock, sessions } = client.server;

@@ -1,6 +1,7 @@
 /**
- * Commands on the users of all protocols, and on their roles. Users belong to the server, not to a
- * database: a client may log in to any.
+ * Implements the commands that manage users and their roles. All protocols share the same users.
+ * Users belong to the server rather than to a database, so a client may authenticate against any
+ * database.
  */
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -89,7 +90,7 @@ async function updateUser(call: Call): Promise<BsonDocument> {
   return new Map();
 }
 
-/** grantRolesToUser, or revokeRolesFromUser. */
+/** Runs grantRolesToUser if `isGrant` is true, and revokeRolesFromUser otherwise. */
 async function changeRoles(call: Call, isGrant: boolean): Promise<BsonDocument> {
   const { args, client } = call;
   const name = nameIn(call);
@@ -122,7 +123,10 @@ async function dropUser(call: Call): Promise<BsonDocument> {
   throw mqlError("UserNotFound", `User '${name}@${call.args.database}' not found`);
 }
 
-/** Users belong to the server: those go that have rights in this database alone. */
+/**
+ * Drops the users who have permissions only in this database, since users do not belong to a
+ * database.
+ */
 async function dropAllUsersFromDatabase(call: Call): Promise<BsonDocument> {
   const { args, client } = call;
   const { users } = client.server.engine;
@@ -147,7 +151,7 @@ function note({ client }: Call, operation: string, detail: string): Promise<void
   return client.server.engine.users.changes.note(client.account, { operation, detail });
 }
 
-/** Names that are asked for; undefined: all. */
+/** Returns the user names that usersInfo asks for, or undefined for all users. */
 function namesIn(value: BsonValue | undefined): readonly string[] | undefined {
   if (isArray(value)) return value.flatMap((each) => namesIn(each) ?? []);
   if (typeof value === "string") return [value];

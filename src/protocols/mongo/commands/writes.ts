@@ -1,4 +1,4 @@
-/** insert, update and delete. */
+/** Implements insert, update and delete. */
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type {
@@ -22,7 +22,10 @@ import { batched, runBatch } from "../request/batches.ts";
 import { checkCount, statementError } from "../request/statements.ts";
 
 const writeArguments = ["ordered", "bypassDocumentValidation", "stmtId", "stmtIds"] as const;
-/** mongorestore sends it; timestamps are stored as they came. */
+/**
+ * An option that mongorestore sends. It has no effect, because timestamps are always stored
+ * unchanged.
+ */
 const timestamps = "bypassEmptyTsReplacement";
 
 const insert: CommandRow = {
@@ -54,7 +57,7 @@ const insert: CommandRow = {
   },
 };
 
-/** A field that is there only if it has something. */
+/** Returns undefined for an empty array, so that its field is omitted from the reply. */
 export function listed(values: readonly number[]): readonly number[] | undefined {
   return values.length === 0 ? undefined : values;
 }
@@ -79,7 +82,7 @@ const updateFields = [
   "sort",
 ] as const;
 
-/** What an update does: operators, a replacement, or a pipeline. */
+/** Reads an update specification: operators, a replacement document, or a pipeline. */
 export function updateIn(fields: Fields, name: string): BsonDocument | BsonArray {
   const update = fields.value(name);
   if (isDocument(update) || isArray(update)) return update;
@@ -106,7 +109,10 @@ function updateRequest(args: Call["args"], bytes: Buffer): Omit<UpdateRequest, "
   };
 }
 
-/** `c` has variables for a pipeline, beside those of `let`; they are values, not expressions. */
+/**
+ * Adds the constants of an update statement (`c`) to the `let` variables. Constants are values
+ * rather than expressions, so they are wrapped in $literal.
+ */
 export function withConstants(
   variables: BsonDocument | undefined,
   constants: BsonDocument | undefined,
@@ -208,7 +214,7 @@ const remove: CommandRow = {
   },
 };
 
-/** With w: 0 the client expects no result. */
+/** Wraps a write command so that its reply has no result if the write concern is w: 0. */
 function quiet(command: CommandRow): CommandRow {
   return {
     ...command,
