@@ -1,4 +1,4 @@
-/** What arrives on a connection, also what no driver would send. */
+/** Tests a connection with raw messages, including some that no driver would send. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, mongoFixture, opMsg } from "../../../test/support/mongo-fixture.ts";
@@ -12,7 +12,7 @@ const BODY_AT = 21;
 
 const ping = Buffer.concat([Buffer.from([0]), encodeDocument(bson({ ping: 1, $db: "test" }))]);
 
-test("MongoConnection answers commands in their order, however they are cut", async (t) => {
+test("MongoConnection replies in order, however the input is split", async (t) => {
   const fixture = await mongoFixture();
   t.after(() => fixture.close());
   const socket = fixture.connect();
@@ -31,7 +31,7 @@ test("MongoConnection answers commands in their order, however they are cut", as
   socket.close();
 });
 
-test("MongoConnection does not answer what has the flag moreToCome", async (t) => {
+test("MongoConnection does not reply to a message with the moreToCome flag", async (t) => {
   const fixture = await mongoFixture();
   t.after(() => fixture.close());
   const socket = fixture.connect();
@@ -40,7 +40,7 @@ test("MongoConnection does not answer what has the flag moreToCome", async (t) =
   socket.close();
 });
 
-test("a write without an answer is seen by the next command for another database", async (t) => {
+test("an unacknowledged write is visible to the next command on another database", async (t) => {
   const fixture = await mongoFixture();
   t.after(() => fixture.close());
   const socket = fixture.connect();
@@ -52,7 +52,7 @@ test("a write without an answer is seen by the next command for another database
   socket.close();
 });
 
-test("MongoConnection checks checksums, and ends at what is no message", async (t) => {
+test("MongoConnection verifies checksums, and closes on a malformed message", async (t) => {
   const fixture = await mongoFixture();
   t.after(() => fixture.close());
   const summed = Buffer.concat([opMsg(ping, 1), Buffer.alloc(4)]);
@@ -79,7 +79,7 @@ test("MongoConnection checks checksums, and ends at what is no message", async (
   assert.deepEqual(fixture.faults, []);
 });
 
-test("an answer waits until what it tells is durable", async (t) => {
+test("a reply waits until the data it reports is durable", async (t) => {
   const fixture = await mongoFixture();
   t.after(() => fixture.close());
   const socket = fixture.connect();
@@ -98,7 +98,7 @@ test("an answer waits until what it tells is durable", async (t) => {
   other.close();
 });
 
-test("listenMongo() closes connections above the most, and answers before its end", async () => {
+test("listenMongo() closes connections over the limit, and sends pending replies before it closes", async () => {
   const fixture = await mongoFixture({ clientsMax: 1 });
   const socket = fixture.connect();
   assert.equal((await socket.ask({ ping: 1 }))?.["ok"] !== undefined, true);

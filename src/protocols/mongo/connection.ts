@@ -1,19 +1,19 @@
 /**
- * One connection: reads messages, does their commands one after the other, and answers in order.
- * An answer goes out when all that it tells is durable; the next command is done meanwhile.
+ * Handles one MongoDB connection: reads messages, runs their commands one at a time, and replies in
+ * order. A reply is sent once the data it reports is durable; meanwhile the next command runs.
  *
- *   idle <── message ──> working ── a command that takes its time, or a client that does not read
+ *   idle <── message ──> working ── blocked by a slow command, or by a client that does not read
  *   any ── a handover ──> closing ──> suspended (served-socket.ts)
  *   any ── the node stops, or loses its lease ──> refusing (commands fail) ──> closed
- *   any ── protocol error, shutdown ──> closing (answers are sent) ──> closed
+ *   any ── protocol error, shutdown ──> closing (pending replies are sent) ──> closed
  *
- * On a node that follows, hello is answered here. With the first other command the connection goes
- * on at the node that leads. A hello that waits for changes (topology.ts) is answered repeatedly
- * if the client allows that.
+ * A follower answers hello itself. From the first other command on, it proxies the connection to
+ * the leader. A hello that waits for topology changes (topology.ts) gets repeated replies if the
+ * client sets exhaustAllowed.
  *
- * Bounds: a message (MESSAGE_BYTES_MAX, less before the login), all that are being received
- * (InputRoom), what waits behind a command (INPUT_WAITING_BYTES), and answers that the client does
- * not read (OUTPUT_WAITING_BYTES).
+ * Memory is limited for one message (`MESSAGE_BYTES_MAX`, less before login), for all messages
+ * being received (`InputRoom`), for queued input (`INPUT_WAITING_BYTES`), and for unread replies
+ * (`OUTPUT_WAITING_BYTES`).
  */
 import type { Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
@@ -48,16 +48,19 @@ import type { Message } from "./wire/message.ts";
 import { MESSAGE_BYTES_MAX, MessageReader, STRANGER_BYTES_MAX } from "./wire/message-reader.ts";
 import { ProtocolError } from "./wire/protocol-error.ts";
 
-/** Bytes that wait behind a command above which no more are read. */
+/** The socket is paused when more input than this is queued behind a running command. */
 const INPUT_WAITING_BYTES = 1024 * 1024;
-/** Answers not taken by the client above which its next command waits. */
+/** The next command waits while the client's unread replies exceed this size. */
 const OUTPUT_WAITING_BYTES = 4 * 1024 * 1024;
 /** How long a client may go on sending after the last answer; see resp/connection.ts. */
 const LINGER_MS = 5_000;
-/** Enough for a driver to learn that this node does not lead any more. */
+/**
+ * How long a connection keeps rejecting commands before it closes, so that the driver learns that
+ * this node is no longer the leader.
+ */
 const REFUSING_MS = 1_000;
 
-/** What the connections of a listener have in common. */
+/** The dependencies that all connections of a listener share. */
 export interface SharedParts {
   readonly turn: WriteTurn;
   readonly commands: CommandLookup;
@@ -66,7 +69,7 @@ export interface SharedParts {
 
 export class MongoConnection implements ClientConnection {
   readonly client: MongoClient;
-  /** Resolves when the connection is closed, passed on, or only refuses. */
+  /** Resolves when the connection has closed, has been handed over, or only rejects commands. */
   readonly closed: Promise<void>;
   #isOver: () => void = () => {};
   readonly #server: MongoServer;
@@ -76,20 +79,20 @@ export class MongoConnection implements ClientConnection {
   readonly #resumed: ClientState | undefined;
   readonly #reader = new MessageReader();
   readonly #output: OutputQueue;
-  /** A command is being done that takes its time. */
+  /** Whether an asynchronous command is in progress. */
   #isBusy = false;
   #isWorking = false;
   #isClosing = false;
   #inputEnded = false;
   #isGone = false;
   #isPassedOn = false;
-  /** Gives back the room that a large message has, or waits for. */
+  /** Releases or cancels the memory reservation for the large message being received. */
   #leaveRoom: (() => void) | undefined;
   #waitsForRoom = false;
   #linger: Timer | undefined;
-  /** A hello whose last answer has announced another one. */
+  /** The streaming hello to answer again, if its last reply had the moreToCome flag. */
   #repeated: Message | undefined;
-  /** The last request that allowed that, for the next listener. */
+  /** The last request with exhaustAllowed, which the next listener replays after a handover. */
   #repeatable: Buffer = Buffer.alloc(0);
 
   constructor(server: MongoServer, socket: ClientSocket, { turn, commands, keeper }: SharedParts) {
@@ -123,7 +126,7 @@ export class MongoConnection implements ClientConnection {
     if (isFull && !this.#mayGoOn) this.#socket.pause();
   };
 
-  /** For a large message, of which the rest is not read before. */
+  /** Reserves memory for a large message, and pauses the socket until the memory is available. */
   #askForRoom(bytes: number): void {
     let hasRoom = false;
     this.#leaveRoom = this.#server.inputRoom.take(bytes, () => {
@@ -154,7 +157,8 @@ export class MongoConnection implements ClientConnection {
   get reachedAt(): string {
     if (this.#resumed !== undefined) return this.#resumed.reachedAt;
     const { localAddress = "127.0.0.1", localPort } = this.#socket;
-    // The certificate is for the name that the client has used.
+    // Prefer the TLS server name, because the certificate is valid for the name that the client
+    // used.
     const name = "servername" in this.#socket ? this.#socket.servername : undefined;
     const host = typeof name === "string" ? name : localAddress.replace(/^::ffff:/, "");
     return `${host.includes(":") ? `[${host}]` : host}:${localPort}`;
@@ -172,9 +176,9 @@ export class MongoConnection implements ClientConnection {
   }
 
   /**
-   * The listener of a node closes. Unless another one takes the connection, commands that are on
-   * their way get an error: Node's driver repeats only the first write that loses its connection,
-   * but all that fail with a retryable error.
+   * Drains the connection when a cluster node's listener closes. Unless another listener takes it
+   * over, commands in flight get an error instead of a disconnect: the Node.js driver retries only
+   * the first write that loses its connection, but every write that gets a retryable error.
    */
   leaveSoon(): void {
     if (this.#isClosing || this.#isPassedOn) return;
@@ -197,7 +201,7 @@ export class MongoConnection implements ClientConnection {
     return !this.#isBusy && !this.#isClosing && this.#output.bytes <= OUTPUT_WAITING_BYTES;
   }
 
-  /** Does the commands that have arrived, as far as possible now. */
+  /** Runs the buffered commands until the input is exhausted or the connection has to wait. */
   #work(): void {
     if (this.#isWorking) return;
     this.#isWorking = true;
@@ -307,7 +311,7 @@ export class MongoConnection implements ClientConnection {
     return undefined;
   }
 
-  /** Returns whether the message is to be answered again. */
+  /** Records and returns whether the message is a streaming hello that will get another reply. */
   #noteRepetition(message: Message): boolean {
     const { client } = this;
     const isAllowed = message.allowsMore === true && message.wantsAnswer;
@@ -324,7 +328,7 @@ export class MongoConnection implements ClientConnection {
     else this.#output.addWhen(settled, bytes, (error) => answerMessage(message, instead(error)));
   }
 
-  /** Does nothing more until `promise` settles. */
+  /** Suspends command processing until `promise` settles. */
   #wait(promise: Promise<void>): void {
     this.#isBusy = true;
     const goOn = (): void => {
@@ -335,8 +339,8 @@ export class MongoConnection implements ClientConnection {
   }
 
   /**
-   * The node that leads answers this message, and all that the client sends from now on. Resolves
-   * only if that failed: with the error as the answer.
+   * Proxies this message and the rest of the connection to the leader. Resolves only if that fails,
+   * after queuing an error reply.
    */
   async #passOn(bytes: Buffer): Promise<void> {
     const { leader } = this.#server;
@@ -357,11 +361,14 @@ export class MongoConnection implements ClientConnection {
       if (this.#server.isClosing) this.closeSoon();
       return;
     }
-    // Nothing is done here any more.
+    // Never resolve, so that this connection processes no more commands locally.
     await new Promise(() => {});
   }
 
-  /** What comes is no message: nothing behind it can be understood. */
+  /**
+   * Closes the connection after a message could not be read, because the following input cannot be
+   * parsed either.
+   */
   #breakOff(error: unknown): void {
     if (error instanceof ProtocolError) this.#isClosing = true;
     else this.#server.onFault(error, "");
@@ -372,7 +379,8 @@ export class MongoConnection implements ClientConnection {
     if (this.#isClosing) return this.#endIfDone();
     const isDone = this.client.isRefused && !this.#isBusy && this.#output.empty;
     if (!isDone || this.#linger !== undefined) return;
-    // Refusals need no database, so a hand-over does not wait for them.
+    // Rejecting commands needs no database, so leave the server now instead of delaying the
+    // handover.
     this.#linger = this.#server.clock.after(REFUSING_MS, () => this.destroy());
     this.#leaveServer();
   }

@@ -1,4 +1,4 @@
-/** Options of collections and indexes, as MongoDB's clients know them. */
+/** Converts the options of collections and indexes to MongoDB's format. */
 import { documentOf, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { BucketOptions, IndexRequest } from "../../engine/documents/documents-api.ts";
@@ -9,14 +9,14 @@ export function describeOptions(options: BucketOptions): BsonDocument {
   return documentOf({
     ...Object.fromEntries(others ?? []),
     validator,
-    // What is usual is left out, as in MongoDB.
+    // Default values are omitted, as in MongoDB.
     validationLevel: validationLevel === "strict" ? undefined : validationLevel,
     validationAction: validationAction === "error" ? undefined : validationAction,
     collation: fullCollation(collation),
   });
 }
 
-/** The index that every collection has. */
+/** Returns the specification of the implicit _id index. */
 export function describeIdIndex({ collation, others }: BucketOptions): BsonDocument {
   const clustered = others?.get("clusteredIndex");
   if (isDocument(clustered)) {

@@ -1,8 +1,8 @@
 /**
- * From a message to its answer: the checks that come before every command, in this order.
+ * Runs the command in a message and builds its reply. Every command goes through these steps:
  *
- *   known? ─ logged in? ─ arguments known? ─ part of a transaction, or a write that came before? ─
- *   allowed? ─ within the limits? ─ room in the log? ─ the command
+ *   lookup ─ authentication ─ argument names ─ transaction or retryable write ─ permissions ─
+ *   limits ─ backpressure ─ execution
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { readDocument } from "../../bson/read.ts";
@@ -40,18 +40,18 @@ import type { ClientSession } from "./sessions/client-session.ts";
 import { sessionIdOf, transactionNumber } from "./sessions/session-id.ts";
 import type { Message } from "./wire/message.ts";
 
-/** An answer, and what it waits for. */
+/** An encoded reply, which may have to wait for durability before it is sent. */
 export interface Reply {
   readonly document: Buffer;
-  /** Undefined: everything that it tells is durable. */
+  /** Resolves when the data that the reply reports is durable. Undefined if it already is. */
   readonly settled: Promise<void> | undefined;
-  /** The answer if that was lost. */
+  /** Builds the error reply to send instead if `settled` rejects. */
   readonly instead: (error: unknown) => Buffer;
-  /** The connection ends without an answer: a fail point. */
+  /** Whether a fail point requires closing the connection without a reply. */
   readonly isCut?: boolean | undefined;
 }
 
-/** Does a command. Does not throw. */
+/** Runs a command. It never throws; errors become error replies. */
 export function dispatch(
   client: MongoClient,
   message: Message,
@@ -101,14 +101,14 @@ export function startRelay(server: MongoServer, commands: CommandLookup): void {
   });
 }
 
-/** A cursor that a command could not reach may be a change stream. */
+/** Labels a getMore error as resumable, because the unreachable cursor may be a change stream. */
 function resumable(error: unknown, args: CommandArguments): unknown {
   return args.name === "getMore" && !args.has("autocommit") ? ofChangeStream(error) : error;
 }
 
 interface Done {
   readonly document: Buffer;
-  /** What it saw and wrote. */
+  /** The context that tracks the command's reads and writes. */
   readonly context: CallContext;
   readonly isCut?: boolean | undefined;
 }
@@ -149,7 +149,7 @@ function commandFor(client: MongoClient, { message, args, commands }: Wanted): M
   return command;
 }
 
-/** A command that is to be done, before it is known where. */
+/** A command before its engine context has been chosen. */
 type Asked = Pick<Call, "client" | "args" | "commands">;
 
 function begin(asked: Asked, command: MongoCommand): MaybePromise<Done> {
@@ -167,7 +167,7 @@ function begin(asked: Asked, command: MongoCommand): MaybePromise<Done> {
 
 function repeatableWrite({ client, args }: Asked): RepeatableWrite {
   const name = `${sessionIdOf(client, args)} ${transactionNumber(args)}`;
-  // MongoDB stores the documents of an insert together.
+  // An insert counts as one statement, because MongoDB stores its documents together.
   const list = { update: "updates", delete: "deletes" }[args.name];
   return { name, statements: list === undefined ? 1 : args.documents(list).length };
 }
@@ -176,7 +176,8 @@ function start(asked: Asked, command: MongoCommand): MaybePromise<Done> {
   const { client, args } = asked;
   const last = client.session;
   const session = client.sessionFor(args.database);
-  // Writes without an answer are not durable yet, and until then only their own session sees them.
+  // Wait before switching sessions: until unacknowledged writes are durable, only their own session
+  // sees them.
   const unseen = last === session ? undefined : last?.settled();
   if (unseen !== undefined) {
     const goOn = (): MaybePromise<Done> => start(asked, command);
@@ -207,7 +208,8 @@ function readSnapshot(call: Call, command: MongoCommand): MaybePromise<Done> {
     const text = `Command ${args.name} does not support { readConcern: { level: "snapshot" } }`;
     throw mqlError("InvalidOptions", `${text} :: caused by :: read concern not supported`);
   }
-  // What writes its result, or follows changes, begins with one state anyway.
+  // Change streams and pipelines that write need no shared snapshot, because they start from a
+  // consistent state anyway.
   const isStream = changesFollowed(args.value("pipeline") ?? null) !== undefined;
   if (isStream || writesAny(operationsOf(call, command))) return perform(call, command);
   const at = args.document("readConcern")?.get("atClusterTime");
@@ -272,8 +274,8 @@ interface WritePlace {
 }
 
 /**
- * Does a write that may come again. What its statements did is stored with them: those that were
- * done have the same result again, the others are done now.
+ * Runs a retryable write. Each statement's result is stored with its changes, so a retry returns
+ * the stored results and runs only the remaining statements.
  */
 function writeOnce(call: Call, command: MongoCommand, place: WritePlace): MaybePromise<Done> {
   const { client, args, commands, context } = call;
@@ -314,7 +316,8 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
   const isWrite = writes || command.endsTransaction === true;
   let begunAt: number | undefined;
   const run = (): MaybePromise<Answer> => {
-    // A getMore may wait for changes, and its time is not before them.
+    // getMore takes its operation time at the end, so that the time is not earlier than the changes
+    // it waited for.
     if (command.name !== "getMore") begunAt = server.time.of(isWrite ? "write" : "read");
     call.client.callContext = context;
     return command.run(call);
@@ -332,7 +335,10 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
   });
 }
 
-/** Returns the context of a command. A database is empty until its namespace exists. */
+/**
+ * Switches the session to the command's database and returns its context. A database whose
+ * namespace does not exist is empty.
+ */
 function bind(session: Session, { database }: CommandArguments): CallContext {
   if (session.namespaceName !== database) {
     checkDatabaseName(database);
@@ -341,7 +347,7 @@ function bind(session: Session, { database }: CommandArguments): CallContext {
   return session.context;
 }
 
-/** A command for which a fail point is set. */
+/** Runs a command with the failure that a fail point injects. */
 async function runFailing(asked: Asked, command: MongoCommand, failure: Failure): Promise<Done> {
   await failure.delay;
   const { context } = asked.client.session;
@@ -353,7 +359,7 @@ async function runFailing(asked: Asked, command: MongoCommand, failure: Failure)
   if (error === undefined) return done;
   const answer = new Map([...readDocument(done.document), ["writeConcernError", error]]);
   const place = placeOf(asked.args);
-  // Within a transaction only its end has labels for that.
+  // In a transaction, write concern errors are labelled only on commit and abort.
   const isWithin = place.isInTransaction === true && place.isEnd !== true;
   const labels = failure.labels ?? (isWithin ? [] : labelsOf(Number(error.get("code")), place));
   if (labels.length > 0) answer.set("errorLabels", labels);

@@ -1,6 +1,6 @@
 /**
- * Time series and clustered collections, as MongoDB's clients create them. Their documents are like
- * all others; an index that clients do not see removes the old ones.
+ * Handles the options of MongoDB's time-series and clustered collections. Both are stored as
+ * ordinary collections, with a hidden TTL index that removes expired documents.
  */
 import { documentOf, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -14,13 +14,13 @@ import { Fields } from "./request/fields.ts";
 
 const expiryName = "expireAfterSeconds";
 
-/** How long a bucket of MongoDB may be, in seconds. */
+/** MongoDB's bucketMaxSpanSeconds for each time-series granularity. */
 const spans = { seconds: 3600, minutes: 86_400, hours: 2_592_000 } as const;
 
 export interface ExpiringOptions {
-  /** What is kept and returned. */
+  /** The options to store with the collection and return to clients. */
   readonly options: BsonDocument;
-  /** The index that removes old documents; undefined: they are kept. */
+  /** The hidden TTL index, or undefined if documents do not expire. */
   readonly expiry: IndexRequest | undefined;
 }
 
@@ -38,7 +38,8 @@ export function expiringOptions(args: Fields): ExpiringOptions {
     const text = "'expireAfterSeconds' is only supported on time-series collections";
     throw mqlError("InvalidOptions", `${text} ${others}`);
   }
-  // The one of a client on this field would be ascending.
+  // The key is descending, so that it does not collide with a client's usual ascending index on
+  // this field.
   const expiry = { key: documentOf({ [timeField]: -1 }), name: expiryName, expireAfterSeconds };
   return {
     options: documentOf({ expireAfterSeconds, timeseries: shown }),
@@ -62,7 +63,7 @@ export function isTimeseries({ others }: BucketOptions): boolean {
   return isDocument(others?.get("timeseries"));
 }
 
-/** Whether an index is one that clients do not see. */
+/** Returns whether an index is the collection's hidden TTL index. */
 export function isExpiry({ others }: BucketOptions, { name }: IndexInfo): boolean {
   return name === expiryName && others?.has(expiryName) === true;
 }

@@ -23,7 +23,7 @@ test("FailPoints: chosen commands fail as often as was asked for", () => {
   assert.throws(() => points.configure("other", "off", undefined));
 });
 
-test("FailPoints: a cursor that fails has the label with which change streams go on", () => {
+test("FailPoints: a failed cursor has the label that resumes change streams", () => {
   const points = new FailPoints(new SimulatedClock());
   points.configure("failGetMoreAfterCursorCheckout", "alwaysOn", bson({ errorCode: 6 }));
   const { error } = points.failureOf("getMore", undefined) ?? {};
@@ -31,10 +31,10 @@ test("FailPoints: a cursor that fails has the label with which change streams go
   assert.equal(points.failureOf("find", undefined), undefined);
 });
 
-test("FailPoints: repeatable writes are done, or not, before the connection ends", () => {
+test("FailPoints: the connection closes before or after a retryable write is applied", () => {
   const points = new FailPoints(new SimulatedClock());
   const name = "onPrimaryTransactionalWrite";
-  /** What becomes of writes that each have a name and a number of statements. */
+  /** Returns the outcomes of writes, each given by a name and a number of statements. */
   const fates = (...writes: readonly (readonly [string, number])[]): string => {
     return writes
       .map(([own, statements]) => {

@@ -1,10 +1,10 @@
 /**
- * configureFailPoint: makes commands fail on purpose, for the test suites of drivers:
+ * Injects failures into commands, for the test suites of drivers. The fail points are:
  *
- *   failCommand                      commands that are named
- *   failGetMoreAfterCursorCheckout   getMore, as if it had failed by itself
- *   maxTimeAlwaysTimeOut             commands with maxTimeMS
- *   onPrimaryTransactionalWrite      repeatable writes: done or not, the connection ends
+ *   failCommand                      fails the listed commands
+ *   failGetMoreAfterCursorCheckout   fails getMore as if its cursor had failed
+ *   maxTimeAlwaysTimeOut             times out commands that have maxTimeMS
+ *   onPrimaryTransactionalWrite      closes the connection before or after a retryable write
  */
 import type { CronosError } from "../../base/errors.ts";
 import { isDocument } from "../../bson/types.ts";
@@ -21,34 +21,36 @@ const timePoint = "maxTimeAlwaysTimeOut";
 const names: ReadonlySet<string> = new Set(["failCommand", cursorPoint, writePoint, timePoint]);
 const BLOCK_MS_MAX = 600_000;
 
-/** What becomes of a command that is to fail. */
+/** The failure to inject into a command. */
 export interface Failure {
-  /** To be awaited first. */
+  /** A delay to await before the command runs or fails. */
   readonly delay: Promise<void> | undefined;
   readonly closesConnection: boolean;
-  /** The connection ends, but only when it is done. */
+  /** Whether to close the connection after the command has run. */
   readonly closesAfterwards?: boolean;
-  /** Thrown instead of doing it; undefined: it is done. */
+  /** The error to throw instead of running the command, if any. */
   readonly error: CronosError | undefined;
-  /** Added to the answer of the command that is done. */
+  /** A write concern error to add to the reply after the command has run. */
   readonly writeConcernError: BsonDocument | undefined;
-  /** Beside that error; undefined: those that its code has. */
+  /** The error labels for `writeConcernError`. By default they follow from its code. */
   readonly labels?: BsonArray | undefined;
 }
 
-/** A command whose statements may be sent again. */
+/** A retryable write command. */
 export interface RepeatableWrite {
-  /** The same when it comes again. */
+  /** An identifier that is the same for all attempts of the write. */
   readonly name: string;
   readonly statements: number;
 }
 
 interface Point {
-  /** Of the last write: its statements that are done, which cannot fail again. */
+  /**
+   * The last write, with the number of its statements that were applied and so cannot fail again.
+   */
   passed?: RepeatableWrite;
-  /** How often it fails still. */
+  /** The number of failures left to inject. */
   times: number;
-  /** How often it does not before that. */
+  /** The number of matching commands to let through before the first failure. */
   skip: number;
   readonly data: Fields;
   readonly commands: ReadonlySet<BsonValue>;
@@ -64,7 +66,7 @@ export class FailPoints {
     this.#clock = clock;
   }
 
-  /** `mode` is "off", "alwaysOn", {times: n} or {skip: n}. */
+  /** Sets or clears a fail point. `mode` is "off", "alwaysOn", {times: n} or {skip: n}. */
   configure(name: string, mode: BsonValue | undefined, data: BsonDocument | undefined): void {
     const isOfCursors = name === cursorPoint;
     if (!names.has(name)) {
@@ -85,7 +87,9 @@ export class FailPoints {
     });
   }
 
-  /** Whether this command fails now, and how. */
+  /**
+   * Returns the failure to inject into this command, if any, and counts it against its fail point.
+   */
   failureOf(
     command: string,
     appName: string | undefined,
@@ -101,7 +105,7 @@ export class FailPoints {
     return undefined;
   }
 
-  /** Whether commands with a time limit are to exceed it. */
+  /** Whether commands that have maxTimeMS must time out. */
   get isTimeOver(): boolean {
     return this.#points.has(timePoint);
   }
@@ -128,7 +132,9 @@ export class FailPoints {
   }
 }
 
-/** As in MongoDB, the point is passed once for each statement that is not done yet. */
+/**
+ * As in MongoDB, the fail point is evaluated once for each statement that has not been applied yet.
+ */
 function failureOfWrite(point: Point, { name, statements }: RepeatableWrite): Failure | undefined {
   const known = point.passed?.name === name ? point.passed.statements : 0;
   const skipped = Math.min(point.skip, statements - known);

@@ -33,7 +33,8 @@ export async function listenMongo(options: MongoListenOptions): Promise<MongoLis
   });
   const close = async (): Promise<void> => {
     const closed = listener.close();
-    // No commit can arrive any more, and writes in progress may wait for their locks.
+    // Abort open transactions: no commit can arrive any more, and running writes may be waiting for
+    // their locks.
     for (const session of server.sessions.all("")) session.abortSoon();
     await closed;
     server.close();

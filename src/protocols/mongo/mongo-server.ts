@@ -1,4 +1,7 @@
-/** What all connections of the listener share: commands, cursors, sessions, the clients. */
+/**
+ * The state that all connections of a MongoDB listener share, such as cursors, sessions and the
+ * client registry.
+ */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Users } from "../../engine/auth/users.ts";
@@ -24,17 +27,20 @@ import { Traffic } from "./traffic.ts";
 import type { ProcessStatus } from "./traffic.ts";
 import { InputRoom } from "./wire/input-room.ts";
 
-/** Connections at a time; further ones are closed. */
+/** The default maximum number of connections. Further connections are closed. */
 const CLIENTS_MAX = 10_000;
 
-/** What the listener needs of an open database. */
+/** The part of the engine that the listener uses. */
 export interface MongoEngine extends Partial<StatsSource> {
   readonly users: Users;
   readonly documents?: Documents;
-  /** Absent: nothing is limited. */
+  /** The rate limits and quotas. If omitted, commands are not limited. */
   readonly limits?: Limits | undefined;
   openSession(): Session;
-  /** Why nothing can be written now, or nothing but what frees space, if so. */
+  /**
+   * Returns the reason why writes are rejected (possibly except writes that free space), or
+   * undefined if they are accepted.
+   */
   notWritable?(): string | undefined;
 }
 
@@ -43,23 +49,29 @@ export interface MongoServerOptions {
   readonly clock: Clock;
   /** Called with unexpected errors of commands. */
   readonly onFault: (fault: unknown, command: string) => void;
-  /** Called when a command is answered that has not waited for documents. */
+  /** Called with the latency of each command, except commands that waited for new documents. */
   readonly onAnswered?: ((durationMs: number) => void) | undefined;
-  /** Those of all listeners of the server; absent: this is the only one. */
+  /**
+   * The client registry that all listeners of the server share. If omitted, the listener creates
+   * one.
+   */
   readonly clients?: Clients;
-  /** host:port at which clients reach this server; absent: as they have reached it. */
+  /**
+   * The host:port to advertise to clients. The default is the address that each client connected
+   * to.
+   */
   readonly publicAddress?: string | undefined;
   /** Allows configureFailPoint, for test suites of drivers. */
   readonly hasFailPoints?: boolean;
-  /** The name of the replica set; absent: rs0, which most connection strings have. */
+  /** The name of the replica set. The default is rs0, which most connection strings use. */
   readonly setName?: string;
-  /** Absent: serializable. */
+  /** The isolation level of transactions; "serializable" by default. */
   readonly isolation?: MongoIsolation;
-  /** On a node that follows. */
+  /** The route to the leader, set only on a follower. */
   readonly leader?: LeaderRoute | undefined;
-  /** On a node of a cluster. */
+  /** Returns the state of the cluster. Omitted on a standalone server. */
   readonly cluster?: (() => ClusterView) | undefined;
-  /** If other processes serve the same port. */
+  /** The link to the other processes that serve the same port, if there are any. */
   readonly relayLink?: RelayLink | undefined;
   readonly random?: Random;
   readonly memoryBytes: () => number;
@@ -85,12 +97,12 @@ export class MongoServer {
   readonly sessions: ClientSessions;
   readonly snapshots: Snapshots;
   readonly failPoints: FailPoints | undefined;
-  /** On a node of a cluster. */
+  /** The node's replica set state, or undefined on a standalone server. */
   readonly topology: Topology | undefined;
   readonly inputRoom = new InputRoom();
   readonly traffic = new Traffic();
   readonly startedAt: number;
-  /** The listener ends: what waits is answered now. */
+  /** Whether the listener is closing, in which case waiting commands reply immediately. */
   isClosing = false;
   readonly relayLink: RelayLink | undefined;
 
@@ -142,7 +154,7 @@ export class MongoServer {
     return this.cluster?.().nodes.length ?? 1;
   }
 
-  /** Ends what is kept for clients. */
+  /** Closes all cursors, sessions and snapshots. */
   close(): void {
     this.cursors.close();
     this.sessions.close();

@@ -1,6 +1,6 @@
 /**
- * Carries commands of MongoDB's protocol between processes: see relay.ts. It exists before the
- * listener does, because a service must be offered before there are links.
+ * Carries MongoDB commands between processes; see relay.ts. It is created before the listener,
+ * because services must be registered before the processes connect to each other.
  */
 import type { Handlers, Links, Service } from "../../cluster/links.ts";
 import type { ProcessStatus } from "./traffic.ts";
@@ -14,21 +14,21 @@ export interface RelayedCommand {
 }
 
 export interface RelayCalls {
-  /** The answer, when it is durable. */
+  /** Runs a command, and returns its reply once the result is durable. */
   run(command: RelayedCommand): Buffer;
   /** Ends a wait for documents. */
   cancel(client: number): void;
   interrupt(client: number): void;
   close(client: number): void;
   status(): ProcessStatus;
-  /** For currentOp; without a user, those of all users. */
+  /** Returns the process's operations for currentOp, limited to `user` if it is given. */
   operations(withIdle: boolean, user: string | undefined): Buffer[];
 }
 
 export class RelayLink {
   readonly links: Links;
   readonly service: Service<RelayCalls>;
-  /** Commands wait until the listener has called this. */
+  /** Installs the handlers. Incoming calls wait until the listener has called this. */
   serve: (handlers: Handlers<RelayCalls>) => void = () => {};
   readonly #running = new Map<Promise<Buffer>, readonly [process: number, client: number]>();
 
@@ -45,7 +45,10 @@ export class RelayLink {
     });
   }
 
-  /** The processes that take its calls, which those of an earlier release do not. */
+  /**
+   * The other processes that support this service. The list is empty while a node runs an earlier
+   * release.
+   */
   get others(): readonly number[] {
     return this.links.olderNode === undefined ? this.links.others : [];
   }
@@ -56,7 +59,10 @@ export class RelayLink {
     return answer.finally(() => this.#running.delete(answer));
   }
 
-  /** Before a handover: ends the waits in that process, and resolves when it has answered. */
+  /**
+   * Cancels the waits of the commands relayed to `process`, and resolves when they have all
+   * replied. Called before a handover.
+   */
   async finish(process: number): Promise<void> {
     const running = [...this.#running].filter(([, [to]]) => to === process);
     for (const [, [, client]] of running) this.service.tell(process, "cancel", client);

@@ -1,11 +1,12 @@
 /**
- * When all processes serve MongoDB's port. A driver uses a cursor or a transaction over any of its
- * connections, so a command runs in the process that has its state:
+ * Routes commands between processes when all of them serve the MongoDB port. A driver may use a
+ * cursor or a transaction on any of its connections, so a command runs in the process that holds
+ * its state:
  *
- *   handshakes, logins; reads and writes of a collection that has a placement   here
- *   many updates or deletes in a whole collection         in the process of its shard
- *   getMore, killCursors, killOp                          in the process that the id names
- *   transactions, change streams, definitions, the rest   in the process of the meta shard
+ *   handshakes, logins, reads and writes of existing collections   this process
+ *   many updates or deletes in an undivided collection             the process of its shard
+ *   getMore, killCursors, killOp                                   the process encoded in the id
+ *   transactions, change streams, schema changes, all others       the meta shard's process
  */
 import { must } from "../../base/assert.ts";
 import { getOrCreate, memoize } from "../../base/maps.ts";
@@ -41,7 +42,7 @@ type Asked = Pick<Call, "client" | "args">;
 
 const relays = new WeakMap<MongoServer, Relay>();
 
-/** Undefined: no other process serves the port. */
+/** Returns the server's relay, or undefined if no other process serves the port. */
 export function relayOf(server: MongoServer): Relay | undefined {
   return server.relayLink && relays.get(server);
 }
@@ -71,7 +72,8 @@ export class Relay {
     });
     link.links.onDown((other) => {
       for (const client of this.#guests[other]?.keys() ?? []) this.#forget(other, client);
-      // Guests have been served since the listener closed.
+      // Close again, because proxied sessions may have opened cursors or transactions since the
+      // listener closed.
       if (link.links.isClosed) server.close();
     });
   }
@@ -88,7 +90,8 @@ export class Relay {
     const { links } = this.#link;
     if (args.has("autocommit")) return META;
     const named = namedProcess(name, args);
-    // This process reports that the cursor of one that has ended is gone.
+    // If the cursor's process has exited, run the command locally, which reports that the cursor
+    // was not found.
     if (named !== undefined) return links.to(named) === undefined ? links.own : named;
     if (!onDocuments.has(name) || needsMeta(args)) return META;
     const bucket = args.value(args.name);
@@ -96,7 +99,8 @@ export class Relay {
     const found = typeof bucket === "string" && client.server.documents.findBucket(context, bucket);
     if (!found) return META;
     const [shard = META, other] = found.layout.shards;
-    // Each statement would be a round trip.
+    // Relay a large batch to its shard, because running it here would cost a round trip per
+    // statement.
     const count = name === "update" || name === "delete" ? args.documents(`${name}s`).length : 1;
     return count >= BULK_MIN && other === undefined ? shard : links.own;
   }
@@ -141,7 +145,9 @@ export class Relay {
   }
 }
 
-/** The other process counts the request against the limits, and this one the connection. */
+/**
+ * Counts the connection against the limits. The process that runs the command counts the request.
+ */
 function admitConnection({ client: { account, slot, server }, args }: Asked): void {
   const { limits } = server.engine;
   if (limits?.isOn) limits.admit({ account, namespaces: [args.database], amounts: {}, slot });

@@ -43,7 +43,10 @@ test("Topology.afterChange() waits for another version, but at most a second", a
   assert.equal(new Topology({ ...parts, isFollower: true, cluster: () => view }).state, "other");
 });
 
-/** As the ports of a node, it does not wait for connections when its listener closes. */
+/**
+ * Like the ports of a cluster node, this port does not wait for its connections when the listener
+ * closes.
+ */
 const nodePort: OpenPort = async (address, acceptor) => {
   const opened = await openPort(address, acceptor);
   return { ...opened, close: async () => void opened.close() };

@@ -1,7 +1,7 @@
 /**
- * What a node of a cluster is for MongoDB's drivers, and the `topologyVersion` that counts the
- * changes of that. A driver that has got a version sends a hello that waits for the next one, so it
- * learns of a failover at once instead of at its next heartbeat.
+ * Tracks a cluster node's replica set state, and the `topologyVersion` that counts its changes. A
+ * driver that knows a version sends a hello that waits for the next version, so it learns of a
+ * failover immediately instead of at its next heartbeat.
  */
 import { ObjectId } from "../../bson/types.ts";
 import { leaderOf } from "../../cluster/cluster-view.ts";
@@ -11,8 +11,9 @@ import type { Random } from "../../ports/random.ts";
 
 const LOOK_MS = 50;
 /**
- * After an error such as NotWritablePrimary a driver avoids the server until the next answer to its
- * hello, and cannot ask for an earlier one. Not every such error comes with a change.
+ * The longest time that a hello waits. After an error such as NotWritablePrimary, a driver avoids
+ * the server until its pending hello is answered, and such an error does not always come with a
+ * topology change.
  */
 const WAIT_MS_MAX = 1_000;
 const OBJECT_ID_BYTES = 12;
@@ -27,18 +28,27 @@ export interface TopologyParts {
   readonly random: Random;
   readonly cluster: () => ClusterView;
   readonly isFollower: boolean;
-  /** In a process of another shard than the meta shard, which reports the role of its node. */
+  /**
+   * Whether this is a gateway process (any shard but the meta shard), which reports the role of its
+   * node.
+   */
   readonly isFront?: boolean;
   readonly isClosing: () => boolean;
 }
 
 export class Topology {
   readonly #parts: TopologyParts;
-  /** Each role of a node has its own listener, which counts from the start. */
+  /**
+   * The id of this listener. A node starts a new listener, with a new counter, whenever its role
+   * changes.
+   */
   readonly #processId: ObjectId;
   #counter = 0n;
   #description = "";
-  /** One for each connection at most: ends its wait, with the counter that it knows. */
+  /**
+   * Maps the function that ends each waiting hello to the counter that its client knows. A
+   * connection has at most one entry.
+   */
   readonly #waiting = new Map<() => void, bigint>();
   #isWatching = false;
 
@@ -48,7 +58,10 @@ export class Topology {
     this.#processId = new ObjectId(id.toString("hex"));
   }
 
-  /** "other": it can serve no command now. Drivers select no such member. */
+  /**
+   * The node's replica set state. "other" means that it cannot serve commands now, so drivers do
+   * not select it.
+   */
   get state(): "primary" | "secondary" | "other" {
     const { cluster, isFollower, isFront = false, isClosing } = this.#parts;
     const { node, nodes, leader } = cluster();
@@ -68,7 +81,10 @@ export class Topology {
     return { processId: this.#processId, counter: this.#counter };
   }
 
-  /** Calls `done` once `known` is outdated, after `waitMs` or by the returned function. */
+  /**
+   * Calls `done` when `known` is outdated, when the wait times out, or when the returned function
+   * is called.
+   */
   afterChange(known: TopologyVersion, waitMs: number, done: () => void): () => void {
     const { processId, counter } = this.version;
     const isCurrent = known.processId.hex === processId.hex && known.counter === counter;

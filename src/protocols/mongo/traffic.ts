@@ -1,12 +1,12 @@
-/** What clients have asked of the listener since it began, for serverStatus and so mongostat. */
+/** Counts the listener's operations and network traffic for serverStatus, which mongostat reads. */
 import type { BsonDocument } from "../../bson/types.ts";
 
 export class Traffic {
-  /** Of writes each statement counts, as in MongoDB. */
+  /** The operation counters. As in MongoDB, each statement of a write counts separately. */
   readonly operations = { insert: 0, query: 0, update: 0, delete: 0, getmore: 0, command: 0 };
   readonly network = { bytesIn: 0, bytesOut: 0, numRequests: 0 };
 
-  /** Writes count their statements themselves, when they have read them. */
+  /** Counts a command. Write commands count their statements themselves, after parsing them. */
   countCommand(name: string): void {
     const { operations } = this;
     this.network.numRequests++;
@@ -16,7 +16,7 @@ export class Traffic {
   }
 }
 
-/** What serverStatus adds up over the processes of a server. */
+/** The statistics of one process, which serverStatus sums over all processes. */
 export type ProcessStatus = Pick<Traffic, "operations" | "network"> & {
   readonly open: Readonly<Record<"connections" | "available" | "cursors" | "memoryBytes", number>>;
 };

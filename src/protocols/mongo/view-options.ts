@@ -1,4 +1,4 @@
-/** What `create` says of a view. */
+/** Parses the view options of the create command. */
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { BucketInfo } from "../../engine/documents/documents-api.ts";
 import { viewOf } from "../../engine/documents/view-definition.ts";
@@ -8,7 +8,7 @@ import { placeOf } from "./access.ts";
 import type { Call, OperationCall } from "./command.ts";
 import type { Fields } from "./request/fields.ts";
 
-/** Undefined: the collection is to have documents. */
+/** Returns the view's definition, or undefined if the command creates an ordinary collection. */
 export function viewOptions(args: Fields): BsonDocument | undefined {
   const viewOn = args.text("viewOn");
   const pipeline = args.array("pipeline");

@@ -1,4 +1,4 @@
-/** The first batch of a result, and a cursor for the rest if there is one. */
+/** Replies with the first batch of a result, and opens a cursor if more documents remain. */
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
@@ -10,21 +10,23 @@ import type { BatchSource } from "./batch-source.ts";
 import { readCollection } from "./read-collection.ts";
 import type { ReadCollection } from "./read-collection.ts";
 
-/** Documents of a first batch if the client does not say how many. */
+/** The default number of documents in the first batch. */
 export const FIRST_BATCH = 101;
 
 export interface CursorRequest {
   readonly ns: string;
   readonly source: BatchSource;
-  /** Absent: 101. */
+  /** The size of the first batch; `FIRST_BATCH` if undefined. */
   readonly batchSize: number | undefined;
-  /** Whatever is left is not wanted. */
+  /** Whether to close the cursor after the first batch. */
   readonly isSingleBatch?: boolean | undefined;
-  /** See CursorOptions. */
+  /** How long getMore waits for documents by default. If omitted, it does not wait. */
   readonly waitMs?: number | undefined;
-  /** The collection or view with which it ends. */
+  /**
+   * The collection or view being read. The cursor fails if the collection is dropped or renamed.
+   */
   readonly bucket?: string | undefined;
-  /** Beside the cursor in the answer. */
+  /** Extra top-level fields for the reply. */
   readonly others?: BsonDocument | undefined;
 }
 
@@ -47,7 +49,7 @@ export function answerWithCursor(call: Call, request: CursorRequest): MaybePromi
   try {
     const first = batchSize === 0 ? { documents: [], isLast: false } : source.next(batchSize);
     const mayStay = first instanceof Promise || !(first.isLast || isSingleBatch);
-    // A transaction sees the collection until its end, and so does a snapshot.
+    // Transactions and snapshots keep seeing a dropped collection, so their cursors need no check.
     if (mayStay && request.bucket !== undefined && call.transaction === undefined) {
       collection = readCollection(call.client.server.documents, call.context, request.bucket);
     }

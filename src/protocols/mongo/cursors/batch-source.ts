@@ -1,40 +1,46 @@
-/** What a cursor takes its documents from. */
+/** The sources from which cursors read their batches of documents. */
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { DocumentCursor, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 
-/** Bytes of documents in an answer. */
+/** The maximum total size of the documents in one reply. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
-/** The same where the client leaves it to us: an answer is written in one go, while others wait. */
+/**
+ * The size limit of later batches if the client sets no batchSize. It is lower because encoding a
+ * reply blocks other clients.
+ */
 const OPEN_BATCH_BYTES = 2 * 1024 * 1024;
 
 export interface Batch {
   readonly documents: readonly Buffer[];
-  /** There is no more. */
+  /** Whether this is the last batch. */
   readonly isLast: boolean;
-  /** Of a change stream: where it can be continued. */
+  /** The position from which a change stream can resume after this batch. */
   readonly resumeToken?: BsonDocument | undefined;
 }
 
 /** How long to wait for documents. */
 export interface Wait {
   readonly ms: number;
-  /** Resolves when the client or the server wants no more waiting. */
+  /** Resolves when the client or the server cancels the wait. */
   readonly cancelled: Promise<void>;
 }
 
 export interface BatchSource {
-  /** At most so many documents. Those that are there, unless it is told to wait for some. */
+  /** Returns up to `count` documents. It waits for new documents only if `wait` is given. */
   next(count: number, wait?: Wait): MaybePromise<Batch>;
   close(): void;
 }
 
-/** The result of a query. */
+/** A batch source that reads the result of a query. */
 export class FoundDocuments implements BatchSource {
   readonly #cursor: DocumentCursor;
-  /** How many it can still have; with a limit it is known when all are there. */
+  /** The number of documents left until the query's limit is reached. */
   #left: number;
-  /** The first batch may be the only one that is asked for. */
+  /**
+   * Whether the next batch is the first. That batch gets the full size limit, because the client
+   * may not ask for another.
+   */
   #isFirst = true;
 
   constructor(cursor: DocumentCursor, limit = 0) {
@@ -48,7 +54,7 @@ export class FoundDocuments implements BatchSource {
     this.#isFirst = false;
     return afterwards(this.#cursor.next(count, bytesMax), (documents) => {
       this.#left -= documents.length;
-      // As in MongoDB, a full batch does not tell whether it is the last.
+      // As in MongoDB, a full batch is not marked as the last unless it reaches the query's limit.
       const isLast = this.#left <= 0 || (documents.length < count && this.#cursor.isExhausted);
       return { documents, isLast };
     });
@@ -59,7 +65,7 @@ export class FoundDocuments implements BatchSource {
   }
 }
 
-/** Documents that are there. */
+/** A batch source for documents that are already in memory. */
 export class ListedDocuments implements BatchSource {
   readonly #documents: readonly Buffer[];
   #at = 0;

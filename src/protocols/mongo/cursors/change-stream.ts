@@ -1,6 +1,6 @@
 /**
- * A change stream: the events of a feed as MongoDB writes them, after the other stages of the
- * pipeline. It has no end, except when what it watches is dropped or renamed.
+ * Converts a change feed to MongoDB change events, and runs them through the rest of the pipeline.
+ * The stream ends only when the watched collection or database is dropped or renamed.
  */
 import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -13,21 +13,21 @@ import { timestampOf } from "../cluster-time.ts";
 import type { Batch, BatchSource, Wait } from "./batch-source.ts";
 import { expandedFields } from "./expanded-event.ts";
 
-/** Changes read at a time. */
+/** The maximum number of changes read from the feed at a time. */
 const CHANGES_MAX = 1000;
 
-/** Which documents events have beside what has changed. */
+/** The options that determine the content of change events. */
 export interface ShownDocuments {
-  /** The whole document in updates, too. */
+  /** The fullDocument option, which adds the whole document to update events. */
   readonly ofUpdates: "default" | "updateLookup" | "whenAvailable" | "required";
-  /** Those before the change. */
+  /** The fullDocumentBeforeChange option. */
   readonly before: "off" | "whenAvailable" | "required";
   /**
-   * Whether the collection was made with changeStreamPreAndPostImages. They are kept anyway, but
-   * clients that ask for them with these modes want to know.
+   * Returns whether the collection has changeStreamPreAndPostImages enabled. Images are stored
+   * regardless, but clients expect "whenAvailable" and "required" to follow this setting.
    */
   readonly hasImages: (change: DocumentChange) => boolean;
-  /** With showExpandedEvents. */
+  /** The showExpandedEvents option. */
   readonly isExpanded: boolean;
 }
 
@@ -35,16 +35,16 @@ export interface ChangeStreamOptions {
   readonly feed: ChangeFeed;
   readonly clock: Clock;
   readonly shown: ShownDocuments;
-  /** Does the other stages, whose results may be more than a batch. */
+  /** Runs the remaining pipeline stages, whose output may exceed one batch. */
   readonly transform: (events: readonly BsonDocument[]) => Promise<BatchSource>;
 }
 
 export class ChangeStream implements BatchSource {
   readonly #options: ChangeStreamOptions;
   #isInvalid = false;
-  /** Changes that the last batch had no room for. */
+  /** The events that did not fit into the last batch. */
   #waiting: readonly Buffer[] = [];
-  /** Has those behind them that were read from the feed; undefined: there are none. */
+  /** The unread pipeline output that follows `#waiting`, if any. */
   #transformed: BatchSource | undefined;
   #isClosed = false;
 
@@ -85,12 +85,12 @@ export class ChangeStream implements BatchSource {
     this.#options.feed.close();
   }
 
-  /** Whether the feed is ahead of the client. */
+  /** Whether some events have been read from the feed but not yet returned. */
   get #hasMore(): boolean {
     return this.#waiting.length > 0 || this.#transformed !== undefined;
   }
 
-  /** As many events as an answer has room for. */
+  /** Reads as many events as fit into one reply. */
   async #take(source: BatchSource): Promise<readonly Buffer[]> {
     const { documents, isLast } = await source.next(Number.POSITIVE_INFINITY);
     if (isLast) {
@@ -109,7 +109,7 @@ export class ChangeStream implements BatchSource {
     if (this.#isClosed) this.#transformed.close();
   }
 
-  /** Where the client can go on after this batch. */
+  /** Returns the resume token for the position after this batch. */
   #tokenBehind(taken: readonly Buffer[]): BsonDocument {
     const last = this.#hasMore ? taken.at(-1) : undefined;
     const id = last && readDocument(last).get("_id");
@@ -188,7 +188,7 @@ const allowed = new Set(
   ).split(" "),
 );
 
-/** Throws for a stage that is unknown, or needs an end. */
+/** Throws if a stage is unknown or is not allowed after $changeStream. */
 export function checkStages(stages: BsonArray): void {
   for (const stage of stages) {
     const [name = ""] = isDocument(stage) ? stage.keys() : [];

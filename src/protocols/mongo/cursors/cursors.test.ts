@@ -51,7 +51,7 @@ test("Cursors: one command at a time uses a cursor, and only its user", () => {
   );
 });
 
-test("Cursors ends those that nobody uses", async () => {
+test("Cursors closes idle cursors", async () => {
   const clock = new SimulatedClock();
   const cursors = new Cursors(clock, new SeededRandom(1));
   const closed: string[] = [];
@@ -69,7 +69,7 @@ test("Cursors ends those that nobody uses", async () => {
   assert.deepEqual([closed, cursors.size], [["old", "busy"], 0]);
 });
 
-test("ListedDocuments gives as many as are wanted", () => {
+test("ListedDocuments returns batches of the requested size", () => {
   const documents = ["a", "b", "c"].map((text) => Buffer.from(text));
   const listed = new ListedDocuments(documents);
   assert.deepEqual(listed.next(2), { documents: documents.slice(0, 2), isLast: false });

@@ -17,25 +17,25 @@ export interface CursorOptions {
   readonly ns: string;
   readonly source: BatchSource;
   readonly account: Account;
-  /** Of the client's session, if it has one. */
+  /** The id of the client's logical session, if it has one. */
   readonly lsid: string | undefined;
-  /** How long getMore waits for documents if it does not say; absent: it does not wait. */
+  /** How long getMore waits for documents by default. If omitted, it does not wait. */
   readonly waitMs?: number | undefined;
-  /** It ends with this one. */
+  /** The collection being read. The cursor fails if the collection is dropped or renamed. */
   readonly collection?: ReadCollection | undefined;
-  /** It was opened with the read concern "snapshot", outside of a transaction. */
+  /** Whether the cursor was opened with the read concern "snapshot" outside a transaction. */
   readonly isSnapshot?: boolean;
 }
 
 export interface OpenCursor extends CursorOptions {
   readonly id: bigint;
-  /** A command reads it now. */
+  /** Whether a command is currently reading the cursor. */
   isInUse: boolean;
 }
 
 export class Cursors {
   readonly #random: Random;
-  /** Of its ids: see processOfCursor(). */
+  /** The low byte of every cursor id, which identifies this process. See processOfCursor(). */
   readonly #lowByte: number;
   readonly #cursors: CursorRegistry<bigint, OpenCursor>;
 
@@ -54,7 +54,7 @@ export class Cursors {
     return this.#cursors.size;
   }
 
-  /** At the limit, the new cursor is refused: no client loses one to another client. */
+  /** Registers a cursor. At the limit it throws rather than evict another client's cursor. */
   add(options: CursorOptions): OpenCursor {
     if (this.#cursors.size >= CURSORS_MAX) {
       options.source.close();
@@ -66,7 +66,10 @@ export class Cursors {
     return cursor;
   }
 
-  /** The cursor, in use until release(). Throws CursorNotFound. */
+  /**
+   * Returns a cursor and marks it as in use until release(). Throws if the cursor is unknown, busy,
+   * or belongs to another user.
+   */
   use(id: bigint, account: Account): OpenCursor {
     const cursor = this.#cursors.get(id);
     if (cursor === undefined) {
@@ -86,7 +89,7 @@ export class Cursors {
     this.#cursors.touch(cursor.id);
   }
 
-  /** False: there is none of this account. */
+  /** Closes a cursor. Returns false if it does not exist or belongs to a different account. */
   end(id: bigint, account?: Account): boolean {
     if (account !== undefined && this.#cursors.get(id)?.account !== account) return false;
     return this.#cursors.end(id);
@@ -101,7 +104,7 @@ export class Cursors {
     this.#cursors.endAll();
   }
 
-  /** Random, and never 0, which stands for a cursor that has ended. */
+  /** Returns a random id. It is never 0, which means an exhausted cursor. */
   #newId(): bigint {
     const bytes = Buffer.from(this.#random.bytes(8));
     bytes[0] = this.#lowByte;

@@ -10,7 +10,7 @@ interface Cursor {
   readonly nextBatch: readonly Plain[];
 }
 
-/** The events of some commands in a stream of their database. */
+/** Runs some commands, and returns the events of a change stream on their database. */
 async function eventsOf(t: TestContext, commands: readonly Plain[], showExpandedEvents = true) {
   const ask = await mongoCommander(t);
   const pipeline = [{ $changeStream: { showExpandedEvents } }];
@@ -33,7 +33,7 @@ const commands = [
   { renameCollection: "test.c", to: "test.d", dropTarget: true, $db: "admin" },
 ];
 
-test("showExpandedEvents tells of collections and their indexes", async (t) => {
+test("showExpandedEvents reports changes to collections and indexes", async (t) => {
   const events = await eventsOf(t, commands);
   const c = events[0]?.["collectionUUID"];
   const d = events[6]?.["collectionUUID"];
@@ -59,7 +59,7 @@ test("showExpandedEvents tells of collections and their indexes", async (t) => {
   });
 });
 
-test("without showExpandedEvents a stream has none of that", async (t) => {
+test("without showExpandedEvents a stream has no expanded events or fields", async (t) => {
   const events = await eventsOf(t, commands, false);
   assert.deepEqual(
     events.map((event) => event["operationType"]),
@@ -68,7 +68,7 @@ test("without showExpandedEvents a stream has none of that", async (t) => {
   assert.ok(events.every((event) => !("collectionUUID" in event)));
 });
 
-test("disambiguatedPaths has the paths whose text can be misread", async (t) => {
+test("disambiguatedPaths lists the paths whose dotted form is ambiguous", async (t) => {
   const document = { _id: 1, a: { 1: 1, b: [{ 2: 1 }] }, "e.f": 1, text: "x".repeat(200) };
   const withField = { $setField: { field: "e.f", input: "$$ROOT", value: 2 } };
   const cases = [

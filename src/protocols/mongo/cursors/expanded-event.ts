@@ -1,4 +1,4 @@
-/** What the events of a change stream have with showExpandedEvents. */
+/** Builds the extra fields that change events have with showExpandedEvents. */
 import { areEqual } from "../../../bson/compare.ts";
 import { Binary, documentOf } from "../../../bson/types.ts";
 import type { BsonDocument, NamedValues } from "../../../bson/types.ts";
@@ -59,7 +59,10 @@ function modification(was: ChangedDefinition, is: ChangedDefinition, uuid?: Bina
   };
 }
 
-/** With those that are as usual: a change may lead back to them. */
+/**
+ * Returns a collection's options including default values, so that a change back to a default is
+ * reported.
+ */
 function optionsOf(options: BucketOptions): NamedValues {
   const { validator = new Map(), validationLevel, validationAction, others = [] } = options;
   return { validator, validationLevel, validationAction, ...Object.fromEntries(others) };
@@ -70,7 +73,7 @@ function indexOptionsOf(index: IndexRequest): NamedValues {
   return { expireAfterSeconds, hidden, unique, prepareUnique: preparesUnique };
 }
 
-/** The fields of `own` that `other` has with another value, or not at all. */
+/** Returns the fields of `own` that are missing or different in `other`. */
 function difference(own: NamedValues, other: NamedValues): BsonDocument {
   return new Map([...documentOf(own)].filter(([name, value]) => !areEqual(value, other[name])));
 }

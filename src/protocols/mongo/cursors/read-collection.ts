@@ -1,4 +1,7 @@
-/** The collection that a cursor reads. As in MongoDB, the cursor ends when it loses its name. */
+/**
+ * Tracks the collection that a cursor reads. As in MongoDB, the cursor fails when the collection is
+ * dropped or renamed.
+ */
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
 import { viewOf } from "../../../engine/documents/view-definition.ts";
@@ -7,7 +10,10 @@ import { mqlError } from "../../../mql/mql-error.ts";
 
 export type ReadCollection = Pick<BucketInfo, "name" | "uuid">;
 
-/** For a view, the one that has its documents. Undefined: there is none. */
+/**
+ * Looks up a collection, resolving a view to its underlying collection. Returns undefined if it
+ * does not exist.
+ */
 export function readCollection(
   documents: Documents,
   context: CallContext,
@@ -18,7 +24,7 @@ export function readCollection(
   return view === undefined ? info : readCollection(documents, context, view.viewOn);
 }
 
-/** Throws QueryPlanKilled if it was dropped or renamed. */
+/** Throws QueryPlanKilled if the collection was dropped or renamed. */
 export function checkCollection(
   documents: Documents,
   context: CallContext,

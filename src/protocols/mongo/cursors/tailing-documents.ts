@@ -1,16 +1,19 @@
-/** A tailable cursor: what a query finds, and then what is inserted and matches it. */
+/**
+ * Implements tailable cursors, which return a query's result followed by matching documents as they
+ * are inserted.
+ */
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
 import type { Batch, BatchSource, Wait } from "./batch-source.ts";
 
 export interface TailingOptions {
   readonly found: BatchSource;
-  /** Of the collection, from the state on that `found` shows. */
+  /** The collection's changes since the state that `found` reads. */
   readonly feed: ChangeFeed;
-  /** The document as the client wants it; undefined: it does not match. */
+  /** Returns the projected document, or undefined if it does not match the filter. */
   readonly choose: (document: Buffer) => Buffer | undefined;
 }
 
-/** Changes read at a time. */
+/** The maximum number of changes read from the feed at a time. */
 const CHANGES_MAX = 1000;
 
 export class TailingDocuments implements BatchSource {

@@ -62,7 +62,7 @@ test("the rules that earlier versions gave to read are still that role", () => {
   assert.deepEqual(listed({ ...userWith(["read"]), commands }), [role("read", "shop")]);
 });
 
-test("new roles of a user take the place of its selectors", async (t) => {
+test("setting a user's roles replaces its selectors", async (t) => {
   const fixture = await mongoFixture();
   t.after(() => fixture.close());
   const { users } = fixture.engine;

@@ -1,6 +1,6 @@
 /**
- * MongoDB's roles in the state of a user. If all of them are the same one of read, readWrite and
- * dbOwner, or one is root, they become the user's own rules, which ACL SETUSER can then refine.
+ * Maps MongoDB roles to a user's access state. The roles become ordinary ACL rules, which ACL
+ * SETUSER can refine, if they include root or are all of one kind (read, readWrite or dbOwner).
  * Other roles are stored by name (engine/auth/roles.ts).
  */
 import { documentOf, isDocument } from "../../../bson/types.ts";
@@ -15,7 +15,10 @@ import { checkDatabaseName } from "../request/names.ts";
 
 const ROLES_MAX = 1000;
 
-/** The roles that can be own rules, by these rules. The first is how earlier versions had read. */
+/**
+ * Maps ACL command rules to the role that they represent. The first entry is how earlier versions
+ * stored the role read.
+ */
 const kinds: ReadonlyMap<string, string> = new Map([
   ["-@all +@read +@connection +@transaction", "read"],
   ...["read", "readWrite", "dbOwner"].map((name) => {
@@ -23,12 +26,12 @@ const kinds: ReadonlyMap<string, string> = new Map([
   }),
 ]);
 
-/** They are accepted for any database, and belong to "admin". */
+/** Roles that can be granted through any database, but always belong to "admin". */
 const anywhere: ReadonlySet<string> = new Set(["root", "readAnyDatabase", "readWriteAnyDatabase"]);
 
 type Rights = Pick<AccessState, "commands" | "keys" | "channels" | "namespaces">;
 
-/** A name without a database is of this one. The role may not exist. */
+/** Parses a role without checking that it exists. A plain name refers to `database`. */
 export function roleIn(value: BsonValue, database: string): Role {
   const [name, db] = isDocument(value) ? [value.get("role"), value.get("db")] : [value, database];
   if (typeof name !== "string" || typeof db !== "string") {
@@ -38,7 +41,7 @@ export function roleIn(value: BsonValue, database: string): Role {
   return { name, database: binary(db) };
 }
 
-/** Throws RoleNotFound. */
+/** Parses a list of roles. Throws RoleNotFound if any of them does not exist. */
 export function rolesIn(values: BsonArray, database: string): readonly Role[] {
   return values.map((value) => {
     const given = roleIn(value, database);
@@ -48,13 +51,16 @@ export function rolesIn(values: BsonArray, database: string): readonly Role[] {
   });
 }
 
-/** The user with exactly these roles, in the place of all its rules. */
+/** Returns the user's state with all of its rules replaced by `roles`. */
 export function withOnlyRoles(state: AccessState, roles: readonly Role[]): AccessState {
   const ruled = withRoles({ ...withoutSelectors(state), ...ownRights(roles) }, []);
   return withNamed(ruled, roles);
 }
 
-/** The user with these roles. Rules that are no role stay, unless root replaces them. */
+/**
+ * Returns the user's state with new roles. ACL rules that represent no role are kept, unless root
+ * replaces them.
+ */
 export function withChangedRoles(state: AccessState, roles: readonly Role[]): AccessState {
   const isRoot = roles.some(({ name }) => name === "root");
   const wasRoot = ruledRoles(state).some(({ name }) => name === "root");
@@ -62,7 +68,7 @@ export function withChangedRoles(state: AccessState, roles: readonly Role[]): Ac
   return isRoot || hasOnlyRoles(state) ? withOnlyRoles(state, roles) : withNamed(state, roles);
 }
 
-/** Stores by name what the own rules do not say. */
+/** Stores by name the roles that the user's ACL rules do not already represent. */
 function withNamed(state: AccessState, roles: readonly Role[]): AccessState {
   if (roles.length > ROLES_MAX) {
     throw mqlError("BadValue", `A user may have ${ROLES_MAX} roles: got ${roles.length}`);
@@ -86,17 +92,17 @@ function ownRights(roles: readonly Role[]): Rights {
   return { commands: commandsOfRole(kind), keys, channels: [], namespaces: where };
 }
 
-/** A name as a pattern that matches nothing else. */
+/** Escapes a name into a glob pattern that matches only that name. */
 function pattern(name: string): string {
   return name.replaceAll(/[*?[\]\\]/g, "\\$&");
 }
 
-/** Own rules that allow more or less than a role does are not listed. */
+/** Returns a user's roles. ACL rules count as a role only if they match it exactly. */
 export function rolesOf(state: AccessState): readonly Role[] {
   return [...ruledRoles(state), ...(state.roles ?? [])];
 }
 
-/** Whether rolesOf() says all that its rules allow. */
+/** Returns whether rolesOf() describes everything that the user's ACL rules allow. */
 export function hasOnlyRoles(state: AccessState): boolean {
   const hasNoRules = state.commands.join(" ") === "-@all" && (state.selectors ?? []).length === 0;
   return hasNoRules || ruledRoles(state).length > 0;

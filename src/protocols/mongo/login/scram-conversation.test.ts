@@ -9,7 +9,7 @@ import { ScramConversation } from "./scram-conversation.ts";
 const names = { isCommand: () => false, isCategory: () => true };
 const hmac = (key: Buffer, text: string): Buffer => createHmac("sha256", key).update(text).digest();
 
-/** The client's side, by RFC 5802. */
+/** Implements the client's side of RFC 5802. */
 async function login(
   { users }: Awaited<ReturnType<typeof memoryEngine>>["engine"],
   name: string,
@@ -32,7 +32,7 @@ async function login(
   return account.name;
 }
 
-test("ScramConversation: whoever knows one of the passwords is the user", async () => {
+test("ScramConversation accepts any of a user's passwords", async () => {
   const { engine } = await memoryEngine();
   await engine.users.change("a,=b", ["on", ">one", ">two"], names);
   assert.equal(await login(engine, "a=2C=3Db", "one"), "a,=b");
@@ -52,7 +52,7 @@ test("ScramConversation: a password stored by its hash needs another login first
   await assert.rejects(login(engine, "ann", "secret"));
   await users.verify("ann", "secret", "here:1");
   assert.ok(users.authenticate("ann", "secret") !== undefined);
-  // The keys are made in the background.
+  // The SCRAM keys are derived in the background.
   await until(async () => (await users.scramLogin("ann")).keys.length > 0);
   assert.equal(await login(engine, "ann", "secret"), "ann");
   await engine.close();

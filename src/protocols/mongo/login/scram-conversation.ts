@@ -1,9 +1,9 @@
 /**
- * The server's side of a login with SCRAM-SHA-256 (RFC 5802, RFC 7677).
+ * Implements the server's side of SCRAM-SHA-256 authentication (RFC 5802, RFC 7677).
  *
- *   client-first   n,,n=name,r=nonce
- *   server-first   r=nonce and ours,s=salt,i=iterations
- *   client-final   c=biws,r=nonce and ours,p=proof
+ *   client-first   n,,n=name,r=client nonce
+ *   server-first   r=combined nonce,s=salt,i=iterations
+ *   client-final   c=biws,r=combined nonce,p=proof
  *   server-final   v=signature
  */
 import { hash, timingSafeEqual } from "node:crypto";
@@ -20,11 +20,11 @@ export interface ScramOptions {
   readonly random: { bytes(count: number): Uint8Array };
   /** The client's address. */
   readonly client: string;
-  /** The client wants no empty message at the end. */
+  /** Whether the client set skipEmptyExchange, which omits the final empty message. */
   readonly isShort: boolean;
 }
 
-/** What the client gets when its proof was right. */
+/** The authenticated account and the server-final message. */
 export interface Proved {
   readonly account: Account;
   readonly payload: string;
@@ -38,7 +38,7 @@ export class ScramConversation {
   readonly #options: ScramOptions;
   readonly #name: string;
   readonly #nonce: string;
-  /** What both sides have said so far. */
+  /** The messages exchanged so far, which start the signed AuthMessage. */
   readonly #said: string;
   readonly #keys: readonly ScramKeys[];
   readonly serverFirst: string;
@@ -58,7 +58,10 @@ export class ScramConversation {
     this.#said = `${first.bare},${this.serverFirst}`;
   }
 
-  /** Begins with the client's first message. Throws for one that is none. */
+  /**
+   * Starts a conversation from the client-first message. Throws BadValue if the message is
+   * malformed.
+   */
   static async start(payload: string, options: ScramOptions): Promise<ScramConversation> {
     const [, bare = "", escaped = "", nonce = ""] =
       /^[ny],[^,]*,(n=([^,]+),r=([\x21-\x2b\x2d-\x7e]+))/.exec(payload) ?? [];
@@ -93,7 +96,7 @@ export function authenticationFailed(): Error {
   return mqlError("AuthenticationFailed", "Authentication failed.", { kind: "UNAUTHENTICATED" });
 }
 
-/** The proof is the client's key, hidden by a signature of what was said. */
+/** Verifies the client's proof, which is its key XORed with the signature of the AuthMessage. */
 function isProof({ storedKey }: ScramKeys, text: string, proof: Buffer): boolean {
   const signature = hmac(storedKey, text);
   if (proof.length !== signature.length) return false;

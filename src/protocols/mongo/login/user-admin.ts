@@ -1,6 +1,7 @@
 /**
- * The role userAdmin of single databases. Users belong to the server, so it may only grant and
- * revoke roles of its databases, and change users who have no rights outside of them.
+ * Enforces the per-database role userAdmin. Users belong to the whole server, so a userAdmin may
+ * only grant and revoke roles in its own databases, and only change users who have no permissions
+ * elsewhere.
  */
 import type { AccessState } from "../../../engine/auth/access.ts";
 import { usersRule } from "../../../engine/auth/roles.ts";
@@ -14,7 +15,10 @@ function administers({ client }: Call, database: string): boolean {
   return roles.some((role) => role.name === "userAdmin" && role.database === database);
 }
 
-/** Needs `command`, or the role userAdmin: the checks below then decide about the rest. */
+/**
+ * Declares a command that requires the Redis command `command` or the role userAdmin.
+ * checkDatabases() and checkUser() then restrict a userAdmin further.
+ */
 export function onUsers(command: string): Decode {
   return (call) => onServer(command)(call).map((each) => withAction(each, { rules: [usersRule] }));
 }
@@ -25,7 +29,7 @@ export function checkDatabases(call: Call, places: readonly Pick<Role, "database
   checkAccess(call, call.args.name, onServer("acl|setuser")(call));
 }
 
-/** Whether all rights of a user are roles in databases that the caller administers. */
+/** Returns whether all permissions of a user are roles in databases that the caller administers. */
 export function isAdministered(call: Call, state: AccessState): boolean {
   const roles = rolesOf(state);
   const isPlain = hasOnlyRoles(state) && state.series === undefined && state.channels.length === 0;

@@ -1,4 +1,4 @@
-/** The arguments of aggregate. */
+/** Parses the arguments of the aggregate command. */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray } from "../../../bson/types.ts";
 import type { AggregateRequest } from "../../../engine/documents/documents-api.ts";
@@ -34,7 +34,7 @@ export function aggregateRequest(args: CommandArguments): AggregateRequest {
   return { bucket, pipeline, bypassValidation, allowDiskUse, ...queryOptions(args) };
 }
 
-/** Stages that need no collection before them. */
+/** The stages that can start a pipeline without a collection. */
 const starts = new Set(
   (
     "$documents $changeStream $currentOp $listSessions $listLocalSessions $listMqlEntities " +

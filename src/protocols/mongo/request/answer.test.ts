@@ -6,7 +6,7 @@ import { Double } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { cursorAnswer, encodeAnswer, wholeNumber, withField } from "./answer.ts";
 
-test("encodeAnswer() adds ok and what every answer has", () => {
+test("encodeAnswer() adds ok and the common fields", () => {
   const more = encodeDocument(bson({ time: 5 })).subarray(4, -1);
   const answer = readDocument(encodeAnswer(bson({ n: 1 }), more));
   assert.deepEqual(
@@ -20,7 +20,7 @@ test("encodeAnswer() adds ok and what every answer has", () => {
   assert.equal(readDocument(encodeAnswer(bson({ ok: 0 }))).get("ok"), 0);
 });
 
-test("cursorAnswer() has the documents as they are", () => {
+test("cursorAnswer() includes the documents unchanged", () => {
   const document = encodeDocument(bson({ a: 1 }));
   const documents = [document, document];
   const answer = cursorAnswer({ ns: "d.c", id: 7n, documents, isFirst: true });

@@ -1,4 +1,7 @@
-/** Answers of commands: documents, or what writes their fields. */
+/**
+ * Encodes the replies of commands. A command returns either a document or a function that writes
+ * the reply's fields.
+ */
 import { bsonTypes, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue, Timestamp } from "../../../bson/types.ts";
 import { written } from "../../../bson/write.ts";
@@ -9,7 +12,7 @@ export type Answer = BsonDocument | ((writer: BsonWriter) => void);
 export const yes = new Double(1);
 export const no = new Double(0);
 
-/** The answer in BSON, with `ok` and the elements that every answer ends with. */
+/** Encodes a reply as BSON, adding `ok` and the already encoded elements in `more`. */
 export function encodeAnswer(answer: Answer, more?: Buffer): Buffer {
   return written((writer) => {
     if (typeof answer === "function") {
@@ -22,7 +25,7 @@ export function encodeAnswer(answer: Answer, more?: Buffer): Buffer {
   });
 }
 
-/** The answer with one field more. */
+/** Returns the reply with one field appended. */
 export function withField(answer: Answer, [name, value]: readonly [string, BsonValue]): Answer {
   if (typeof answer !== "function") return new Map([...answer, [name, value]]);
   return (writer) => {
@@ -38,15 +41,15 @@ export function writeDocument(writer: BsonWriter, name: string, bytes: Buffer): 
 
 export interface CursorAnswer {
   readonly ns: string;
-  /** 0: there is no more. */
+  /** The cursor's id, or 0 if the cursor is exhausted. */
   readonly id: bigint;
   readonly documents: readonly Buffer[];
   readonly isFirst: boolean;
-  /** Of a change stream: where it can be continued. */
+  /** The position from which a change stream can resume after this batch. */
   readonly resumeToken?: BsonDocument | undefined;
-  /** Of a snapshot. */
+  /** The atClusterTime of a snapshot read. */
   readonly snapshotTime?: Timestamp | undefined;
-  /** Beside the cursor. */
+  /** Extra top-level fields for the reply. */
   readonly others?: BsonDocument | undefined;
 }
 
@@ -68,7 +71,7 @@ export function cursorAnswer(cursor: CursorAnswer): Answer {
   };
 }
 
-/** As an int32 if it fits, else as an int64. */
+/** Returns a value that encodes as an int32 if it fits, and as an int64 otherwise. */
 export function wholeNumber(value: number): number | bigint {
   return value === (value | 0) ? value : BigInt(value);
 }

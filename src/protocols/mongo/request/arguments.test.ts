@@ -72,7 +72,7 @@ test("arguments of other types, negative counts and unknown names have MongoDB's
   });
 });
 
-test("documents are the bytes that came, in the command or behind it", () => {
+test("documents() returns the original bytes, from the body or from a sequence", () => {
   const documents = [encodeDocument(bson({ a: 1 })), encodeDocument(bson({ b: 2 }))];
   const inside = argumentsOf({ insert: "c", documents: [bson({ a: 1 }), bson({ b: 2 })] });
   assert.deepEqual(inside.documents("documents"), documents);

@@ -1,6 +1,6 @@
 /**
- * A command with its arguments. They are decoded when they are asked for; documents to be stored
- * are passed on as they came.
+ * Gives access to the arguments of a command. They are decoded on demand, and documents to be
+ * stored are passed on as raw bytes.
  */
 import { Elements, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
@@ -11,10 +11,13 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import type { Message } from "../wire/message.ts";
 import { Fields } from "./fields.ts";
 
-/** Such an argument is decoded once, however often it is asked for: for rights, and to be done. */
+/**
+ * Arguments of at least this size are cached after decoding, because both the permission check and
+ * the command read them.
+ */
 const LARGE_BYTES = 4096;
 
-/** Those that every command may have. */
+/** The generic arguments, which every command accepts. */
 const general: ReadonlySet<string> = new Set([
   "$db",
   "$readPreference",
@@ -37,9 +40,9 @@ const general: ReadonlySet<string> = new Set([
 ]);
 
 export class CommandArguments extends Fields {
-  /** As the client wrote it. */
+  /** The command's name, as the client spelled it. */
   readonly name: string;
-  /** The namespace. */
+  /** The command's database, which is a namespace of the engine. */
   readonly database: string;
   readonly #fields: ReadonlyMap<string, RawValue>;
   readonly #sequences: Message["sequences"];
@@ -70,22 +73,22 @@ export class CommandArguments extends Fields {
     this.database = this.text("$db") ?? database ?? this.missing("$db");
   }
 
-  /** Of a command within another one. */
+  /** Returns the arguments of a nested command, such as the command given to explain. */
   static within(command: BsonDocument, database: string): CommandArguments {
     return new CommandArguments({ body: encodeDocument(command), sequences: new Map(), database });
   }
 
-  /** The command as a document, without the documents that were sent beside it. */
+  /** The command's body as a document, without its document sequences. */
   get all(): BsonDocument {
     return new Map([...this.#fields].map(([name, value]) => [name, readValue(value)]));
   }
 
-  /** Without its name and the arguments that every command may have. */
+  /** The command-specific arguments, without the command's name and the generic arguments. */
   get own(): BsonDocument {
     return new Map([...this.all].filter(([name]) => name !== this.name && !general.has(name)));
   }
 
-  /** Of the command and the documents beside it. */
+  /** The total size of the body and the document sequences. */
   get bytes(): number {
     let bytes = this.#bodyBytes;
     for (const documents of this.#sequences.values()) {
@@ -94,12 +97,12 @@ export class CommandArguments extends Fields {
     return bytes;
   }
 
-  /** Whether there is something, even null. */
+  /** Returns whether an argument is present, even if it is null. */
   has(name: string): boolean {
     return this.#fields.has(name) || this.#sequences.has(name);
   }
 
-  /** Throws for an argument that neither this nor every command has. */
+  /** Throws if an argument is neither generic nor in `allowed`. */
   checkArguments(allowed: readonly string[]): void {
     for (const name of this.#fields.keys()) {
       if (name !== this.name && !general.has(name)) this.checkName(name, allowed);
@@ -107,7 +110,7 @@ export class CommandArguments extends Fields {
     for (const name of this.#sequences.keys()) this.checkName(name, allowed);
   }
 
-  /** The documents of an array, as they came: in the body or as a sequence. */
+  /** Returns the raw documents of an array argument, from the body or from a document sequence. */
   documents(name: string): readonly Buffer[] {
     const sequence = this.#sequences.get(name);
     if (sequence !== undefined) return sequence;
@@ -134,7 +137,7 @@ export class CommandArguments extends Fields {
   }
 }
 
-/** Undefined: the command names none. */
+/** Returns the collection that a command names, if any, without validating the name. */
 export function collectionOf(args: CommandArguments): string | undefined {
   const named = args.value(args.name === "getMore" ? "collection" : args.name);
   return typeof named === "string" ? named : undefined;

@@ -1,4 +1,7 @@
-/** The writes of one command, with one wait for the disk wherever their collections are. */
+/**
+ * Groups the writes of one command so that they wait for the disk only once, whichever shards they
+ * go to.
+ */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { committedInSteps } from "../../../engine/documents/committed-in-steps.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -13,7 +16,7 @@ export function batched<T>(call: Call, count: number, run: () => MaybePromise<T>
   return call.client.server.documents.batching(call.context, { run, isAcknowledged });
 }
 
-/** As runStatements(), with one wait for the disk. */
+/** Works like runStatements(), but waits for the disk only once. */
 export function runBatch(call: Call, statements: Statements): MaybePromise<BsonDocument[]> {
   let current = 0;
   const run = (index: number): MaybePromise<void> => {

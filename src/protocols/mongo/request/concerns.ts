@@ -1,6 +1,7 @@
 /**
- * Read and write concerns. Answers here only tell what is durable, which is all that a concern can
- * ask for. What cannot be had is told as MongoDB does: the write is done all the same.
+ * Validates read and write concerns. Replies only ever report durable data, which satisfies every
+ * valid concern. As in MongoDB, a write with an unsatisfiable concern is still applied, and its
+ * reply has a writeConcernError.
  */
 import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -16,10 +17,10 @@ const levels: ReadonlySet<BsonValue> = new Set([
   "snapshot",
 ]);
 const writeFields = ["w", "j", "wtimeout", "fsync", "provenance", "getLastError"] as const;
-/** Of a replica set of MongoDB. */
+/** The maximum number of members in a MongoDB replica set. */
 const NODES_MAX = 50;
 
-/** Throws for a concern that means nothing. */
+/** Throws if the read concern or the write concern is malformed. */
 export function checkConcerns(args: CommandArguments): void {
   if (args.has("readConcern")) {
     const level = args.document("readConcern")?.get("level");
@@ -37,7 +38,7 @@ export function checkConcerns(args: CommandArguments): void {
   throw mqlError("FailedToParse", `${text}; found: ${nodes}`);
 }
 
-/** What keeps a write from being acknowledged as its client wants; undefined: nothing. */
+/** Returns the error for a write concern that cannot be satisfied, or undefined if it can. */
 export function writeConcernError(args: CommandArguments, nodes: number): BsonDocument | undefined {
   const writeConcern = args.value("writeConcern");
   const w = isDocument(writeConcern) ? writeConcern.get("w") : undefined;

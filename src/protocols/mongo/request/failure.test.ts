@@ -55,7 +55,7 @@ test("writeError() has what clients read of a duplicate key", () => {
   );
 });
 
-test("a failed validation has its reason in errInfo, as long as there is room", () => {
+test("a failed validation has its reason in errInfo, up to the size limit", () => {
   const failed = (length: number) => {
     const errInfo = bson({ failingDocumentId: 1, details: bson({ reason: "x".repeat(length) }) });
     const text = "Plan executor error :: caused by :: Document failed validation: a is 5";

@@ -1,6 +1,6 @@
 /**
- * Errors as MongoDB's clients know them: a number, its name, and labels that say whether the driver
- * tries again.
+ * Converts errors to MongoDB's format: a numeric code, its name, and labels that determine whether
+ * the driver retries.
  */
 import type { CronosError, ErrorCode } from "../../../base/errors.ts";
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
@@ -12,7 +12,7 @@ import { isQuotaRefusal } from "../../../engine/limits/subject.ts";
 import { codeNameOf, mongoCodeOf, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
 import { no } from "./answer.ts";
 
-/** For errors that have no code of MongoDB. */
+/** The MongoDB code to use for an error that does not carry one. */
 const codesOf: Readonly<Record<ErrorCode, number>> = {
   INVALID_ARGUMENT: mongoCodes.BadValue,
   NOT_FOUND: mongoCodes.NamespaceNotFound,
@@ -37,8 +37,8 @@ const codesOf: Readonly<Record<ErrorCode, number>> = {
 };
 
 /**
- * The server cannot be reached, is not the right one, or not for long: another attempt may find one
- * that is. Of these only some occur here; fail points have all.
+ * The codes for a server that is unreachable, not the primary, or shutting down, after which a
+ * retry may reach another server. Some of them occur only through fail points.
  */
 const passing: ReadonlySet<number> = new Set([
   mongoCodes.HostUnreachable,
@@ -55,7 +55,7 @@ const passing: ReadonlySet<number> = new Set([
   mongoCodes.NotPrimaryOrSecondary,
 ]);
 
-/** After them the whole transaction can be tried again. */
+/** The codes after which a whole transaction can be retried. */
 const transient: ReadonlySet<number> = new Set([
   ...passing,
   mongoCodes.WriteConflict,
@@ -66,7 +66,7 @@ const transient: ReadonlySet<number> = new Set([
   mongoCodes.PreparedTransactionInProgress,
 ]);
 
-/** After them a change stream can go on where it was. */
+/** The codes after which a change stream can resume. */
 const resumable: ReadonlySet<number> = new Set([
   ...passing,
   mongoCodes.StaleShardVersion,
@@ -76,15 +76,17 @@ const resumable: ReadonlySet<number> = new Set([
   mongoCodes.StaleConfig,
 ]);
 
-/** Facts about an error that clients read. */
+/** The error details that are copied into replies, because clients read them. */
 const shownDetails = ["keyPattern", "keyValue", "errInfo", "violations"] as const;
 
-/** Where the error came up. */
+/** The properties of a failed command that determine its error labels. */
 export interface FailurePlace {
   readonly isInTransaction?: boolean | undefined;
-  /** The end of a transaction, which can be asked for again. */
+  /** Whether the command is commitTransaction or abortTransaction, which can be retried. */
   readonly isEnd?: boolean | undefined;
-  /** It has a txnNumber and is no transaction. */
+  /**
+   * Whether the command is a retryable write, which has a txnNumber but is not in a transaction.
+   */
   readonly isRetryable?: boolean | undefined;
 }
 
@@ -94,7 +96,7 @@ export function codeOf(error: unknown): number {
   return mongoCodeOf(error) ?? codesOf[known.code];
 }
 
-/** An error of a change stream: drivers open it again if it has the label. */
+/** Adds the label that makes drivers resume a change stream, if the error's code is resumable. */
 export function ofChangeStream(error: unknown): CronosError {
   const code = codeOf(error);
   const known = toCronosError(error);
@@ -103,19 +105,22 @@ export function ofChangeStream(error: unknown): CronosError {
   return mqlError(code, known.message, { details, kind: known.code });
 }
 
-/** An error of a read from a snapshot. A conflict means that it was lost, as by a bucket's move. */
+/**
+ * Converts a conflict in a snapshot read to SnapshotTooOld. Such a conflict means that the snapshot
+ * was lost, for example when a bucket moved.
+ */
 export function ofSnapshot(error: unknown): unknown {
   if (!isCronosError(error) || codeOf(error) !== mongoCodes.WriteConflict) return error;
   const why = String(error.details["why"] ?? error.message);
   return mqlError("SnapshotTooOld", `Snapshot is no longer available, start a new session: ${why}`);
 }
 
-/** Whether it is a fault of ours, or of the machine. */
+/** Returns whether an error is caused by a bug or a system failure rather than by the request. */
 export function isUnexpected(error: unknown): boolean {
   return mongoCodeOf(error) === undefined && toCronosError(error).kind === "internal";
 }
 
-/** The answer of a command that failed. */
+/** Builds the reply for a failed command. */
 export function failureAnswer(error: unknown, place: FailurePlace = {}): BsonDocument {
   const code = codeOf(error);
   const { message, details } = toCronosError(error);
@@ -131,7 +136,10 @@ export function failureAnswer(error: unknown, place: FailurePlace = {}): BsonDoc
   });
 }
 
-/** The labels of a limit's error where the command must not simply be sent again. */
+/**
+ * Returns the labels for an overload or limit error after which the command must not simply be
+ * resent. Returns undefined if the usual labels apply.
+ */
 function limitLabels(error: unknown, place: FailurePlace): readonly string[] | undefined {
   if (place.isInTransaction !== true) {
     const isOverload = codeOf(error) === mongoCodes.IngressRequestRateLimitExceeded;
@@ -144,7 +152,7 @@ function limitLabels(error: unknown, place: FailurePlace): readonly string[] | u
   return isQuotaRefusal(error) ? [] : ["SystemOverloadedError", "TransientTransactionError"];
 }
 
-/** For a code, also that of a write concern. */
+/** Returns the error labels for the code of a command error or a write concern error. */
 export function labelsOf(code: number, place: FailurePlace): readonly string[] {
   if (code === mongoCodes.ChangeStreamFatalError || code === mongoCodes.ChangeStreamHistoryLost) {
     return ["NonResumableChangeStreamError"];
@@ -153,7 +161,7 @@ export function labelsOf(code: number, place: FailurePlace): readonly string[] {
     return ["SystemOverloadedError", "RetryableError"];
   }
   if (place.isEnd === true && passing.has(code)) {
-    // Drivers add that the result of a commit is unknown.
+    // Drivers add the label UnknownTransactionCommitResult themselves.
     return ["RetryableWriteError"];
   }
   if (place.isInTransaction === true) {
@@ -162,23 +170,23 @@ export function labelsOf(code: number, place: FailurePlace): readonly string[] {
   return place.isRetryable === true && passing.has(code) ? ["RetryableWriteError"] : [];
 }
 
-/** An error of one statement of many. */
+/** Builds the entry in `writeErrors` for a failed statement. */
 export function writeError(index: number, error: unknown): BsonDocument {
   const code = codeOf(error);
   const { message } = toCronosError(error);
   return documentOf({ index, code, errmsg: textOf(code, message), ...detailsOf(error) });
 }
 
-/** Bytes of `errInfo` in the errors of one command. */
+/** The maximum total size of `errInfo` in the errors of one command. */
 const INFO_BYTES_MAX = 1024 * 1024;
 
-/** Errors of statements, of which the last ones have no `errInfo` if it would be too much. */
+/** Removes `errInfo` from the remaining write errors once its total size reaches the limit. */
 export function withinRoom(errors: readonly BsonDocument[]): readonly BsonDocument[] {
   let bytes = 0;
   return errors.map((error) => {
     const info = error.get("errInfo");
     if (!isDocument(info)) return error;
-    // One error may have all that its document has.
+    // If there is only one error, it keeps its `errInfo` whatever the size.
     if (bytes < INFO_BYTES_MAX) bytes += encodeDocument(info).length;
     if (bytes < INFO_BYTES_MAX || errors.length === 1) return error;
     return new Map([...error].filter(([name]) => name !== "errInfo"));

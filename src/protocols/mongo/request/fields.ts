@@ -1,6 +1,6 @@
 /**
- * Arguments of a command, or the fields of a document among them, with the types that are expected.
- * What is null counts as missing, as in MongoDB.
+ * Gives type-checked access to the arguments of a command, or to the fields of a document within
+ * them. A null value counts as missing, as in MongoDB.
  */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
@@ -9,7 +9,7 @@ import type { CronosError } from "../../../base/errors.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
 export class Fields {
-  /** What they belong to, for errors: "find", "update.updates". */
+  /** The path that error messages put before field names, such as "find" or "update.updates". */
   readonly owner: string;
   readonly #read: (name: string) => BsonValue | undefined;
 
@@ -44,7 +44,7 @@ export class Fields {
     throw this.#mismatch(name, "string");
   }
 
-  /** Numbers are accepted, too, as MongoDB does. */
+  /** Returns a boolean field. As in MongoDB, a number is accepted too. */
   flag(name: string): boolean | undefined {
     const value = this.value(name);
     if (value === undefined || typeof value === "boolean") return value;
@@ -53,7 +53,7 @@ export class Fields {
     throw this.#mismatch(name, "[bool, long, int, decimal, double]");
   }
 
-  /** A whole number; fractions are cut off. */
+  /** Returns a numeric field, truncated to a safe integer. */
   number(name: string): number | undefined {
     const value = this.value(name);
     if (value === undefined) return undefined;
@@ -65,7 +65,7 @@ export class Fields {
     return Math.max(-most, Math.min(Math.trunc(number), most));
   }
 
-  /** A whole number that is not negative. */
+  /** Returns a numeric field that must not be negative, truncated to an integer. */
   count(name: string): number | undefined {
     const number = this.number(name);
     if (number === undefined || number >= 0) return number;
@@ -73,14 +73,14 @@ export class Fields {
     throw mqlError(51024, text);
   }
 
-  /** What an index is called, or its key. */
+  /** Returns an index hint, which is an index's name or key pattern. */
   hint(name = "hint"): string | BsonDocument | undefined {
     const value = this.value(name);
     if (value === undefined || typeof value === "string" || isDocument(value)) return value;
     throw this.#mismatch(name, "[string, object]");
   }
 
-  /** Throws if there is none. */
+  /** Returns a document field, or throws if it is missing. */
   neededDocument(name: string): BsonDocument {
     return this.document(name) ?? this.missing(name);
   }
@@ -89,13 +89,13 @@ export class Fields {
     throw mqlError(40414, `BSON field '${this.owner}.${name}' is missing but a required field`);
   }
 
-  /** Throws for a field that is not one of these. */
+  /** Throws MongoDB's unknown-field error if `name` is not in `allowed`. */
   checkName(name: string, allowed: readonly string[]): void {
     if (allowed.includes(name)) return;
     throw mqlError(40415, `BSON field '${this.owner}.${name}' is an unknown field.`);
   }
 
-  /** `expected` is a type, or several in brackets. */
+  /** Returns a TypeMismatch error. `expected` is one type name, or a list in brackets. */
   #mismatch(name: string, expected: string): CronosError {
     const type = typeName(this.#read(name));
     const field = `${this.owner}.${name}`;
@@ -105,7 +105,7 @@ export class Fields {
   }
 }
 
-/** A number of any type as JavaScript has it; undefined: it is none. */
+/** Converts any BSON number to a JavaScript number. Returns undefined for other values. */
 export function numberOf(value: BsonValue | undefined): number | undefined {
   return isNumeric(value) ? toDouble(value) : undefined;
 }

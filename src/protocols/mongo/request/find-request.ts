@@ -1,4 +1,4 @@
-/** The arguments of find, count and distinct. */
+/** Parses the arguments of find, count and distinct. */
 import type { FindRequest } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandArguments } from "./arguments.ts";
@@ -28,7 +28,7 @@ export const findArguments = [
   ...queryArguments,
 ] as const;
 
-/** Options that would change the result. */
+/** Unsupported options that cannot be ignored, because they would change the result. */
 const missingOptions = ["min", "max", "returnKey", "showRecordId"] as const;
 
 export function findRequest(args: CommandArguments): FindRequest {
@@ -43,19 +43,19 @@ export function findRequest(args: CommandArguments): FindRequest {
     sort: args.document("sort"),
     projection: args.document("projection"),
     skip: args.count("skip"),
-    // 0: all of them.
+    // A limit of 0 means no limit.
     limit: args.count("limit") || undefined,
     allowDiskUse: args.flag("allowDiskUse"),
     ...queryOptions(args),
   };
 }
 
-/** The arguments of count and distinct, whose filter is called query. */
+/** Parses the arguments of count and distinct, which call their filter `query`. */
 export function countRequest(args: CommandArguments): FindRequest {
   return { bucket: collectionIn(args), filter: args.document("query"), ...queryOptions(args) };
 }
 
-/** Which of the documents that match count counts. */
+/** Returns the skip and limit arguments of the count command. */
 export function countedPart(args: CommandArguments): Pick<FindRequest, "skip" | "limit"> {
   return { skip: args.count("skip"), limit: Math.abs(args.number("limit") ?? 0) || undefined };
 }

@@ -1,4 +1,4 @@
-/** Names of databases and collections. */
+/** Validates the names of databases and collections. */
 import { typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Fields } from "./fields.ts";
@@ -29,7 +29,7 @@ export function checkCollectionName(database: string, name: string): void {
   throw mqlError("InvalidNamespace", `Invalid collection name specified '${database}.${shown}'`);
 }
 
-/** "database.collection" in two. */
+/** Splits "database.collection" at its first dot, and validates both names. */
 export function splitNamespace(text: string): readonly [database: string, collection: string] {
   const dot = text.indexOf(".");
   const database = dot < 0 ? text : text.slice(0, dot);
@@ -39,7 +39,7 @@ export function splitNamespace(text: string): readonly [database: string, collec
   return [database, collection];
 }
 
-/** The collection that is the value of the command's name. */
+/** Returns the validated collection name from the command's first field. */
 export function collectionIn(
   args: Fields & { readonly name: string; readonly database: string },
 ): string {

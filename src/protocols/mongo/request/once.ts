@@ -1,11 +1,12 @@
-/** Statements of a write that may be sent again. */
+/** Identifies the statements of retryable writes, so that each is applied only once. */
 import type { Once } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call } from "../command.ts";
 
 /**
- * The name of a statement; undefined: the write has no txnNumber. Throws if it has one and `multi`,
- * the option by which it may change several documents.
+ * Returns the identity of a statement, or undefined if the write is not retryable. `multi` names
+ * the option that makes the statement affect several documents, if any; such a statement cannot be
+ * retryable, so this throws.
  */
 export function statementOnce(
   { once }: Pick<Call, "once">,

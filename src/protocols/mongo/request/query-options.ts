@@ -2,7 +2,7 @@
 import type { BucketRequest } from "../../../engine/documents/documents-api.ts";
 import type { Fields } from "./fields.ts";
 
-/** How a query is to be done, whatever it is. */
+/** Reads the options that all queries accept. */
 export function queryOptions(fields: Fields): Omit<BucketRequest, "bucket"> {
   return {
     collation: fields.document("collation"),
@@ -12,7 +12,7 @@ export function queryOptions(fields: Fields): Omit<BucketRequest, "bucket"> {
   };
 }
 
-/** Undefined and 0: there is no limit. */
+/** Returns the maxTimeMS argument, or undefined if it is absent or 0 (no limit). */
 export function maxTimeIn(fields: Fields): number | undefined {
   const ms = fields.count("maxTimeMS");
   return ms === 0 ? undefined : ms;

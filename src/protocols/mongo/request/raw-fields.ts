@@ -1,4 +1,4 @@
-/** The fields of a document that lies in a message; each is decoded when it is asked for. */
+/** Reads the fields of an encoded document, decoding each on demand. */
 import { Elements, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
@@ -18,19 +18,21 @@ export class RawFields extends Fields {
     this.#fields = fields;
   }
 
-  /** The name of the first field; "": there is none. */
+  /** The name of the first field, or "" if the document is empty. */
   get first(): string {
     const [name = ""] = this.#fields.keys();
     return name;
   }
 
-  /** Throws for a field that is not one of these. */
+  /** Throws if the document has a field that is not in `allowed`. */
   checkAll(allowed: readonly string[]): this {
     for (const name of this.#fields.keys()) this.checkName(name, allowed);
     return this;
   }
 
-  /** A document as it came. Throws if there is none. */
+  /**
+   * Returns the raw bytes of a document field. Throws if the field is missing or has another type.
+   */
   bytes(name: string): Buffer {
     const field = this.#fields.get(name);
     if (field?.type !== bsonTypes.document) {

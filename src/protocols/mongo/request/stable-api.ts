@@ -1,4 +1,7 @@
-/** MongoDB's Stable API: clients name its version, and with apiStrict want nothing beyond it. */
+/**
+ * Enforces MongoDB's Stable API. A client declares the API version, and with apiStrict anything
+ * outside that version is rejected.
+ */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -13,7 +16,7 @@ const stableCommands: ReadonlySet<string> = new Set(
   ).split(" "),
 );
 
-/** Arguments that stable commands have beyond the API. */
+/** The arguments of stable commands that are not part of the Stable API. */
 const unstableArguments: Readonly<Record<string, readonly string[]>> = {
   aggregate: ["explain"],
   create: "autoIndexId capped size max indexOptionDefaults storageEngine".split(" "),
@@ -24,11 +27,14 @@ const unstableStages: ReadonlySet<string> = new Set(
   "$currentOp $indexStats $listLocalSessions $listSessions $planCacheStats".split(" "),
 );
 
-/** `command` is the name of the command in its usual spelling. */
+/**
+ * Throws if a command violates its Stable API options. `command` is the canonical name, not an
+ * alias.
+ */
 export function checkStableApi(args: CommandArguments, command: string): void {
   const version = args.text("apiVersion");
   const isStrict = booleanIn(args, "apiStrict");
-  // Nothing of version 1 is deprecated.
+  // The option is only validated, because nothing in version 1 is deprecated.
   const refusesDeprecated = booleanIn(args, "apiDeprecationErrors");
   if (version === undefined) {
     if (isStrict === undefined && refusesDeprecated === undefined) return;

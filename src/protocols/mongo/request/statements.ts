@@ -1,13 +1,13 @@
-/** Statements of one command, done one after the other; those that fail are in its answer. */
+/** Runs the statements of a write command in sequence, and collects their errors for the reply. */
 import { partlyApplied } from "../../../base/outcome.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mongoCodes, mqlError } from "../../../mql/mql-error.ts";
 import { codeOf, writeError } from "./failure.ts";
 
-/** Statements that one command may have. */
+/** The maximum number of statements in one command. */
 export const STATEMENTS_MAX = 100_000;
-/** Errors that are no statement's fault: the command fails with them. */
+/** The error codes that fail the whole command rather than a single statement. */
 const fatal: ReadonlySet<number> = new Set([
   mongoCodes.WriteConflict,
   mongoCodes.MaxTimeMSExpired,
@@ -18,7 +18,10 @@ const fatal: ReadonlySet<number> = new Set([
   mongoCodes.IngressRequestRateLimitExceeded,
 ]);
 
-/** The error of a statement as the answer has it. Throws it if the whole command has failed. */
+/**
+ * Returns the `writeErrors` entry for a statement's error, or throws if the error fails the whole
+ * command.
+ */
 export function statementError(index: number, error: unknown): BsonDocument {
   const code = codeOf(error);
   // Drivers send any command again after this code, which would repeat the earlier statements.
@@ -35,13 +38,16 @@ export function checkCount(count: number): void {
 
 export interface Statements {
   readonly count: number;
-  /** The rest is not done after one that fails. */
+  /** Whether to stop at the first statement that fails. */
   readonly isOrdered: boolean;
-  /** Does one of them. */
+  /** Runs the statement at `index`. */
   readonly run: (index: number) => MaybePromise<void>;
 }
 
-/** Does them all; returns the errors. No promise is made unless a statement takes its time. */
+/**
+ * Runs the statements and returns their errors. Returns a promise only if a statement is
+ * asynchronous.
+ */
 export function runStatements({ count, isOrdered, run }: Statements): MaybePromise<BsonDocument[]> {
   const errors: BsonDocument[] = [];
   const from = (start: number): MaybePromise<BsonDocument[]> => {

@@ -1,12 +1,12 @@
 /**
- * A session as clients have it: what its last txnNumber stands for. Each number is used once, for a
- * write that may be sent again, or for a transaction:
+ * A MongoDB logical session, which tracks the state of its latest txnNumber. Each number identifies
+ * either a retryable write or a transaction:
  *
- *   none ── write: none; what it did is stored with it, see Once in documents-api.ts
- *        └─ begin() ──> open ── commit() ──> committed: again gives ok again
- *                         └── abort(), an error, no command for a minute ──> aborted
+ *   none ── retryable write ──> none; the result is stored, see `Once` in documents-api.ts
+ *        └─ begin() ──> open ── commit() ──> committed; a repeated commit succeeds
+ *                         └── abort(), an error, or a minute without a command ──> aborted
  *
- * A commit leaves a mark in the database, so that its outcome is known after a restart, too.
+ * A commit stores a marker in the database, so that its outcome is known even after a restart.
  */
 import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
@@ -24,11 +24,13 @@ type State = "none" | "open" | "committed" | "aborted";
 
 export class ClientSession {
   readonly id: string;
-  /** When ClientSessions put it last in their order, monotonic ms. */
+  /**
+   * When the session was last moved to the end of the LRU order in ClientSessions, in monotonic ms.
+   */
   lastMove = 0;
-  /** What stands for the session where its writes are stored. */
+  /** The key under which the results of the session's retryable writes are stored. */
   readonly key: Key;
-  /** Resolves when the write that this number stands for has ended. */
+  /** Resolves when the running retryable write, if any, has finished. */
   writing: Promise<void> | undefined;
   readonly #openSession: () => Session;
   readonly #cursorsEnd: Set<() => void> = new Set();
@@ -36,7 +38,7 @@ export class ClientSession {
   #state: State = "none";
   #session: Session | undefined;
   #transactions: Transactions | undefined;
-  /** The command of the transaction that runs now. */
+  /** Resolves when the transaction's running command, if any, has finished. */
   #running: Promise<void> | undefined;
 
   constructor(id: string, openSession: () => Session) {
@@ -45,7 +47,7 @@ export class ClientSession {
     this.#openSession = openSession;
   }
 
-  /** Where the transaction works. */
+  /** The engine session in which transactions run. */
   get session(): Session {
     this.#session ??= this.#openSession();
     return this.#session;
@@ -55,7 +57,7 @@ export class ClientSession {
     return this.#state === "open";
   }
 
-  /** Begins a write that may be sent again. Returns whether it may have been done before. */
+  /** Begins a retryable write. Returns whether an earlier attempt may have applied it. */
   beginWrite(number: bigint): boolean {
     this.#checkNumber(number);
     if (number === this.#number) return true;
@@ -65,7 +67,7 @@ export class ClientSession {
     return isFirst;
   }
 
-  /** The write takes its time: the same one waits for its end if it comes meanwhile. */
+  /** Registers a running write, so that a retry that arrives meanwhile waits for it to finish. */
   waitFor(write: Promise<unknown>): void {
     const ended = (): void => {
       if (this.writing === writing) this.writing = undefined;
@@ -74,7 +76,7 @@ export class ClientSession {
     this.writing = writing;
   }
 
-  /** Begins a transaction. What is returned must be awaited. */
+  /** Begins a transaction. If a promise is returned, the caller must await it. */
   begin(number: bigint, documents?: Pick<Documents, "transactionsOf">): Promise<void> | undefined {
     this.#checkNumber(number);
     if (number === this.#number) {
@@ -83,8 +85,8 @@ export class ClientSession {
     }
     this.#next(number);
     this.#state = "open";
-    // Programs send further commands without waiting for the first one. A command of the previous
-    // transaction may still be running, too.
+    // Queue the start, because applications send further commands without waiting for the first,
+    // and a command of the previous transaction may still be running.
     return this.run(() => this.#begin(number, documents)) as Promise<void> | undefined;
   }
 
@@ -121,7 +123,7 @@ export class ClientSession {
     if (this.#state === "committed") throw mqlError("TransactionCommitted", text);
   }
 
-  /** Does a command of the transaction when the one before it is done. */
+  /** Runs a command of the transaction after the previous command has finished. */
   run<T>(command: () => T | Promise<T>): T | Promise<T> {
     if (this.#running !== undefined) return this.#running.then(() => this.run(command));
     const result = command();
@@ -138,8 +140,9 @@ export class ClientSession {
   }
 
   /**
-   * Waits for a running statement, of which only a part would be committed otherwise, and for an
-   * earlier attempt of the same commit. The transaction has ended afterwards, also after an error.
+   * Commits the transaction, which is over afterwards even if the commit fails. It first waits for
+   * a running statement, which would otherwise be committed in part, and for an earlier attempt of
+   * the same commit.
    */
   async commit(number: bigint): Promise<void> {
     await this.run(() => this.#commit(number));
@@ -161,7 +164,8 @@ export class ClientSession {
       await must(this.#transactions).commit(transaction, this.#token(number));
       if (number === this.#number) this.#state = "committed";
     } catch (error) {
-      // The log may have it all the same: whoever asks again is told by the mark.
+      // The commit may have reached the log despite the error, so a retry must look up the stored
+      // marker.
       if (number === this.#number && !isCronosError(error, "CONFLICT")) this.#state = "none";
       throw error;
     }
@@ -180,7 +184,7 @@ export class ClientSession {
     if (transaction !== undefined) this.#transactions?.rollback(transaction);
   }
 
-  /** As abort(), but a command that is running ends first. */
+  /** Aborts the transaction after its running command has finished. */
   abortSoon(): void {
     void this.run(() => this.abort());
   }
@@ -190,7 +194,7 @@ export class ClientSession {
     this.#cursorsEnd.add(end);
   }
 
-  /** Another number than the last one: what that stood for is over. */
+  /** Advances to a new txnNumber, and aborts the previous transaction if it is still open. */
   #next(number: bigint): void {
     this.abort();
     this.#number = number;
@@ -207,7 +211,10 @@ export class ClientSession {
     );
   }
 
-  /** Of a transaction that this process does not know: another one may have committed it. */
+  /**
+   * Throws unless a transaction that this process does not know was committed, for example by
+   * another process.
+   */
   async #checkOutcome(number: bigint): Promise<void> {
     const { stamp } = await this.session.outcomeOf(this.#token(number));
     if (stamp === undefined) {

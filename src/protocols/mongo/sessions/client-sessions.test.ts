@@ -21,7 +21,7 @@ const codeOf = async (run: () => unknown): Promise<number | undefined> => {
   }
 };
 
-test("ClientSession: a number stands for one write, and older ones are over", async () => {
+test("ClientSession: a txnNumber identifies one write, and older numbers are rejected", async () => {
   const { open, close } = await sessionsOf();
   const sessions = open();
   const session = sessions.use("a");
@@ -33,7 +33,7 @@ test("ClientSession: a number stands for one write, and older ones are over", as
   await close();
 });
 
-test("ClientSession: a commit can be asked for again, also after a restart", async () => {
+test("ClientSession: a commit can be retried, even after a restart", async () => {
   const { open, close } = await sessionsOf();
   const sessions = open();
   const session = sessions.use("a");
@@ -43,7 +43,7 @@ test("ClientSession: a commit can be asked for again, also after a restart", asy
   await session.commit(1n);
   assert.equal(await codeOf(() => session.check(1n)), 256);
   assert.equal(await codeOf(() => session.begin(1n)), 50911);
-  // Another process knows it by what is stored.
+  // Another process learns the outcome from the stored marker.
   const later = open().use("a");
   await later.commit(1n);
   assert.equal(await codeOf(() => later.commit(2n)), 251);

@@ -1,4 +1,7 @@
-/** The sessions of all clients. Only those are here that have written or begun a transaction. */
+/**
+ * The logical sessions of all clients. A session is registered only when it runs a retryable write
+ * or a transaction.
+ */
 import type { Session } from "../../../engine/sessions/session.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { ClientSession } from "./client-session.ts";
@@ -9,7 +12,7 @@ const MOVE_MS = 1_000;
 export class ClientSessions {
   readonly #clock: Clock;
   readonly #openSession: () => Session;
-  /** In the order of their last use, give or take MOVE_MS. */
+  /** The sessions in least-recently-used order, accurate to `MOVE_MS`. */
   readonly #sessions = new Map<string, ClientSession>();
 
   constructor(clock: Clock, openSession: () => Session) {
@@ -21,7 +24,7 @@ export class ClientSessions {
     return this.#sessions.get(id);
   }
 
-  /** The session with this id, which is made if there is none. */
+  /** Returns the session with this id, creating it if necessary. */
   use(id: string): ClientSession {
     const now = this.#clock.monotonic();
     let session = this.#sessions.get(id);
@@ -37,7 +40,7 @@ export class ClientSessions {
     return session;
   }
 
-  /** The client needs it no longer. */
+  /** Removes a session and aborts its open transaction. */
   end(id: string): void {
     const session = this.#sessions.get(id);
     if (session === undefined) return;
@@ -45,12 +48,12 @@ export class ClientSessions {
     this.#sessions.delete(id);
   }
 
-  /** Ends those whose ids begin so. */
+  /** Ends all sessions whose ids begin with `start`. */
   endAll(start: string): void {
     for (const id of this.#sessions.keys()) if (id.startsWith(start)) this.end(id);
   }
 
-  /** Those whose ids begin so. */
+  /** Returns all sessions whose ids begin with `start`. */
   all(start: string): readonly ClientSession[] {
     return [...this.#sessions.values()].filter(({ id }) => id.startsWith(start));
   }

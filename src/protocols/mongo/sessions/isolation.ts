@@ -1,11 +1,14 @@
-/** How transactions on MongoDB's port are isolated from each other. */
+/** The isolation levels for transactions on the MongoDB port. */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 
-/** "snapshot" is MongoDB's own: see engine/documents/document-locks.ts. */
+/** "snapshot" matches MongoDB's behaviour; see engine/documents/document-locks.ts. */
 export const mongoIsolations = ["serializable", "snapshot"] as const;
 export type MongoIsolation = (typeof mongoIsolations)[number];
 
-/** MongoDB has no conflict for what a transaction has only read: its error names the setting. */
+/**
+ * Adds advice about --mongo-isolation to a conflict on data that was only read, because MongoDB
+ * would not report such a conflict.
+ */
 export function withIsolationAdvice(error: unknown, isolation: MongoIsolation): unknown {
   const isOfRead = isCronosError(error, "CONFLICT") && error.details["isOnlyRead"] === true;
   if (!isOfRead || isolation === "snapshot") return error;

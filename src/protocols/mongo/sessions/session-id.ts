@@ -1,4 +1,4 @@
-/** Which session of a client a command belongs to. */
+/** Reads the session id (lsid) and the transaction number of a command. */
 import { sha256 } from "../../../base/sha256.ts";
 import { Binary, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -9,12 +9,14 @@ import type { Fields } from "../request/fields.ts";
 const UUID_BYTES = 16;
 const UUID_SUBTYPE = 4;
 
-/** What all sessions of a client's user begin with: nobody can use those of others. */
+/**
+ * Returns the prefix of a user's session ids, which keeps users from using each other's sessions.
+ */
 export function sessionsOf({ account }: MongoClient): string {
   return `${account.name}\0`;
 }
 
-/** Undefined: the command names none. */
+/** Returns the command's session id, or undefined if it has no lsid. */
 export function sessionIdOf(client: MongoClient, args: Fields): string | undefined {
   const lsid = args.document("lsid");
   return lsid && sessionIdIn(client, lsid);
@@ -28,7 +30,7 @@ export function sessionIdIn(client: MongoClient, lsid: BsonValue): string {
   return sessionsOf(client) + id.bytes.toString("latin1");
 }
 
-/** The id as MongoDB shows it, with the user's digest. */
+/** Converts a session id to MongoDB's format, which includes a hash of the user name. */
 export function describeSession(id: string): BsonDocument {
   const end = id.length - UUID_BYTES;
   return documentOf({
@@ -37,7 +39,10 @@ export function describeSession(id: string): BsonDocument {
   });
 }
 
-/** The number of a write or a transaction in its session. */
+/**
+ * Returns the command's txnNumber, which identifies a retryable write or a transaction within its
+ * session.
+ */
 export function transactionNumber(args: Fields): bigint {
   const number = args.value("txnNumber");
   const isWhole = typeof number === "bigint" || Number.isInteger(number);

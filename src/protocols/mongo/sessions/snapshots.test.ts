@@ -12,7 +12,7 @@ import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { ClusterTime } from "../cluster-time.ts";
 import { Snapshots } from "./snapshots.ts";
 
-test("Snapshots: each has a time of its own, by which it is found", async () => {
+test("Snapshots: each snapshot is identified by a unique time", async () => {
   const { engine } = await memoryEngine();
   const clusterTime = new ClusterTime(new SimulatedClock());
   const snapshots = new Snapshots(clusterTime, () => engine.openSession());

@@ -1,7 +1,7 @@
 /**
- * Reads with the concern "snapshot". The first one has the newest state, and its answer tells the
- * time of that; drivers then name it as atClusterTime, and see the same state again. Each is a
- * transaction that only reads, so it ends after a minute without a command.
+ * Implements the read concern "snapshot". The first read takes a snapshot of the latest state and
+ * returns its time. Drivers send that time as atClusterTime to read the same snapshot again. A
+ * snapshot is a read-only transaction, so it expires after a minute without a command.
  */
 import { Timestamp } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -18,14 +18,14 @@ const NUMBER = 0n;
 export interface Snapshot {
   readonly time: Timestamp;
   readonly transaction: ClientSession;
-  /** To be awaited before it is read. */
+  /** If set, this promise must be awaited before the snapshot is read. */
   readonly begun: Promise<void> | undefined;
 }
 
 export class Snapshots {
   readonly #time: ClusterTime;
   readonly #openSession: () => Session;
-  /** By Unix ms, in the order of their last use. */
+  /** The snapshots by their time in Unix ms, in least-recently-used order. */
   readonly #snapshots = new Map<number, Snapshot>();
   #newest = 0;
 
@@ -34,7 +34,7 @@ export class Snapshots {
     this.#openSession = openSession;
   }
 
-  /** The state of this time, of those that were read before; undefined: the newest. */
+  /** Returns the existing snapshot for `time`, or takes a new snapshot if `time` is undefined. */
   use(time: BsonValue | undefined, documents?: Documents): Snapshot {
     if (time === undefined) return this.#begin(documents);
     if (!(time instanceof Timestamp)) {
@@ -56,7 +56,7 @@ export class Snapshots {
 
   #begin(documents: Documents | undefined): Snapshot {
     this.#makeRoom();
-    // No two states have the same time.
+    // The time identifies the snapshot, so it must be unique.
     const at = Math.max(this.#time.now, this.#newest + 1);
     this.#newest = at;
     this.#time.fields(at);
@@ -90,6 +90,6 @@ export class Snapshots {
 function isKept({ transaction, begun }: Snapshot): boolean {
   if (!transaction.isOpen) return false;
   const own = transaction.session.transaction;
-  // One that waits for its turn to begin has none yet.
+  // A snapshot that is still waiting to begin has no engine transaction yet.
   return own === undefined ? begun !== undefined : own.endedBy === undefined;
 }

@@ -24,7 +24,7 @@ function compressedOf(compressor: number, length: number, data: Buffer): Buffer 
 const body = Buffer.from("text ".repeat(200));
 const plain = messageOf(OP_MSG, body);
 
-test("messages are read whatever they were compressed with, and answered alike", async () => {
+test("every supported compressor is read, and zlib requests get compressed replies", async () => {
   const zlib = await compress(plain);
   assert.ok(zlib.length < plain.length);
   const snappy = compressedOf(1, body.length, packSnappy(body));

@@ -1,6 +1,6 @@
 /**
- * Compressed messages. Both sides name what they know in hello. A request that is compressed with
- * zlib gets a compressed answer. Snappy is only read: an answer of our packer would be no shorter.
+ * Compresses and decompresses messages, with the compressors negotiated in hello. A zlib request
+ * gets a zlib reply. Snappy is only decoded, because our Snappy encoder does not shrink its input.
  *
  *   OP_COMPRESSED   i32 opcode, i32 length of the original without its header, u8 compressor, data
  */
@@ -13,17 +13,17 @@ import { ProtocolError } from "./protocol-error.ts";
 
 export const compressedOpcode = 2012;
 const PREFIX_BYTES = 9;
-/** Shorter answers are sent as they are. */
+/** Replies shorter than this are not compressed. */
 const COMPRESSED_BYTES_MIN = 512;
 const FAST = 1;
 
 const inflated = promisify<Buffer, { maxOutputLength: number }, Buffer>(inflate);
 const deflated = promisify<Buffer, { level: number }, Buffer>(deflate);
 
-/** Compressors by their numbers. */
+/** The ids of the compressors in OP_COMPRESSED. */
 const compressors = { noop: 0, snappy: 1, zlib: 2 } as const;
 
-/** Those of a client's that are known here, in its order. */
+/** Returns the client's compressors that the server supports, in the client's order. */
 export function knownCompressors(names: readonly unknown[]): readonly string[] {
   return names.filter((name): name is string => name === "zlib" || name === "snappy");
 }
@@ -33,7 +33,7 @@ export function wantsCompressed(message: Buffer): boolean {
   return message[HEADER_BYTES + PREFIX_BYTES - 1] === compressors.zlib;
 }
 
-/** A message as it was before compression. Rejects with ProtocolError. */
+/** Restores the original message from an OP_COMPRESSED message. Rejects with ProtocolError. */
 export async function decompress(message: Buffer, bytesMax: number): Promise<Buffer> {
   const dataAt = HEADER_BYTES + PREFIX_BYTES;
   if (message.length < dataAt) throw new ProtocolError("Compressed message is truncated");
@@ -74,7 +74,7 @@ function unreadable(name: string, length: number): ProtocolError {
   return new ProtocolError(`Compressed message cannot be read as ${length} bytes of ${name}`);
 }
 
-/** The same message compressed, if it is long enough to be worth it. */
+/** Compresses a message with zlib, unless it is too short to benefit. */
 export async function compress(message: Buffer): Promise<Buffer> {
   if (message.length < COMPRESSED_BYTES_MIN) return message;
   const data = await deflated(message.subarray(HEADER_BYTES), { level: FAST });

@@ -1,4 +1,4 @@
-/** CRC-32C (Castagnoli), with which messages may end. */
+/** Computes CRC-32C (Castagnoli), the optional checksum at the end of an OP_MSG. */
 const polynomial = 0x82f63b78;
 const table = new Uint32Array(256);
 for (let byte = 0; byte < 256; byte++) {

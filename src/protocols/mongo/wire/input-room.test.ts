@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InputRoom, ROOM_BYTES } from "./input-room.ts";
 
-test("InputRoom lets messages wait in their order until there is room", () => {
+test("InputRoom queues messages in order until memory is available", () => {
   const room = new InputRoom();
   const begun: string[] = [];
   const take = (name: string, bytes: number) => room.take(bytes, () => begun.push(name));

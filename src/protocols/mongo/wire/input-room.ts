@@ -1,9 +1,10 @@
 /**
- * Limits the memory for messages that are being received from all clients: each may be large, and
- * many slow ones would fill it. Who finds no room is not read until there is some.
+ * Limits the total memory of the messages being received from all clients, which many large, slow
+ * messages could otherwise exhaust. A connection is paused until memory is available for its
+ * message.
  */
 
-/** Smaller messages always have room. */
+/** Messages up to this size need no reservation. */
 export const LARGE_BYTES = 1024 * 1024;
 export const ROOM_BYTES = 256 * 1024 * 1024;
 
@@ -16,7 +17,10 @@ export class InputRoom {
   #taken = 0;
   readonly #waiting = new Set<Waiting>();
 
-  /** Calls `begin` when there is room for a message: now, or later. Returns what gives it back. */
+  /**
+   * Reserves memory and calls `begin` once it is available, possibly immediately. Returns a
+   * function that releases or cancels the reservation.
+   */
   take(bytes: number, begin: () => void): () => void {
     const waiting = { bytes, begin };
     this.#waiting.add(waiting);
@@ -30,7 +34,10 @@ export class InputRoom {
     };
   }
 
-  /** In the order in which they came; a single one always has room. */
+  /**
+   * Grants reservations in arrival order. If nothing is reserved, the next is granted whatever its
+   * size.
+   */
   #admit(): void {
     for (const waiting of this.#waiting) {
       if (this.#taken > 0 && this.#taken + waiting.bytes > ROOM_BYTES) return;

@@ -1,30 +1,30 @@
 /**
- * Collects what arrives into whole messages.
+ * Splits a connection's byte stream into complete messages.
  *
- *   message   i32 length of all, i32 request id, i32 id of the request that it answers, i32 opcode;
- *             the rest depends on the opcode. Little-endian
+ *   message   i32 total length, i32 request id, i32 id of the request that it answers, i32 opcode;
+ *             the rest depends on the opcode. All integers are little-endian.
  */
 import { int32At } from "../../../bson/read.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 export const HEADER_BYTES = 16;
-/** As hello tells clients. */
+/** The maximum size of a message, which hello advertises. */
 export const MESSAGE_BYTES_MAX = 48_000_000;
-/** The same before a client has logged in. */
+/** The maximum size of a message from a client that has not logged in. */
 export const STRANGER_BYTES_MAX = 64 * 1024;
 
 export class MessageReader {
-  /** Longest message that is accepted from now on. */
+  /** The current size limit for messages. */
   bytesMax = MESSAGE_BYTES_MAX;
   #chunks: Buffer[] = [];
   #bytes = 0;
 
-  /** Bytes that were pushed and not taken. */
+  /** The number of buffered bytes. */
   get waitingBytes(): number {
     return this.#bytes;
   }
 
-  /** The length of the message that is not whole yet; 0: there is none, or it is not known. */
+  /** The length of the next message, or 0 if its header is not available yet. */
   get expectedBytes(): number {
     const [first] = this.#chunks;
     return first === undefined || first.length < HEADER_BYTES ? 0 : int32At(first, 0);
@@ -35,7 +35,10 @@ export class MessageReader {
     this.#bytes += chunk.length;
   }
 
-  /** The next message with its header; undefined: it is not whole yet. Throws ProtocolError. */
+  /**
+   * Returns the next message including its header, or undefined if it is incomplete. Throws
+   * ProtocolError for an invalid length.
+   */
   next(): Buffer | undefined {
     if (this.#bytes < HEADER_BYTES) return undefined;
     let [first] = this.#chunks as [Buffer];
@@ -53,7 +56,7 @@ export class MessageReader {
     return all.subarray(0, length);
   }
 
-  /** Takes all that was not returned, to be read elsewhere. */
+  /** Removes and returns all buffered bytes, so that another reader can take over. */
   takeRest(): Buffer {
     const rest = this.#chunks.length === 0 ? Buffer.alloc(0) : this.#join();
     this.#chunks = [];
@@ -61,7 +64,10 @@ export class MessageReader {
     return rest;
   }
 
-  /** Only called when the bytes are needed together: once for each message. */
+  /**
+   * Concatenates the buffered chunks. It is called only when contiguous bytes are needed, about
+   * once per message.
+   */
   #join(): Buffer {
     const [first, ...others] = this.#chunks as [Buffer, ...Buffer[]];
     const all = others.length === 0 ? first : Buffer.concat(this.#chunks);

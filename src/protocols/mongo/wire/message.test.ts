@@ -26,7 +26,7 @@ function sequence(name: string, of: readonly Buffer[]): Buffer {
 
 const command = Buffer.concat([Buffer.from([0]), encodeDocument(bson({ insert: "c" }))]);
 
-test("readMessage() finds documents before and behind the command", () => {
+test("readMessage() finds document sequences before and after the body", () => {
   const before = Buffer.concat([sequence("documents", documents), command]);
   const behind = Buffer.concat([command, sequence("documents", documents), sequence("more", [])]);
   for (const sections of [before, behind]) {
@@ -37,7 +37,7 @@ test("readMessage() finds documents before and behind the command", () => {
   }
 });
 
-test("readMessage() refuses sequences that are cut or there twice", () => {
+test("readMessage() rejects truncated and duplicate sequences", () => {
   const whole = sequence("documents", documents);
   const long = Buffer.from(whole);
   long.writeInt32LE(whole.length + 9, 1);
@@ -54,12 +54,12 @@ test("checkSequences() checks the documents of a large message in steps", () => 
   const message = readMessage(bytes);
   assert.deepEqual(message.sequences.get("documents"), large);
   assert.equal([...checkSequences(message)].length, 3);
-  // The type of the text in the last document.
+  // Corrupt the type byte of the string in the last document.
   bytes[bytes.lastIndexOf("text") - 1] = 99;
   assert.throws(() => [...checkSequences(readMessage(bytes))], { code: "INVALID_ARGUMENT" });
 });
 
-test("an old hello is read, and answered in its form", () => {
+test("an OP_QUERY hello is answered with OP_REPLY", () => {
   const body = encodeDocument(bson({ isMaster: 1 }));
   const head = Buffer.alloc(20);
   head.writeInt32LE(2004, 12);

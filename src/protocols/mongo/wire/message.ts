@@ -1,11 +1,11 @@
 /**
- * Requests and answers as messages.
+ * Parses and builds the messages of the MongoDB wire protocol.
  *
- *   OP_MSG     u32 flags, sections, with flag 0 a CRC-32C of all before it
+ *   OP_MSG     u32 flags, sections, and a CRC-32C of the preceding bytes if flag bit 0 is set
  *              section 0   the command as a document
- *              section 1   i32 length, the name of an argument, 00, its documents: any number
- *   OP_QUERY   i32 flags, "admin.$cmd", 00, i32, i32, the command. Only for the first hello
- *   OP_REPLY   the answer to it: i32 flags, i64, i32, i32 count, a document
+ *              section 1   i32 length, the name of an argument, 00, any number of documents
+ *   OP_QUERY   i32 flags, "admin.$cmd", 00, i32, i32, the command; used only for the first hello
+ *   OP_REPLY   i32 flags, i64, i32, i32 count, a document; the reply to OP_QUERY
  */
 import { checkDocument, Elements, int32At } from "../../../bson/read.ts";
 import { crc32c } from "./crc32c.ts";
@@ -15,24 +15,24 @@ import { ProtocolError } from "./protocol-error.ts";
 const opcodes = { reply: 1, query: 2004, msg: 2013 } as const;
 
 const flags = { hasChecksum: 1, hasMore: 2, allowsMore: 1 << 16 } as const;
-/** Unknown flags below this one must not be ignored. */
+/** The flag bits that a receiver must understand. An unknown flag among them is an error. */
 const REQUIRED_FLAGS = 0xffff;
 const CHECKSUM_BYTES = 4;
-/** What OP_REPLY says of itself: it can wait for data. */
+/** The OP_REPLY flag that says that the server supports awaitData cursors. */
 const AWAIT_CAPABLE = 8;
 
-/** A command as it was sent. */
+/** A parsed request message. */
 export interface Message {
   readonly requestId: number;
-  /** It came as OP_QUERY, and is answered with OP_REPLY. */
+  /** Whether the request is a legacy OP_QUERY, which is answered with OP_REPLY. */
   readonly isOld: boolean;
   readonly body: Buffer;
-  /** Arguments that were sent apart from the body, by name. */
+  /** The document sequences (section kind 1), by argument name. */
   readonly sequences: ReadonlyMap<string, readonly Buffer[]>;
   /** The database that OP_QUERY names; OP_MSG has it in the body. */
   readonly database: string | undefined;
   readonly wantsAnswer: boolean;
-  /** exhaustAllowed: the client takes several answers. */
+  /** Whether exhaustAllowed is set, which lets the server send several replies. */
   readonly allowsMore?: boolean;
 }
 
@@ -46,12 +46,14 @@ export function opcodeOf(message: Buffer): number {
   return int32At(message, 12);
 }
 
-/** Larger messages take several milliseconds to be checked: that is done in steps. */
+/**
+ * Messages larger than this take several milliseconds to validate, so they are validated in steps.
+ */
 export const SMALL_BYTES = 1024 * 1024;
 
 /**
- * Reads a whole message. Throws ProtocolError, and INVALID_ARGUMENT for a document in it. The
- * documents of sequences in a message above SMALL_BYTES are left to checkSequences().
+ * Parses a complete message. Throws ProtocolError, or INVALID_ARGUMENT for malformed BSON. If the
+ * message exceeds `SMALL_BYTES`, the caller must validate its sequences with checkSequences().
  */
 export function readMessage(message: Buffer): Message {
   const opcode = opcodeOf(message);
@@ -60,7 +62,7 @@ export function readMessage(message: Buffer): Message {
   throw new ProtocolError(`Message has the unknown opcode ${opcode}: expected 2013 (OP_MSG)`);
 }
 
-/** Each step is a part of the work, after which others may have a turn. */
+/** Validates the documents in a message's sequences, and yields where the caller may pause. */
 export function* checkSequences({ sequences }: Message): Iterable<undefined> {
   let bytes = 0;
   for (const documents of sequences.values()) {
@@ -154,7 +156,7 @@ function readQuery(message: Buffer): Message {
   };
 }
 
-/** The message that answers a request with a document. */
+/** Wraps a reply document in an OP_MSG or OP_REPLY message. */
 export function answerMessage(
   { requestId, isOld }: Pick<Message, "requestId" | "isOld">,
   document: Buffer,
@@ -173,12 +175,12 @@ export function answerMessage(
   return message;
 }
 
-/** Sets moreToCome in an answer to OP_MSG. */
+/** Sets the moreToCome flag in an OP_MSG reply. */
 export function announceMore(answer: Buffer): void {
   answer.writeInt32LE(flags.hasMore, HEADER_BYTES);
 }
 
-/** The name of the command in a body: that of its first field. */
+/** Returns the command's name, which is the name of the body's first field. */
 export function commandNameOf(body: Buffer): string {
   const elements = new Elements(body);
   return elements.next() ? elements.name : "";

@@ -1,6 +1,9 @@
-/** What arrived is not MongoDB's protocol, or too large: nothing behind it can be understood. */
+/**
+ * The error for a malformed or oversized message, after which the rest of the connection's input
+ * cannot be parsed.
+ */
 export class ProtocolError extends Error {
-  /** What MongoDB answers with, where an answer is possible. */
+  /** The error code that MongoDB uses for this failure. */
   readonly mongoCode: number;
 
   constructor(message: string, mongoCode = 17) {
