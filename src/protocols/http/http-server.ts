@@ -5,32 +5,11 @@
  *                           any thrown value -> http-errors.ts -> response
  */
 import fastify from "fastify";
-import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
-import type { OutgoingHttpHeaders } from "node:http";
-import { Socket } from "node:net";
-import { Readable } from "node:stream";
+import type { FastifyInstance, FastifyRequest, RouteOptions } from "fastify";
 import type { CronosError } from "../../base/errors.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { invalid } from "../../base/invalid-argument.ts";
-import { adminRequest } from "../../engine/auth/admin-request.ts";
-import { figuresRequest } from "../../engine/auth/figures-request.ts";
-import {
-  accountOf,
-  authenticateHeader,
-  requireAccess,
-  verifyHeader,
-} from "../../engine/auth/request-auth.ts";
-import { gate } from "../../engine/operations/gate.ts";
-import { guardedSeriesKeys } from "../../engine/operations/guarded-series-keys.ts";
-import { guardedEvents } from "../../engine/operations/guarded-events.ts";
-import { homeNamespace } from "../../engine/auth/namespace-access.ts";
-import { readOnlyAccount } from "../../engine/auth/read-only.ts";
-import type { Arguments } from "../../engine/operations/operation.ts";
+import { authenticateHeader, verifyHeader } from "../../engine/auth/request-auth.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
-import { userPrincipal } from "../../engine/series/access/series-principal.ts";
-import type { Account } from "../../engine/auth/users.ts";
-import { globalNamespace } from "../../engine/common/session-namespace.ts";
-import type { RequestPlace } from "../../engine/limits/limits.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
 import type { ClientSocket, OpenPort } from "../open-port.ts";
@@ -60,24 +39,18 @@ import type { BodyConfig } from "./read-body.ts";
 import type { AnswerError } from "./refused-requests.ts";
 import { refuseUnknown, refuseUnreadable, unreadableUrl } from "./refused-requests.ts";
 import { traceRequests } from "./request-spans.ts";
-import {
-  alone,
-  commandPath,
-  isChanging,
-  isEventStream,
-  isInNamespace,
-  isOfSeries,
-  limitsPath,
-  namespaceParameter,
-  noBrokers,
-  refuseAlone,
-  sessionPath,
-} from "./route.ts";
-import type { AnyRequest, HttpBackend, Route, RouteAnswer } from "./route.ts";
+import { commandPath, isChanging, isEventStream, isOfSeries, sessionPath } from "./route.ts";
+import type { HttpBackend, Route } from "./route.ts";
 import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
 import { answerBeforeBody } from "./unread-body.ts";
-import { LentBody } from "./lent-body.ts";
 import { waitSignal } from "./wait-signal.ts";
+import {
+  checkDocumentAccess,
+  clientAddressOf,
+  limitScopeOf,
+  scopedBackend,
+} from "./request-scope.ts";
+import { sendResponse } from "./send-response.ts";
 
 /** The default size limit of a body. Routes that accept large bodies override it. */
 const bodyBytesMaxDefault = 1024 * 1024;
@@ -88,12 +61,6 @@ const bodyBytesMaxDefault = 1024 * 1024;
 const paramCharsMax = 255 * 12;
 /** Timeout for receiving a whole request; prevents idle connections from piling up. */
 const requestMsMax = 120_000;
-/**
- * The idle time on a long-lived stream after which the kernel sends TCP keepalive probes, for ten
- * seconds. It sends no probes while data is unacknowledged, so they must finish before the next
- * heartbeat (heartbeat.ts).
- */
-const keepaliveMs = 4_000;
 /** How long close() waits for clients that read their responses slowly. */
 const drainMsMax = 5_000;
 
@@ -174,9 +141,9 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
   for (const each of addresses.slice(1)) await secured?.listenAt(each, port);
   const close = async (): Promise<void> => {
     secured?.close();
-    const patience = backend.clock.after(drainMsMax, () => server.server.closeAllConnections());
+    const drainTimeout = backend.clock.after(drainMsMax, () => server.server.closeAllConnections());
     await server.close();
-    patience.cancel();
+    drainTimeout.cancel();
   };
   return { host: options.host, port, close, connections: () => connectionsOf(server).size };
 }
@@ -213,13 +180,13 @@ async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpL
   const close = async (): Promise<void> => {
     const closed = port.close();
     secured?.close();
-    const patience = backend.clock.after(drainMsMax, () => {
+    const drainTimeout = backend.clock.after(drainMsMax, () => {
       for (const socket of sockets.keys()) socket.destroy();
     });
     await server.close();
     await Promise.all([closed, ...sockets.values()]);
     server.server.close();
-    patience.cancel();
+    drainTimeout.cancel();
   };
   return { host: port.host, port: port.port, close, connections: () => sockets.size };
 }
@@ -230,7 +197,7 @@ function connectionsOf(server: FastifyInstance): OpenConnections {
 
 /** Creates the server without listening. Tests send requests to it with inject(). */
 export function createServer(options: HttpOptions): FastifyInstance {
-  const answer = errorAnswers(options);
+  const answer = errorResponder(options);
   const server = fastify({
     bodyLimit: bodyBytesMaxDefault,
     requestTimeout: requestMsMax,
@@ -279,7 +246,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
     onRequest: async (request, reply) => {
       const { users, seriesAccess, limits } = backend;
       const { authorization } = request.headers;
-      const client = senderOf(request);
+      const client = clientAddressOf(request);
       if (isOfSeries(each)) {
         await seriesAccess?.verify(seriesCredentials(new Map(), authorization), client);
       } else if (users !== undefined && each.path.startsWith("/api/")) {
@@ -287,7 +254,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
         if (hasLargeBody(request.headers)) authenticateHeader(users, authorization, client);
       }
       if (limits?.isOn !== true || each.isUnlimited === true) return;
-      const place = placeOf(each, request, backend);
+      const place = limitScopeOf(each, request, backend);
       if (place === undefined) return;
       admitRequest(reply, { limits, place, bodyBytes: toldBytes(request) });
     },
@@ -297,7 +264,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       checkVisit(each, request);
       const { "last-event-id": lastEventId } = request.headers;
       const sender = {
-        address: senderOf(request),
+        address: clientAddressOf(request),
         accept: acceptOf(request),
         lastEventId: String(lastEventId ?? ""),
         waitSignal: () => waitSignal(reply, endless),
@@ -311,190 +278,19 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       }
       const asked = { ...checkedRequest(request, each), ...sender };
       const args = each.argumentsOf?.(asked) ?? [];
-      gateBucket(each, { asked, args }, scoped);
+      checkDocumentAccess(each, { asked, args }, scoped);
       const writes = each.operation?.writes(args) ?? isChanging(each);
       const held = isPausable && beforeRunning(request, writes);
       if (held) await held;
-      return send(await handle(asked, scoped, request), reply, endless);
+      return sendResponse(await handle(asked, scoped, request), reply, endless);
     },
   };
-}
-
-/**
- * Checks the caller's permissions for a document operation. Event operations are checked when they
- * are called; see guarded().
- */
-function gateBucket(
-  { operation }: Route,
-  { asked, args }: { readonly asked: AnyRequest; readonly args: Arguments },
-  { caller }: HttpBackend,
-): void {
-  if (caller?.account?.access.isUnrestricted !== false) return;
-  if (operation?.rule.categories.includes("document") !== true) return;
-  const { bucket } = asked.params as { readonly bucket?: string };
-  gate({ ...caller, bucket }, operation, args);
 }
 
 /** Returns the Accept header. InfluxDB 2 clients send none but expect JSON from /health. */
 function acceptOf({ headers }: FastifyRequest): string {
   const { accept, "user-agent": agent = "" } = headers;
   return accept ?? (agent.startsWith("influxdb-client-") ? "application/json" : "");
-}
-
-/**
- * Returns the account, API key and namespace whose limits apply to a request. Returns undefined if
- * no limits apply or the request will fail authentication.
- */
-function placeOf(
-  { path }: Route,
-  request: FastifyRequest,
-  { users, seriesAccess }: HttpBackend,
-): RequestPlace | undefined {
-  const { authorization } = request.headers;
-  if (isOfSeries({ path })) {
-    const credentials = seriesCredentials(new Map(), authorization);
-    const sender = seriesAccess?.authenticate(credentials, senderOf(request));
-    return typeof sender === "object" ? { account: sender.account, key: sender.key } : undefined;
-  }
-  const account = isInNamespace({ path }) ? users && accountOf(users, authorization) : undefined;
-  if (account === undefined) return undefined;
-  const { [namespaceParameter]: named } = request.query as Record<string, unknown>;
-  const namespace = typeof named === "string" ? named : homeNamespace(account.access);
-  return { account, namespaces: [namespace] };
-}
-
-/**
- * Adds the authenticated sender to the backend of the limit routes. Limits belong to no namespace,
- * and the holder of an API key may read that key's limits.
- */
-function withSender({ method }: Route, request: FastifyRequest, backend: HttpBackend): HttpBackend {
-  const { users, seriesAccess } = backend;
-  if (users === undefined) return backend;
-  const { authorization } = request.headers;
-  const client = senderOf(request);
-  const credentials = seriesCredentials(new Map(), authorization);
-  const hasKey = method === "GET" && credentials.kind === "key";
-  const sender = hasKey ? seriesAccess?.authenticate(credentials, client) : undefined;
-  if (typeof sender === "object") return { ...backend, sender };
-  return { ...backend, sender: userPrincipal(authenticateHeader(users, authorization, client)) };
-}
-
-function scopedBackend(each: Route, request: FastifyRequest, backend: HttpBackend): HttpBackend {
-  const { path } = each;
-  if (isInNamespace(each)) return backendFor(request, backend);
-  if (path.startsWith(limitsPath)) return withSender(each, request, backend);
-  const { seriesKeys, seriesAccess } = backend;
-  if (!isOfSeries(each) || seriesKeys === undefined) return backend;
-  if (seriesAccess === undefined) return backend;
-  const sender = {
-    header: request.headers.authorization,
-    client: senderOf(request),
-  };
-  const asker = () => {
-    const credentials = seriesCredentials(new Map(), sender.header);
-    return seriesAccess.askerOf(seriesAccess.authenticate(credentials, sender.client));
-  };
-  return { ...backend, asker, seriesKeys: guardedSeriesKeys(seriesKeys, seriesAccess, sender) };
-}
-
-function senderOf({ ip, socket }: FastifyRequest): string {
-  return `${ip}:${socket.remotePort ?? 0}`;
-}
-
-/**
- * Authenticates the request and returns the backend for its namespace. Removes the namespace
- * parameter from the query.
- */
-function backendFor(request: FastifyRequest, backend: HttpBackend): HttpBackend {
-  const { users } = backend;
-  const { authorization } = request.headers;
-  const own = users && authenticateHeader(users, authorization, senderOf(request));
-  const account = own && visitOf(request)?.readOnly !== undefined ? readOnlyAccount(own) : own;
-  const home = homeNamespace(account?.access);
-  const { [namespaceParameter]: named, ...query } = request.query as Record<string, unknown>;
-  const namespace = named ?? home;
-  if (named === undefined && home === globalNamespace.name) return guarded(backend, account, home);
-  request.query = query;
-  if (typeof namespace !== "string" || backend.eventsOf === undefined) {
-    throw invalid(`query.${namespaceParameter}`, namespace, "the name of a namespace");
-  }
-  const events = backend.eventsOf(namespace);
-  return guarded({ ...backend, events, encoded: events }, account, namespace);
-}
-
-/** Returns a backend that enforces the account's permissions. */
-function guarded(given: HttpBackend, account: Account | undefined, namespace: string): HttpBackend {
-  const backend: HttpBackend = { ...given, caller: { account, namespace } };
-  if (account === undefined || account.access.isUnrestricted) return backend;
-  const { stats, backup } = backend;
-  const whose = { account, namespace };
-  const events = backend.eventsOf?.(namespace) ?? backend.events;
-  const encoded = guardedEvents(backend.encoded, whose);
-  const mayRead = (): void => requireAccess(account, figuresRequest(namespace));
-  return {
-    ...backend,
-    events: guardedEvents(events, whose),
-    encoded,
-    stats: {
-      stats: async () => {
-        mayRead();
-        return { ...(await stats.stats()), ...(await encoded.countsOfTopics?.()) };
-      },
-    },
-    cluster: () => {
-      mayRead();
-      return backend.cluster?.() ?? alone;
-    },
-    brokers: async () => {
-      mayRead();
-      return backend.brokers?.() ?? noBrokers;
-    },
-    transfer: async (to) => {
-      requireAccess(account, adminRequest("failover"));
-      return backend.transfer?.(to) ?? "";
-    },
-    verify: async (after) => {
-      requireAccess(account, adminRequest("failover"));
-      return (backend.verify ?? refuseAlone)(after);
-    },
-    ...(backup && {
-      backup: async (since) => {
-        requireAccess(account, adminRequest("bgsave"));
-        return backup(since);
-      },
-    }),
-  };
-}
-
-function send(answer: RouteAnswer, reply: FastifyReply, endless: Set<() => void>): FastifyReply {
-  const { status, body, contentType, headers, finish } = answer;
-  reply.code(status);
-  if (headers !== undefined) reply.headers(headers);
-  if (contentType !== undefined) reply.header("content-type", contentType);
-  if (body instanceof Readable || body instanceof LentBody) {
-    // The second header is for nginx, which would buffer the stream.
-    reply.header("cache-control", "no-store").header("x-accel-buffering", "no");
-  }
-  if (body instanceof LentBody) {
-    if (reply.request.method === "HEAD") return reply.send();
-    reply.hijack().raw.writeHead(status, reply.getHeaders() as OutgoingHttpHeaders);
-    void body.writeTo(reply.raw);
-    return reply;
-  }
-  if (body instanceof Readable) {
-    if (reply.request.method === "HEAD") {
-      body.destroy();
-      return reply.send();
-    }
-    if (finish !== undefined) {
-      const { socket } = reply.raw;
-      // A test with inject() has no connection.
-      if (socket instanceof Socket) socket.setKeepAlive(true, keepaliveMs);
-      endless.add(finish);
-      body.once("close", () => endless.delete(finish));
-    }
-  }
-  return reply.send(body);
 }
 
 /**
@@ -510,7 +306,7 @@ function fastifyPath(path: string): string {
   return path.replaceAll(/\{(\w+)\}/g, ":$1");
 }
 
-function errorAnswers({ onFault }: HttpOptions): AnswerError {
+function errorResponder({ onFault }: HttpOptions): AnswerError {
   return (thrown, request, reply) => {
     const { bodyLimit: bytesMax, config } = request.routeOptions;
     const hasLines = (config as BodyConfig | undefined)?.bodyForm === "text or lines";

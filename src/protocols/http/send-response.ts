@@ -1,0 +1,50 @@
+/** Sends the result of a route's handler, which may be a long-lived stream. */
+import type { FastifyReply } from "fastify";
+import type { OutgoingHttpHeaders } from "node:http";
+import { Socket } from "node:net";
+import { Readable } from "node:stream";
+import type { RouteAnswer } from "./route.ts";
+import { LentBody } from "./lent-body.ts";
+
+/**
+ * The idle time on a long-lived stream after which the kernel sends TCP keepalive probes, for ten
+ * seconds. It sends no probes while data is unacknowledged, so they must finish before the next
+ * heartbeat (heartbeat.ts).
+ */
+const keepaliveMs = 4_000;
+
+/** Sends a response. A stream's `finish` function is kept in `endless` while the stream is open. */
+export function sendResponse(
+  answer: RouteAnswer,
+  reply: FastifyReply,
+  endless: Set<() => void>,
+): FastifyReply {
+  const { status, body, contentType, headers, finish } = answer;
+  reply.code(status);
+  if (headers !== undefined) reply.headers(headers);
+  if (contentType !== undefined) reply.header("content-type", contentType);
+  if (body instanceof Readable || body instanceof LentBody) {
+    // The second header is for nginx, which would buffer the stream.
+    reply.header("cache-control", "no-store").header("x-accel-buffering", "no");
+  }
+  if (body instanceof LentBody) {
+    if (reply.request.method === "HEAD") return reply.send();
+    reply.hijack().raw.writeHead(status, reply.getHeaders() as OutgoingHttpHeaders);
+    void body.writeTo(reply.raw);
+    return reply;
+  }
+  if (body instanceof Readable) {
+    if (reply.request.method === "HEAD") {
+      body.destroy();
+      return reply.send();
+    }
+    if (finish !== undefined) {
+      const { socket } = reply.raw;
+      // A test with inject() has no connection.
+      if (socket instanceof Socket) socket.setKeepAlive(true, keepaliveMs);
+      endless.add(finish);
+      body.once("close", () => endless.delete(finish));
+    }
+  }
+  return reply.send(body);
+}
