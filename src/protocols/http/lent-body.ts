@@ -22,10 +22,10 @@ export class LentBody {
    * Writes the chunks to the response. Unlike pipe(), it requests the next chunk only after the
    * kernel has accepted the previous one. An error on either side closes the connection.
    */
-  async writeTo(response: ServerResponse, patienceMs = PATIENCE_MS): Promise<void> {
+  async writeTo(response: ServerResponse, timeoutMs = PATIENCE_MS): Promise<void> {
     // A test with inject() has no connection.
     if (response.socket instanceof Socket) {
-      response.setTimeout(patienceMs, () => response.destroy());
+      response.setTimeout(timeoutMs, () => response.destroy());
     }
     // A closed connection never calls the write callback, so the close event has to end the wait.
     let onWritten = (): void => {};

@@ -52,10 +52,10 @@ function untilBodyEnds(
   const end = (): void => {
     // Several events call end(); only the first call has an effect.
     if (!endless.delete(end)) return;
-    patience.cancel();
+    timeout.cancel();
     answer.push(null);
   };
-  const patience = clock.after(restMsMax, end);
+  const timeout = clock.after(restMsMax, end);
   endless.add(end);
   body.on("data", (chunk: Buffer) => {
     rest -= chunk.length;

@@ -63,10 +63,12 @@ function* linesOfSeries(bytes: Buffer, what: string, unit: bigint): LineSteps {
     if (member && ["name", "columns", "points"].includes(member[0])) members.set(...member);
     yield;
   }
-  const [name, columns] = ["name", "columns"].map((key) => {
+  const parseMember = (key: string): unknown => {
     const part = members.get(key);
     return part && parseJsonPart(part, `${what}: ${key}`);
-  });
+  };
+  const name = parseMember("name");
+  const columns = parseMember("columns");
   const points = members.get("points");
   if (typeof name !== "string" || !isTexts(columns) || points === undefined) {
     throw refused(`${what} is invalid: expected a name, columns that are strings, and points`);

@@ -155,9 +155,8 @@ function checkFields(check: BucketCheck, skipped: readonly string[]): BsonDocume
     if (missing > 0) errors.push(`Index '${name}' lacks ${missing} entries of documents`);
     if (extra > 0) errors.push(`Index '${name}' has ${extra} entries without a document`);
   }
-  const [counted, known] = [found, figures].map((each) => {
-    return `${each.documents} documents of ${each.bytes} bytes`;
-  });
+  const counted = `${found.documents} documents of ${found.bytes} bytes`;
+  const known = `${figures.documents} documents of ${figures.bytes} bytes`;
   if (counted !== known) errors.push(`There are ${counted}, and not ${known}`);
   const refused = `${invalid} documents do not match the validator of the collection`;
   return documentOf({

@@ -33,7 +33,8 @@ type Rights = Pick<AccessState, "commands" | "keys" | "channels" | "namespaces">
 
 /** Parses a role without checking that it exists. A plain name refers to `database`. */
 export function roleIn(value: BsonValue, database: string): Role {
-  const [name, db] = isDocument(value) ? [value.get("role"), value.get("db")] : [value, database];
+  const name = isDocument(value) ? value.get("role") : value;
+  const db = isDocument(value) ? value.get("db") : database;
   if (typeof name !== "string" || typeof db !== "string") {
     throw mqlError("BadValue", "A role must be a name, or {role: a name, db: a database}");
   }
