@@ -28,7 +28,7 @@ const isInSuite: Readonly<Record<Suite, (file: string) => boolean>> = {
   e2e: (file) => endToEnd.some((path) => file.startsWith(path)),
   unit: (file) => file.startsWith("src/") && tierOf(file) === "quick" && !isFuzz(file),
   fuzz: isFuzz,
-  torture: (file) => /^test\/(?:crash|simulation|torture)\//.test(file),
+  torture: (file) => /^test\/(?:crash|interruption\/long|simulation|torture)\//.test(file),
 };
 
 function isFuzz(file: string): boolean {
