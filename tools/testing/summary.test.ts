@@ -42,7 +42,7 @@ test("summaryText() has the slowest files, budgets, failures with their replay, 
   const text = summaryText([result], { wallMs: 72_000, replay: (file) => `again ${file}` });
   assert.match(text, /^Slowest files.*\n +60\.0 s +70\.0 s +src\/b\.test\.ts\n.*src\/a\.test/m);
   assert.match(text, /^Above their budget.*\n +60\.0 s +\d+ s +src\/b\.test\.ts\n\n/m);
-  assert.match(text, /Error: wrong\n +at tools\/testing\/summary\.test\.ts:18:/);
+  assert.match(text, /Error: wrong\n +at tools\/testing\/summary\.test\.ts:19:/);
   assert.match(text, /Replay: again src\/b\.test\.ts/);
   assert.match(text, /Tier quick: 2 files, 61\.0 s of processor time\n/);
   assert.match(text, /Tests: 1 passed, 1 failed, 1 skipped in 72\.0 s\n$/);
