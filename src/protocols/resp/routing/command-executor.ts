@@ -1,0 +1,160 @@
+/**
+ * Executes a client's commands once router.ts has chosen their shards: locally, on one other shard,
+ * or across shards. It owns the state that RESET or a disconnect discards, and stops commands that
+ * were still waiting at that moment.
+ */
+import { isAnswerLost } from "../../../sharding/transactions/coordinator.ts";
+import { outdatedMap, outdatedMapError } from "../../../sharding/placement/routes.ts";
+import type { CountedCommand, RespClient } from "../command.ts";
+import { ReplyError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { runCommand } from "../run-command.ts";
+import { processEnded } from "./forwarder.ts";
+import { Parts } from "./parts.ts";
+import type { PartsHost } from "./parts.ts";
+import { isWrite } from "./places.ts";
+import { runAfterHolds } from "./run-after-holds.ts";
+import { admitted, clientGone, isCalm, ownWritesSettled } from "./run-here.ts";
+import { Watches } from "./watches.ts";
+
+type Done = void | Promise<void>;
+export type CrossShardHandler = (
+  parts: Parts,
+  command: CountedCommand,
+  reply: ReplyWriter,
+) => Promise<void>;
+
+interface RoutingState {
+  readonly parts: Parts;
+  readonly watches: Watches;
+}
+
+const outdatedReply = Buffer.from(`-TRYAGAIN ${outdatedMap}\r\n`);
+
+export class CommandExecutor {
+  /** The routing state, or undefined before its first use and after reset(). */
+  existingState: RoutingState | undefined;
+  readonly #client: RespClient;
+  readonly #host: PartsHost;
+
+  constructor(client: RespClient, host: PartsHost) {
+    this.#client = client;
+    this.#host = host;
+  }
+
+  /** The routing state, which is created on first use. */
+  get state(): RoutingState {
+    if (this.existingState !== undefined) return this.existingState;
+    const parts = new Parts(this.#client, this.#host);
+    return (this.existingState = { parts, watches: new Watches(parts) });
+  }
+
+  reset(): void {
+    this.existingState?.parts.forwarder.close();
+    this.existingState = undefined;
+  }
+
+  /**
+   * Awaits `wait`, then throws if the client was reset meanwhile, since its login no longer
+   * applies.
+   */
+  async waitUnlessReset(wait: Promise<unknown>): Promise<void> {
+    const before = this.existingState;
+    await wait;
+    if (this.existingState !== before) throw clientGone();
+  }
+
+  /** Runs a command on this process's shard, once its keys are unlocked. */
+  runLocally(command: CountedCommand, reply: ReplyWriter): Done {
+    const client = this.#client;
+    const { parts } = this.state;
+    if (isCalm(parts, command)) return runAfterHolds(client, command, reply);
+    const before = this.existingState;
+    const done = admitted(parts, command, () => {
+      if (this.existingState !== before) throw clientGone();
+      return runAfterHolds(client, command, reply);
+    });
+    if (done === undefined || command.spec.flags.includes("blocking")) return done;
+    const { routes } = this.#host.shards;
+    routes.enter();
+    return done.finally(routes.leave);
+  }
+
+  /** Runs a command on another shard, and waits for the reply instead of pipelining. */
+  async runRemotely(shard: number, command: CountedCommand, reply: ReplyWriter): Promise<void> {
+    const client = this.#client;
+    const { forwarder } = this.state.parts;
+    const proxy = forwarder.guestOn(shard);
+    const isBlocking = command.spec.flags.includes("blocking");
+    if (isBlocking) client.cancelWait = (why) => proxy.cancel(why);
+    try {
+      const asked = forwarder.ask(shard, command, "commands");
+      if (isBlocking && client.connection.isEnding === true) proxy.cancel("timeout");
+      const answer = await this.closeIfOutcomeUnknown(asked, isWrite(command));
+      if (answer.equals(outdatedReply)) throw outdatedMapError();
+      reply.raw(answer);
+      if (isBlocking) client.connection.whenSent((isSent) => isSent && proxy.sent());
+    } finally {
+      client.cancelWait = undefined;
+    }
+  }
+
+  /**
+   * Runs work that depends on the slot map. It starts immediately unless the map is about to
+   * change.
+   */
+  withStableMap(work: () => Done): Promise<void> {
+    const before = this.existingState;
+    return this.#host.shards.routes.pass(async () => {
+      if (this.existingState !== before) throw clientGone();
+      return work();
+    });
+  }
+
+  /**
+   * Runs a command with `handler` instead of its own, with the usual statistics and tracking.
+   */
+  runCrossShard(command: CountedCommand, reply: ReplyWriter, handler: CrossShardHandler): Done {
+    const client = this.#client;
+    const { parts } = this.state;
+    const endTracking = client.tracking?.willRun([command]);
+    const mayWrite = isWrite(command) || command.spec.name === "exec";
+    const run = async (): Promise<void> => {
+      const earlier = mayWrite ? ownWritesSettled(client) : undefined;
+      // Always await, because an asynchronous command must not write before earlier replies are
+      // flushed.
+      await (earlier && this.waitUnlessReset(earlier));
+      await this.closeIfOutcomeUnknown(handler(parts, command, reply), mayWrite);
+    };
+    const done = Promise.resolve(runCommand(client, { ...command, run }, reply));
+    return endTracking === undefined ? done : done.finally(endTracking);
+  }
+
+  /**
+   * Closes the connection if a write's reply is lost, since no error can express an unknown
+   * outcome.
+   */
+  async closeIfOutcomeUnknown<T>(done: Promise<T>, mayWrite: boolean): Promise<T> {
+    try {
+      return await done;
+    } catch (error) {
+      if (!isAnswerLost(error)) throw error;
+      if (!mayWrite || this.existingState?.parts.coordinator.isOpen === true)
+        throw new ReplyError(processEnded);
+      this.#client.connection.destroy();
+      throw error;
+    }
+  }
+}
+
+/** Calls `end` when `run` has finished, whether `run` is synchronous or not. */
+export function withFinally(end: () => void, run: () => Done): Done {
+  let done: Done;
+  try {
+    done = run();
+  } catch (error) {
+    end();
+    throw error;
+  }
+  return done === undefined ? end() : done.finally(end);
+}

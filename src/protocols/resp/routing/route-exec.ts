@@ -1,0 +1,140 @@
+/**
+ * Chooses how EXEC runs in a sharded database. A queue that needs only one shard runs there as a
+ * single operation. Any other queue runs as a cross-shard transaction (spread-exec.ts), and so does
+ * a queue whose scripts or events turn out to need more shards.
+ */
+import { isCronosError } from "../../../base/errors.ts";
+import { FoundLocks } from "../../../sharding/keys/found-locks.ts";
+import { namespacesChanged } from "../../../sharding/links/own-shard.ts";
+import type { CountedCommand } from "../command.ts";
+import type { MultiQueue } from "../multi-queue.ts";
+import { ReplyError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { withFinally } from "./command-executor.ts";
+import type { CommandExecutor, CrossShardHandler } from "./command-executor.ts";
+import { processEnded } from "./forwarder.ts";
+import { checkSlots, routesItself } from "./redirects.ts";
+import { clientGone } from "./run-here.ts";
+import { OnOtherShard, onOtherShard } from "./script-places.ts";
+import { SpreadExec } from "./spread-exec.ts";
+
+type Done = void | Promise<void>;
+
+interface ExecAttempt {
+  /** The plan for the first attempt, if the caller has already made it. */
+  readonly first: SpreadExec | undefined;
+  readonly commands: readonly CountedCommand[];
+}
+
+/** The maximum number of attempts of an EXEC. An attempt fails only if another client succeeded. */
+const EXEC_TRIES_MAX = 100;
+const multi = { name: Buffer.from("multi"), args: [] };
+const exec = { name: Buffer.from("exec"), args: [] };
+const otherShardReply = Buffer.from(`-${onOtherShard}\r\n`);
+
+/** Runs the EXEC `command` for a valid queue, and then clears the queue and the watches. */
+export function routeExec(
+  executor: CommandExecutor,
+  { command, queue }: { readonly command: CountedCommand; readonly queue: MultiQueue },
+  reply: ReplyWriter,
+): Done {
+  const { parts, watches } = executor.state;
+  const { client } = parts;
+  const attempt = new SpreadExec(parts, queue.commands);
+  watches.addTo(attempt.plan);
+  const [shard = parts.links.own, other] = attempt.plan.shards;
+  // An EXEC that is undone because it needs other shards has lost its watches.
+  const needsWatches = watches.areLost || (attempt.mayNeedOthers && watches.size > 0);
+  const isSingleShard = other === undefined && !parts.coordinator.isOpen && !needsWatches;
+  let endTracking: (() => void) | undefined;
+  const end = (): void => {
+    endTracking?.();
+    client.queue = undefined;
+    watches.clear(isSingleShard && attempt.isOfData ? shard : undefined);
+  };
+  const runRouted = (run: CrossShardHandler): Done => {
+    client.queue = undefined;
+    endTracking ??= client.tracking?.willRun(queue.commands, attempt.namespaceIds);
+    if (watches.areLost) return reply.nullArray();
+    return executor.withStableMap(() => executor.runCrossShard(command, reply, run));
+  };
+  const inSteps = (first?: SpreadExec) =>
+    execInSteps(executor, { first, commands: queue.commands }, reply);
+  return withFinally(end, () => {
+    if (routesItself(client)) checkSlots(client, queue.commands);
+    if (isSingleShard && shard === parts.links.own && !attempt.needsSteps) {
+      return withCrossShardFallback(
+        () => executor.runLocally(command, reply),
+        () => runRouted(() => inSteps()),
+      );
+    }
+    return runRouted(async () => {
+      if (!isSingleShard || !attempt.isOfData) return inSteps(attempt);
+      const answer = await execOn(executor, shard, queue.commands);
+      return answer.equals(otherShardReply) ? inSteps() : reply.raw(answer);
+    });
+  });
+}
+
+/**
+ * Runs EXEC as a cross-shard transaction. Retries if another client changed the namespaces or
+ * holds keys that a script needs.
+ */
+async function execInSteps(
+  executor: CommandExecutor,
+  { first, commands }: ExecAttempt,
+  reply: ReplyWriter,
+): Promise<void> {
+  const before = executor.existingState;
+  if (before === undefined) throw clientGone();
+  const { parts, watches } = before;
+  const found = new FoundLocks();
+  const ownsTransaction = !parts.coordinator.isOpen;
+  for (let attempt = first ?? new SpreadExec(parts, commands), tries = 1; ; tries++) {
+    try {
+      parts.found = found;
+      return await attempt.run(reply, watches);
+    } catch (error) {
+      const isOvertaken = isCronosError(error) && error.details["why"] === namespacesChanged;
+      const restarts = isOvertaken
+        ? tries < EXEC_TRIES_MAX
+        : ownsTransaction && found.restartsAfter(error);
+      if (!restarts || executor.existingState !== before) throw error;
+    } finally {
+      parts.found = undefined;
+    }
+    if (watches.areLost) return reply.nullArray();
+    attempt = new SpreadExec(parts, commands);
+    watches.addTo(found.addTo(attempt.plan));
+    parts.client.tracking?.willRun(commands, attempt.namespaceIds)();
+  }
+}
+
+/** Sends the whole queue to one shard, and resolves with the reply to its EXEC. */
+async function execOn(
+  executor: CommandExecutor,
+  shard: number,
+  commands: readonly CountedCommand[],
+): Promise<Buffer> {
+  const {
+    parts: { links, forwarder },
+    watches,
+  } = executor.state;
+  await links.whenUp(shard);
+  if (watches.areLost) throw new ReplyError(processEnded);
+  for (const each of [multi, ...commands]) forwarder.queue(shard, each);
+  return forwarder.ask(shard, exec, "commands");
+}
+
+/** Calls `instead` if `run` was undone because it needs other shards. */
+function withCrossShardFallback(run: () => Done, instead: () => Done): Done {
+  const recover = (error: unknown): Done => {
+    if (error instanceof OnOtherShard) return instead();
+    throw error;
+  };
+  try {
+    return run()?.catch(recover);
+  } catch (error) {
+    return recover(error);
+  }
+}
