@@ -1,0 +1,112 @@
+/**
+ * Forwards the requests of a follower's connection to the leader: either a single request, or the
+ * rest of the connection. relay.ts decides which requests need the leader.
+ */
+import type { LeaderRoute } from "../leader-route.ts";
+import type { ClientSocket } from "../open-port.ts";
+import type { ServedSocket } from "../served-socket.ts";
+import type { RespClient } from "./command.ts";
+import type { Request } from "./dispatch.ts";
+import type { RequestParser } from "./parser.ts";
+import { Relay, requestOf } from "./relay.ts";
+import { errorText } from "./reply-error.ts";
+import type { ReplyWriter } from "./reply-writer.ts";
+
+export interface LeaderForwarderParts {
+  readonly client: RespClient;
+  readonly socket: ClientSocket;
+  readonly served: ServedSocket;
+  readonly parser: RequestParser;
+  readonly reply: ReplyWriter;
+  /** Suspends the connection's commands until the promise settles. */
+  readonly wait: (promise: Promise<void>) => void;
+  /** Called with the start offset of each reply that the forwarder has written. */
+  readonly onReply: (start: number) => void;
+  readonly isClosed: () => boolean;
+}
+
+export class LeaderForwarder {
+  /** Whether the whole connection is being forwarded, so that this server must not close it. */
+  ownsConnection = false;
+  readonly #relay: Relay;
+  readonly #parts: LeaderForwarderParts;
+
+  constructor(leader: LeaderRoute, parts: LeaderForwarderParts) {
+    this.#relay = new Relay(leader);
+    this.#parts = parts;
+  }
+
+  /** Forwards or redirects a request that needs the leader. Returns false if it runs locally. */
+  intercept(request: Request): boolean {
+    const { client, wait } = this.#parts;
+    try {
+      const isAlone = this.#relay.isAsked(request.spec, client);
+      if (!isAlone && this.#relay.isHere(request.spec, request.args, client)) return false;
+      wait(isAlone ? this.#forwardRequest(request) : this.#forwardConnection(request));
+    } catch (error) {
+      this.#replyWithError(error);
+    }
+    return true;
+  }
+
+  /**
+   * Records a command that succeeded on this follower, or forwards it if it failed here but could
+   * succeed on the leader. `before` and `errors` are the writer's length and error count from
+   * before the command.
+   */
+  afterLocalCommand(request: Request, before: number, errors: number): Promise<void> | undefined {
+    const { reply } = this.#parts;
+    if (reply.errors === errors) {
+      this.#relay.done(request.spec, request.args);
+      return undefined;
+    }
+    if (!this.#relay.isForLeader(request)) return undefined;
+    reply.rewind(before);
+    return this.#forwardConnection(request);
+  }
+
+  async #forwardRequest({ name, args }: Request): Promise<void> {
+    const { socket, reply, onReply } = this.#parts;
+    try {
+      const bytes = await this.#relay.ask(socket, requestOf([name, ...args]));
+      const before = reply.length;
+      reply.raw(bytes);
+      onReply(before);
+    } catch (error) {
+      this.#replyWithError(error);
+    }
+  }
+
+  /**
+   * Forwards this request and all further input to the leader. The promise resolves only if
+   * forwarding failed, after the error has been written as the reply.
+   */
+  async #forwardConnection({ name, spec, args }: Request): Promise<void> {
+    const { client, socket, served, parser, isClosed } = this.#parts;
+    this.ownsConnection = true;
+    try {
+      const connection = await this.#relay.connect(socket);
+      if (isClosed()) {
+        connection.destroy();
+        return;
+      }
+      connection.write(Buffer.concat([requestOf([name, ...args]), parser.takeRest()]));
+      served.pipeTo(connection, client.server.clock);
+    } catch (error) {
+      this.ownsConnection = false;
+      this.#replyWithError(error);
+      // The rest of a transaction could reach the leader without its MULTI, BEGIN or WATCH.
+      if (client.server.isClosing || spec?.group === "transactions") client.connection.closeSoon();
+      return;
+    }
+    // Never resolve, so that this connection runs no more commands.
+    await new Promise(() => {});
+  }
+
+  #replyWithError(error: unknown): void {
+    const { reply, onReply } = this.#parts;
+    const before = reply.length;
+    reply.error(errorText(error));
+    onReply(before);
+  }
+}
