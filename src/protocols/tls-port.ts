@@ -54,7 +54,7 @@ export interface TlsPortOptions {
 /** A connection that is waiting for its first byte or its handshake, and its timeout. */
 interface Waiting {
   readonly socket: Socket;
-  readonly patience: Timer;
+  readonly timeout: Timer;
 }
 
 export class TlsPort {
@@ -110,8 +110,8 @@ export class TlsPort {
       const first = socket.read() as Buffer | null;
       if (first !== null) socket.unshift(first);
       if (first?.[0] === handshakeByte) {
-        const patience = clock.after(HANDSHAKE_MS, () => socket.destroy());
-        this.#waiting.set(ends, { socket, patience });
+        const timeout = clock.after(HANDSHAKE_MS, () => socket.destroy());
+        this.#waiting.set(ends, { socket, timeout });
         this.#shakeHands(socket);
       } else {
         socket.off("close", gone).off("error", ignore);
@@ -120,7 +120,7 @@ export class TlsPort {
     };
     // Wait one more tick, so that bytes that arrived while the process was busy are read first.
     const silence = clock.after(SILENCE_MS, () => clock.soon(handOn));
-    this.#waiting.set(ends, { socket, patience: silence });
+    this.#waiting.set(ends, { socket, timeout: silence });
     socket.on("readable", handOn).on("error", ignore).on("close", gone);
   }
 
@@ -130,7 +130,7 @@ export class TlsPort {
   }
 
   #forget(ends: string): void {
-    this.#waiting.get(ends)?.patience.cancel();
+    this.#waiting.get(ends)?.timeout.cancel();
     this.#waiting.delete(ends);
   }
 

@@ -378,7 +378,7 @@ export interface ClientConnection {
    * Calls back with true when the reply to the running command and all earlier replies have been
    * sent, or with false if the connection closes first.
    */
-  whenSent(tell: (isSent: boolean) => void): void;
+  whenSent(callback: (isSent: boolean) => void): void;
   /**
    * Reserves the output position of the running command's reply. Reuses the placeholder `last` if
    * nothing was queued after it.

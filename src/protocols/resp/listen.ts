@@ -46,9 +46,9 @@ export async function listenResp(options: RespListenOptions): Promise<RespListen
  * immediately would reset the connection and lose the error reply.
  */
 function refusePlain(socket: Socket, clock: Clock): void {
-  const patience = clock.after(REFUSED_MS, () => socket.destroy());
+  const timeout = clock.after(REFUSED_MS, () => socket.destroy());
   socket.on("error", () => {}).on("end", () => socket.destroy());
-  socket.on("close", () => patience.cancel());
+  socket.on("close", () => timeout.cancel());
   socket.end(plainRefusal);
   socket.resume();
 }

@@ -95,12 +95,12 @@ export class LoneCommands {
   /** Runs the commands on a temporary client, and returns the last reply. */
   async #converse(caller: CommandCaller, commands: readonly Words[]): Promise<JsonReply> {
     const sent: ((isSent: boolean) => void)[] = [];
-    const client = this.#clientOf(caller, (tell) => sent.push(tell));
+    const client = this.#clientOf(caller, (callback) => sent.push(callback));
     let last: JsonReply = null;
     try {
       for (const command of commands) last = await this.#ask(client, command);
     } finally {
-      for (const tell of sent) tell(true);
+      for (const callback of sent) callback(true);
       client.reset();
     }
     return last;

@@ -135,14 +135,14 @@ export class OutputQueue {
   }
 
   /** Calls back with whether all output added up to the end of this tick was sent. */
-  whenSent(tell: (isSent: boolean) => void): void {
-    this.#curious.push(tell);
+  whenSent(callback: (isSent: boolean) => void): void {
+    this.#curious.push(callback);
   }
 
   /** Handles the closing of the socket, and reports the remaining output as unsent. */
   ended(): void {
     this.#socket.off("drain", this.#listener.onRoom);
-    for (const tell of this.#curious.splice(0)) tell(false);
+    for (const callback of this.#curious.splice(0)) callback(false);
   }
 
   /** Writes the outgoing buffers to the socket. This runs at the end of the tick. */
@@ -167,9 +167,9 @@ export class OutputQueue {
   /** Returns a write callback that completes the pending whenSent() calls, if any are due. */
   #onWritten(): ((error?: Error | null) => void) | undefined {
     if (this.#curious.length === 0 || this.#entries.length > 0) return undefined;
-    const curious = this.#curious.splice(0);
+    const callbacks = this.#curious.splice(0);
     return (error) => {
-      for (const tell of curious) tell(error === undefined || error === null);
+      for (const callback of callbacks) callback(error === undefined || error === null);
     };
   }
 

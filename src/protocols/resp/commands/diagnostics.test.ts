@@ -115,9 +115,11 @@ scenario(
     const text = await listener.match(/:del\r\n\$1\r\na\r\n$/);
     const events = text.matchAll(/__:(\w+)\r\n\$\d+\r\n(\w+)/g);
     const told = [...events].map(([, ...words]) => words.join(" "));
-    const [misses, changes] = [true, false].map((isMiss) => {
+    const select = (isMiss: boolean) => {
       return told.filter((each) => each.startsWith("keymiss") === isMiss).join();
-    });
+    };
+    const misses = select(true);
+    const changes = select(false);
     assert.equal(misses, "keymiss b,keymiss c,keymiss e,keymiss f");
     assert.equal(changes, "new a,set a,set a,new c,set c,new d,copy_to d,set d,del a");
   },

@@ -12,14 +12,16 @@ import { integerAt, keyAt, wordAt } from "./arguments.ts";
 const CELLS_MAX = 32 * 1024 * 1024;
 
 export function lcs({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const [first, second] = [0, 1].map((at) => {
+  const stringAt = (at: number): Buffer => {
     const key = keyAt(args, at);
     const type = typeOfKey(session.view(), session.keys(), key);
     if (type !== undefined && type !== keyTypes.string) {
       throw new ReplyError("ERR The specified keys must contain string values");
     }
     return getString(session.view(), session.keys(), key) ?? Buffer.alloc(0);
-  }) as [Buffer, Buffer];
+  };
+  const first = stringAt(0);
+  const second = stringAt(1);
   const options = lcsOptions(args);
   if ((first.length + 1) * (second.length + 1) > CELLS_MAX) {
     throw new TransactionError(

@@ -88,7 +88,8 @@ function parse(client: RespClient, command: string, args: readonly Buffer[]) {
     if (word === "ASC" || word === "DESC") request.isDescending = word === "DESC";
     else if (word === "ALPHA") request.isAlphabetic = true;
     else if (word === "LIMIT") {
-      [request.offset, request.count] = [integerAt(args, at), integerAt(args, at + 1)];
+      request.offset = integerAt(args, at);
+      request.count = integerAt(args, at + 1);
     } else if (word === "STORE" && command === "sort") {
       store = keyAt(args, at);
       request.ordersSets = true;

@@ -45,9 +45,11 @@ test("bytesOfKey: estimates a collection from its elements, not from its index",
   await (await database.connect()).check(["EVAL", fill, "0"], ":1\r\n");
   const session = database.engine.openSession();
   for (const key of ["list", "set", "zset", "stream"]) {
-    const [estimate = 0, exact = 0] = [5, Infinity].map((samples) => {
+    const measure = (samples: number) => {
       return bytesOfKey(session.view(), session.keys(), { key, samples });
-    });
+    };
+    const estimate = measure(5) ?? 0;
+    const exact = measure(Infinity) ?? 0;
     assert.ok(exact > 210_000 && Math.abs(estimate / exact - 1) < 0.02, `${key}: ${estimate}`);
   }
 });

@@ -102,10 +102,10 @@ function checkNew(known: readonly IndexInfo[], indexes: readonly RequestedIndex[
 function isSameKey(a: BsonDocument, b: BsonDocument): boolean {
   const fields = [...a.keys()];
   const others = [...b.keys()];
-  const [kind, other] = [a, b].map((key) => typeof key.get(fields[0] ?? ""));
+  const [first = ""] = fields;
   return (
     fields.length === others.length &&
-    kind === other &&
+    typeof a.get(first) === typeof b.get(first) &&
     fields.every((field, at) => field === others[at])
   );
 }

@@ -228,11 +228,11 @@ class Run implements Waiter {
   constructor(
     guest: RemoteGuest,
     expected: ExpectedReplies,
-    tell: (run: Run, count: number, isLost: boolean) => void,
+    callback: (run: Run, count: number, isLost: boolean) => void,
   ) {
     this.guest = guest;
     this.expected = expected;
-    this.#tell = tell;
+    this.#tell = callback;
   }
 
   get isHeld(): boolean {

@@ -197,7 +197,7 @@ export class Guest implements ClientConnection, Here {
     this.client.session.close();
     this.#deputy?.reset();
     this.#parts.output.abort();
-    for (const tell of this.#curious.splice(0)) tell(false);
+    for (const callback of this.#curious.splice(0)) callback(false);
   }
 
   closeSoon(): void {}
@@ -221,13 +221,13 @@ export class Guest implements ClientConnection, Here {
     return true;
   }
 
-  whenSent(tell: (isSent: boolean) => void): void {
-    if (this.#isGone) tell(false);
-    else this.#curious.push(tell);
+  whenSent(callback: (isSent: boolean) => void): void {
+    if (this.#isGone) callback(false);
+    else this.#curious.push(callback);
   }
 
   sent(): void {
-    for (const tell of this.#curious.splice(0)) tell(true);
+    for (const callback of this.#curious.splice(0)) callback(true);
   }
 
   async #spreadScript(call: ScriptCall, whole: WholeScript | undefined): Promise<Buffer> {
@@ -425,9 +425,9 @@ export class Guest implements ClientConnection, Here {
 class ToldSet extends Set<NamedConsumption> {
   readonly #tell: (all: readonly NamedConsumption[]) => void;
 
-  constructor(tell: (all: readonly NamedConsumption[]) => void) {
+  constructor(callback: (all: readonly NamedConsumption[]) => void) {
     super();
-    this.#tell = tell;
+    this.#tell = callback;
   }
 
   override add(item: NamedConsumption): this {

@@ -85,7 +85,9 @@ function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
 /** Parses `key group [IDLE ms] start end count [consumer]`. */
 function pendingRange(args: readonly Buffer[]): PendingRange {
   if (args.length < 5 || args.length > 8) throw syntaxError();
-  const [minIdleMs, at] = isWord(args[2], "IDLE") ? [integerAt(args, 3), 4] : [0, 2];
+  const hasIdle = isWord(args[2], "IDLE");
+  const minIdleMs = hasIdle ? integerAt(args, 3) : 0;
+  const at = hasIdle ? 4 : 2;
   if (args.length < at + 3) throw syntaxError();
   return {
     minIdleMs,

@@ -101,14 +101,14 @@ interface ReadOptions {
   consumer: Key;
   noAck: boolean;
   /** The indexes of the key arguments. The ids follow the keys, in the same order. */
-  readonly places: readonly number[];
+  readonly keyIndexes: readonly number[];
 }
 
 function parseOptions(args: readonly Buffer[], { hasGroup }: { hasGroup: boolean }): ReadOptions {
-  const options: ReadOptions = { count: 0, consumer: "", noAck: false, places: findKeys(args) };
+  const options: ReadOptions = { count: 0, consumer: "", noAck: false, keyIndexes: findKeys(args) };
   for (let at = 0; at < args.length; at++) {
     if (isWord(args[at], "STREAMS") && at + 1 < args.length) {
-      if (options.places.length === 0) throw new ReplyError(errors.unbalanced);
+      if (options.keyIndexes.length === 0) throw new ReplyError(errors.unbalanced);
       return options;
     }
     const word = wordAt(args, at);
@@ -120,7 +120,10 @@ function parseOptions(args: readonly Buffer[], { hasGroup }: { hasGroup: boolean
       const text = `The ${word} option is only supported by XREADGROUP. You called XREAD instead.`;
       throw new ReplyError(`ERR ${text}`);
     } else if (word === "NOACK") options.noAck = true;
-    else [options.group, options.consumer] = [argumentAt(args, at - 1), keyAt(args, at)];
+    else {
+      options.group = argumentAt(args, at - 1);
+      options.consumer = keyAt(args, at);
+    }
   }
   throw syntaxError();
 }
@@ -128,13 +131,13 @@ function parseOptions(args: readonly Buffer[], { hasGroup }: { hasGroup: boolean
 type Found = readonly { readonly key: Key; readonly entries: readonly StreamEntry[] }[];
 
 function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const { places, count, timeoutMs } = parseOptions(args, { hasGroup: false });
+  const { keyIndexes, count, timeoutMs } = parseOptions(args, { hasGroup: false });
   // An entry that is written but not durable yet would not wake the client.
   if (timeoutMs !== undefined) client.session.seeNewest();
   const limit = new ResultLimit();
-  const reads = places.map((place) => {
-    const key = keyAt(args, place);
-    const at = place + places.length;
+  const reads = keyIndexes.map((keyIndex) => {
+    const key = keyAt(args, keyIndex);
+    const at = keyIndex + keyIndexes.length;
     const stream = readStream(client, key);
     if (isWord(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
     const after = isWord(args[at], "$") ? (stream?.state.lastId ?? lowestId) : idAt(args, at);
@@ -157,15 +160,15 @@ function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) 
 
 function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const options = parseOptions(args, { hasGroup: true });
-  const { places, timeoutMs, group: name, consumer, noAck } = options;
+  const { keyIndexes, timeoutMs, group: name, consumer, noAck } = options;
   if (name === undefined) throw new ReplyError("ERR Missing GROUP option for XREADGROUP");
   const read = { consumer, noAck, count: options.count || Infinity, limit: new ResultLimit() };
   const keys = client.session.keys();
   const found = client.session.write((tx) => {
-    return places.flatMap((place) => {
-      const key = keyAt(args, place);
-      const at = place + places.length;
-      const names = [argumentAt(args, place), name];
+    return keyIndexes.flatMap((keyIndex) => {
+      const key = keyAt(args, keyIndex);
+      const at = keyIndex + keyIndexes.length;
+      const names = [argumentAt(args, keyIndex), name];
       const group = groupOf(Stream.find(tx, keys, key), names, " in XREADGROUP with GROUP option");
       if (isWord(args[at], "$")) throw new ReplyError(errors.lastInGroup);
       const after = isWord(args[at], ">") ? highestId : idAt(args, at);
@@ -176,7 +179,7 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   });
   if (found.length > 0 || timeoutMs === undefined) return writeFound(reply, found);
   return waitForKeys<Found>(client, args, {
-    keys: places.map((place) => keyAt(args, place)),
+    keys: keyIndexes.map((keyIndex) => keyAt(args, keyIndex)),
     type,
     timeoutMs,
     noticesRemoval: true,
