@@ -3,8 +3,10 @@
  * and converts statuses to CronosErrors. server-channel.ts chooses among the server's addresses.
  */
 import type { EventEmitter } from "node:events";
-import { Client, Metadata, status } from "@grpc/grpc-js";
+import { status } from "@grpc/grpc-js";
 import type {
+  Client,
+  Metadata,
   ClientDuplexStream,
   ClientReadableStream,
   ServiceError,
@@ -12,11 +14,6 @@ import type {
 } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { wasNotRun } from "../base/outcome.ts";
-import type { Located, ShardLocations } from "../engine/parts/shard-locations.ts";
-import type { Clock } from "../ports/clock.ts";
-import { RealClock } from "../ports/real-clock.ts";
-import { RealRandom } from "../ports/real-random.ts";
-import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
 import { directCallPath } from "../protocols/grpc/messages/direct-calls.ts";
 import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
 import {
@@ -25,55 +22,24 @@ import {
   serviceError,
 } from "../protocols/grpc/messages/grpc-status.ts";
 import { namespaceMetadata } from "../protocols/grpc/services/namespace-handlers.ts";
-import { serviceDefinition } from "../protocols/grpc/messages/proto-file.ts";
-import type { Method, ServiceName } from "../protocols/grpc/messages/proto-file.ts";
+import { methodOf } from "../protocols/grpc/messages/proto-file.ts";
+import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import { targetOfCall } from "./call-target.ts";
 import type { CallTarget } from "./call-target.ts";
+import { openClientConnection, waitUntilConnected } from "./client-connection.ts";
+import type { ClientConnection, ClientConnectionOptions } from "./client-connection.ts";
 import { nameServer } from "./connection-failure.ts";
-import type { Credentials } from "./credentials.ts";
-import { channelOf, EnvelopeChannel } from "./envelope-channel.ts";
-import type { Exchange } from "./exchange.ts";
-import { OwnerRoutes } from "./owner-routes.ts";
-import { PendingCalls } from "./pending-calls.ts";
-import { channelTls, tlsFault } from "./tls-credentials.ts";
+import { channelOf } from "./envelope-channel.ts";
+import type { OwnerRoutes } from "./owner-routes.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import { isReading, isRefusal, isServerLost, Retries } from "./retries.ts";
-import { serverAddresses } from "./server-addresses.ts";
-import { ServerChannel } from "./server-channel.ts";
 import { inCallSpan, withTrace } from "./traced-calls.ts";
 import type { Rpc } from "./traced-calls.ts";
 import { callOnce } from "./unary-call.ts";
 import type { Outcome, UnaryRequest } from "./unary-call.ts";
 
-/** The maximum number of bytes in flight on a stream before the server must wait. */
-const receiveWindowBytes = 8 * 1024 * 1024;
-
-/** Idle time after which a keepalive ping is sent. */
-const keepaliveMs = 20_000;
-/** The keepalive interval for a cluster, which replaces a silent leader within seconds. */
-const keepaliveMsOfSeveral = 5_000;
-const keepaliveTimeoutMs = 10_000;
-
-/**
- * The delay between connection attempts. It lets a worker resume about a second after a restart.
- */
-const reconnectMsMin = 100;
-const reconnectMsMax = 500;
-
-/** The timeout of the probe call that finds out why connecting failed. */
-const faultMsMax = 1_000;
-
-/** The default time for which calls are retried while no server responds. */
-const retryMsDefault = 30_000;
-
 /** Maps each stream to the connection that it uses. */
 const clients = new WeakMap<object, Client>();
-
-interface CallsOptions extends Credentials {
-  readonly tls?: boolean | ConnectTls;
-  readonly retryMs?: number;
-  readonly direct?: boolean;
-}
 
 export interface CallOptions {
   /** Cancels the call, which then rejects with the signal's reason. */
@@ -88,70 +54,19 @@ export interface CallOptions {
   readonly topic?: unknown;
 }
 
-interface Parts {
-  readonly channel: ServerChannel;
-  /** The direct routes to shards, or undefined if direct routing is disabled. */
-  readonly routes: OwnerRoutes | undefined;
-  readonly clock: Clock;
-  readonly retryMs: number;
-  readonly publishRetryMs: number;
-  /**
-   * All exchanges that have not ended, including exchanges with servers that are no longer used.
-   */
-  readonly exchanges: ReadonlySet<Exchange>;
-  readonly pending: PendingCalls;
-  readonly waits: Set<AbortController>;
-}
-
 export class RemoteCalls {
-  readonly #parts: Parts;
+  readonly #connection: ClientConnection;
   readonly #metadata: Metadata;
 
-  private constructor(parts: Parts, metadata: Metadata) {
-    this.#parts = parts;
+  private constructor(connection: ClientConnection, metadata: Metadata) {
+    this.#connection = connection;
     this.#metadata = metadata;
   }
 
   /** Starts to connect to a server, or to one of several. */
-  static to(given: string | readonly string[], options: CallsOptions = {}): RemoteCalls {
-    const addresses = serverAddresses(given);
-    const isOne = addresses.length === 1;
-    const { tls = false, retryMs = isOne ? 0 : retryMsDefault } = options;
-    // Publishes are retried even with one address, so that a server restart does not lose jobs.
-    const publishRetryMs = options.retryMs ?? retryMsDefault;
-    const exchanges = new Set<Exchange>();
-    const secured = new Map(addresses.map((address) => [address, channelTls(address, tls)]));
-    const clock = new RealClock();
-    const open = (address: string): Client => {
-      const { credentials, servername } = secured.get(address) ?? channelTls(address, tls);
-      const settings = {
-        "grpc.max_receive_message_length": -1,
-        "grpc.max_send_message_length": -1,
-        "grpc.keepalive_time_ms": isOne ? keepaliveMs : keepaliveMsOfSeveral,
-        "grpc.keepalive_timeout_ms": keepaliveTimeoutMs,
-        // Ping idle connections, or the first call after a failover might go to the failed node.
-        "grpc.keepalive_permit_without_calls": isOne ? 0 : 1,
-        "grpc.initial_reconnect_backoff_ms": reconnectMsMin,
-        "grpc.max_reconnect_backoff_ms": reconnectMsMax,
-        "grpc.enable_channelz": 0,
-        // Do not share connections: a sharded server hands each new connection to its next process.
-        "grpc.use_local_subchannel_pool": 1,
-        "grpc-node.flow_control_window": receiveWindowBytes,
-        ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
-      };
-      const parts = { credentials, settings, clock, exchanges };
-      const channelOverride = new EnvelopeChannel(address, parts);
-      return new Client(address, credentials, { channelOverride });
-    };
-    const channel = new ServerChannel({ addresses, open, clock, random: new RealRandom() });
-    const pending = new PendingCalls();
-    const waits = new Set<AbortController>();
-    const parts = { channel, clock, retryMs, publishRetryMs, exchanges, pending, waits };
-    const metadata = authorization(options);
-    const routing = { clock, addresses, open, home: () => channel.client };
-    const locate = locatorOver(channel, metadata);
-    const routes = options.direct === false ? undefined : new OwnerRoutes({ ...routing, locate });
-    return new RemoteCalls({ ...parts, routes }, metadata);
+  static to(given: string | readonly string[], options: ClientConnectionOptions = {}): RemoteCalls {
+    const { connection, metadata } = openClientConnection(given, options);
+    return new RemoteCalls(connection, metadata);
   }
 
   /** The namespace in which calls run. "" is the user's home namespace. */
@@ -165,53 +80,32 @@ export class RemoteCalls {
   inNamespace(name: string): RemoteCalls {
     const metadata = this.#metadata.clone();
     metadata.set(namespaceMetadata, name);
-    return new RemoteCalls(this.#parts, metadata);
+    return new RemoteCalls(this.#connection, metadata);
   }
 
   /** Whether the client was given more than one server address. */
   get hasSeveral(): boolean {
-    return this.#parts.channel.addresses.length > 1;
+    return this.#connection.channel.addresses.length > 1;
   }
 
   /** The address of the server that is currently used. */
   get address(): string {
-    return this.#parts.channel.address;
+    return this.#connection.channel.address;
   }
 
   /** Resolves once connected. Rejects with UNAVAILABLE if there is no connection by `deadline`. */
-  async ready(deadline: number, tls: boolean | ConnectTls = false): Promise<void> {
-    const { channel } = this.#parts;
-    const cause = await channel.ready(deadline);
-    if (cause === undefined) return;
-    const other = "use the gRPC port, 9000 by default";
-    const fault = tls === false ? undefined : tlsFault(await this.#lastFault(), tls);
-    const reason = fault ?? `no server answers there; ${other}`;
-    const where = fault === undefined ? channel.addresses.join(", ") : channel.address;
-    throw new CronosError("UNAVAILABLE", `Connect to ${where}: ${reason}`, { cause });
-  }
-
-  /**
-   * Makes a dummy call to find out why connecting failed, because gRPC reports that only to calls.
-   */
-  #lastFault(): Promise<string> {
-    return new Promise((resolve) => {
-      const options = { deadline: this.#parts.clock.now() + faultMsMax };
-      const none = (): Buffer => Buffer.alloc(0);
-      const { client } = this.#parts.channel;
-      client.makeUnaryRequest("/", none, asIs, {}, new Metadata(), options, (failure) => {
-        resolve(failure?.details ?? "");
-      });
-    });
+  ready(deadline: number, tls: boolean | ConnectTls = false): Promise<void> {
+    return waitUntilConnected(this.#connection, deadline, tls);
   }
 
   /** How long calls are retried while no server responds. */
   get retryMs(): number {
-    return this.#parts.retryMs;
+    return this.#connection.retryMs;
   }
 
   /** Creates the retry state for one call that should survive the loss of its server. */
   retries(): Retries {
-    return new Retries(this.#parts);
+    return new Retries(this.#connection);
   }
 
   /**
@@ -226,7 +120,7 @@ export class RemoteCalls {
     options: CallOptions = {},
   ): Promise<Answer> {
     const rpc = { service, name };
-    const { pending } = this.#parts;
+    const { pending } = this.#connection;
     pending.release();
     if (options.mayBlock === true) return inCallSpan(rpc, () => this.#call(rpc, request, options));
     pending.begin();
@@ -239,7 +133,7 @@ export class RemoteCalls {
 
   /** Returns a signal that follows `outer`, and is also aborted by close(). */
   beginWait(outer: AbortSignal | undefined): { readonly signal: AbortSignal; end(): void } {
-    const { waits, channel } = this.#parts;
+    const { waits, channel } = this.#connection;
     outer?.throwIfAborted();
     if (channel.isClosed) throw connectionClosed();
     const wait = new AbortController();
@@ -255,12 +149,12 @@ export class RemoteCalls {
 
   /** See PendingCalls.hold(). */
   hold(call: () => Promise<void>): void {
-    this.#parts.pending.hold(call);
+    this.#connection.pending.hold(call);
   }
 
   /** Resolves when no unary call is in progress, except calls that may block. */
   settled(): Promise<void> {
-    return this.#parts.pending.settled();
+    return this.#connection.pending.settled();
   }
 
   async #call<Answer>(
@@ -272,7 +166,7 @@ export class RemoteCalls {
     const routes = this.#routes;
     let target = routes && this.#targetOf(name, request, options);
     if (target !== undefined && routes?.switching !== undefined) await routes.switching;
-    const { channel, clock, retryMs, publishRetryMs } = this.#parts;
+    const { channel, clock, retryMs, publishRetryMs } = this.#connection;
     const method = methodOf(service, name);
     const isPublish = name.startsWith("Publish");
     const retries = new Retries({ channel, clock, retryMs: isPublish ? publishRetryMs : retryMs });
@@ -318,7 +212,7 @@ export class RemoteCalls {
 
   /** The direct routes, or undefined unless the server has several shards. */
   get #routes(): OwnerRoutes | undefined {
-    const { channel, routes } = this.#parts;
+    const { channel, routes } = this.#connection;
     // Check the table too: after a failover, the token arrives only with the first response.
     const isSharded = routes?.hasTable === true || channelOf(channel.current).token !== undefined;
     return isSharded && !channel.isClosed ? routes : undefined;
@@ -331,7 +225,7 @@ export class RemoteCalls {
   }
 
   async #callCounted(client: Client, asked: UnaryRequest): Promise<Outcome> {
-    const sent = this.#parts.routes?.sent;
+    const sent = this.#connection.routes?.sent;
     sent?.begin();
     try {
       return await callOnce(channelOf(client), asked);
@@ -343,7 +237,7 @@ export class RemoteCalls {
   /** Returns the direct connection to a topic's shard, or undefined to use the main connection. */
   ownerOf(topic: string): Client | undefined {
     const owner = this.#routes?.clientFor(["topic", this.namespace, topic]);
-    return owner === this.#parts.channel.current ? undefined : owner;
+    return owner === this.#connection.channel.current ? undefined : owner;
   }
 
   /** Starts a server-streaming call. */
@@ -394,7 +288,7 @@ export class RemoteCalls {
     { signal, isRepeatable = false }: CallOptions = {},
   ): AsyncGenerator<object, void, undefined> {
     const retries = this.retries();
-    const calledAt = this.#parts.clock.monotonic();
+    const calledAt = this.#connection.clock.monotonic();
     let hasAnswered = false;
     for (;;) {
       signal?.throwIfAborted();
@@ -436,28 +330,28 @@ export class RemoteCalls {
   leave(stream: object): void {
     const client = clients.get(stream);
     if (client === undefined) return;
-    this.#parts.routes?.failed(client);
-    this.#parts.channel.leave(client);
+    this.#connection.routes?.failed(client);
+    this.#connection.channel.leave(client);
   }
 
   /** Closes the connections and aborts blocking waits. Other calls in progress continue. */
   close(): void {
-    for (const wait of this.#parts.waits) wait.abort(connectionClosed());
-    this.#parts.routes?.close();
-    this.#parts.channel.close();
+    for (const wait of this.#connection.waits) wait.abort(connectionClosed());
+    this.#connection.routes?.close();
+    this.#connection.channel.close();
   }
 
   /** Closes the connections and cancels the calls in progress. */
   drop(): void {
     this.close();
-    for (const exchange of this.#parts.exchanges) exchange.cancel();
+    for (const exchange of this.#connection.exchanges) exchange.cancel();
   }
 
   /**
    * Opens a stream, and reports its status to the channel so that a failure triggers a failover.
    */
   #watched<Stream extends EventEmitter>(open: (client: Client) => Stream, owner?: Client): Stream {
-    const { channel, pending, routes } = this.#parts;
+    const { channel, pending, routes } = this.#connection;
     pending.release();
     const client = owner ?? channel.client;
     const { address } = channel;
@@ -476,30 +370,9 @@ export class RemoteCalls {
   }
 }
 
-function locatorOver(channel: ServerChannel, metadata: Metadata) {
-  return async (wanted: readonly Located[], signal: AbortSignal) => {
-    const { client } = channel;
-    const method = methodOf("DataService", "Locate");
-    const request = { arguments: wanted.map(encodeData) };
-    const outcome = await callOnce(channelOf(client), { method, request, metadata, signal });
-    if ("answer" in outcome) return decodeData(outcome.answer) as ShardLocations | undefined;
-    // Report the failure, because no other call may be using the main connection.
-    channel.answered(client, outcome.failure.code);
-    throw errorOfStatus(serviceError(outcome.failure));
-  };
-}
-
 /** Returns the request for a direct connection, where DataService.Call has a different path. */
 function direct(rpc: string, asked: UnaryRequest): UnaryRequest {
   return rpc === "Call" ? { ...asked, method: { ...asked.method, path: directCallPath } } : asked;
-}
-
-function authorization({ username = "default", password }: Credentials): Metadata {
-  const metadata = new Metadata();
-  if (password === undefined) return metadata;
-  const pair = Buffer.from(`${username}:${password}`).toString("base64");
-  metadata.set("authorization", `Basic ${pair}`);
-  return metadata;
 }
 
 /** Returns whether a call was sent. Until then, gRPC reports the channel's target as the peer. */
@@ -523,10 +396,4 @@ function connectionClosed(): CronosError {
 
 function asIs(bytes: Buffer): Buffer {
   return bytes;
-}
-
-function methodOf(service: ServiceName, name: string): Method {
-  const method = serviceDefinition(service)[name];
-  if (method !== undefined) return method;
-  throw new CronosError("INTERNAL", `Look up rpc ${service}.${name}: the proto file has none`);
 }

@@ -57,6 +57,13 @@ export function serviceDefinition(service: ServiceName): Service {
   return getOrCreate(services, service, () => serviceOf(fullServiceName(service)));
 }
 
+/** Returns one rpc of a CronosDB service. Throws INTERNAL if it does not exist. */
+export function methodOf(service: ServiceName, name: string): Method {
+  const method = serviceDefinition(service)[name];
+  if (method !== undefined) return method;
+  throw new CronosError("INTERNAL", `Look up rpc ${service}.${name}: the proto file has none`);
+}
+
 /** Returns the rpcs of any service, given its full name. */
 export function serviceOf(fullName: string): Service {
   const service = findDefinition(fullName);

@@ -1,0 +1,162 @@
+/**
+ * Sets up a client's connection: the gRPC channel options, the credentials and the direct routes to
+ * shards. remote-calls.ts makes the calls.
+ */
+import { Client, Metadata } from "@grpc/grpc-js";
+import { CronosError } from "../base/errors.ts";
+import type { Located, ShardLocations } from "../engine/parts/shard-locations.ts";
+import type { Clock } from "../ports/clock.ts";
+import { RealClock } from "../ports/real-clock.ts";
+import { RealRandom } from "../ports/real-random.ts";
+import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
+import { errorOfStatus, serviceError } from "../protocols/grpc/messages/grpc-status.ts";
+import { methodOf } from "../protocols/grpc/messages/proto-file.ts";
+import type { Credentials } from "./credentials.ts";
+import { channelOf, EnvelopeChannel } from "./envelope-channel.ts";
+import type { Exchange } from "./exchange.ts";
+import { OwnerRoutes } from "./owner-routes.ts";
+import { PendingCalls } from "./pending-calls.ts";
+import { channelTls, tlsFault } from "./tls-credentials.ts";
+import type { ConnectTls } from "./connect-tls.ts";
+import { serverAddresses } from "./server-addresses.ts";
+import { ServerChannel } from "./server-channel.ts";
+import { callOnce } from "./unary-call.ts";
+
+/** The maximum number of bytes in flight on a stream before the server must wait. */
+const receiveWindowBytes = 8 * 1024 * 1024;
+
+/** Idle time after which a keepalive ping is sent. */
+const keepaliveMs = 20_000;
+/** The keepalive interval for a cluster, which replaces a silent leader within seconds. */
+const clusterKeepaliveMs = 5_000;
+const keepaliveTimeoutMs = 10_000;
+
+/**
+ * The delay between connection attempts. It lets a worker resume about a second after a restart.
+ */
+const reconnectMsMin = 100;
+const reconnectMsMax = 500;
+
+/** The timeout of the probe call that finds out why connecting failed. */
+const faultMsMax = 1_000;
+
+/** The default time for which calls are retried while no server responds. */
+const retryMsDefault = 30_000;
+
+export interface ClientConnectionOptions extends Credentials {
+  readonly tls?: boolean | ConnectTls;
+  readonly retryMs?: number;
+  readonly direct?: boolean;
+}
+
+/** The state that all calls of one client share, in every namespace. */
+export interface ClientConnection {
+  readonly channel: ServerChannel;
+  /** The direct routes to shards, or undefined if direct routing is disabled. */
+  readonly routes: OwnerRoutes | undefined;
+  readonly clock: Clock;
+  readonly retryMs: number;
+  readonly publishRetryMs: number;
+  /**
+   * All exchanges that have not ended, including exchanges with servers that are no longer used.
+   */
+  readonly exchanges: ReadonlySet<Exchange>;
+  readonly pending: PendingCalls;
+  readonly waits: Set<AbortController>;
+}
+
+/** Starts to connect to a server, or to one of several. `metadata` has the credentials. */
+export function openClientConnection(
+  given: string | readonly string[],
+  options: ClientConnectionOptions,
+): { connection: ClientConnection; metadata: Metadata } {
+  const addresses = serverAddresses(given);
+  const isOne = addresses.length === 1;
+  const { tls = false, retryMs = isOne ? 0 : retryMsDefault } = options;
+  // Publishes are retried even with one address, so that a server restart does not lose jobs.
+  const publishRetryMs = options.retryMs ?? retryMsDefault;
+  const exchanges = new Set<Exchange>();
+  const secured = new Map(addresses.map((address) => [address, channelTls(address, tls)]));
+  const clock = new RealClock();
+  const open = (address: string): Client => {
+    const { credentials, servername } = secured.get(address) ?? channelTls(address, tls);
+    const settings = {
+      "grpc.max_receive_message_length": -1,
+      "grpc.max_send_message_length": -1,
+      "grpc.keepalive_time_ms": isOne ? keepaliveMs : clusterKeepaliveMs,
+      "grpc.keepalive_timeout_ms": keepaliveTimeoutMs,
+      // Ping idle connections, or the first call after a failover might go to the failed node.
+      "grpc.keepalive_permit_without_calls": isOne ? 0 : 1,
+      "grpc.initial_reconnect_backoff_ms": reconnectMsMin,
+      "grpc.max_reconnect_backoff_ms": reconnectMsMax,
+      "grpc.enable_channelz": 0,
+      // Do not share connections: a sharded server hands each new connection to its next process.
+      "grpc.use_local_subchannel_pool": 1,
+      "grpc-node.flow_control_window": receiveWindowBytes,
+      ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
+    };
+    const parts = { credentials, settings, clock, exchanges };
+    const channelOverride = new EnvelopeChannel(address, parts);
+    return new Client(address, credentials, { channelOverride });
+  };
+  const channel = new ServerChannel({ addresses, open, clock, random: new RealRandom() });
+  const pending = new PendingCalls();
+  const waits = new Set<AbortController>();
+  const parts = { channel, clock, retryMs, publishRetryMs, exchanges, pending, waits };
+  const metadata = authorization(options);
+  const routing = { clock, addresses, open, home: () => channel.client };
+  const locate = locatorOver(channel, metadata);
+  const routes = options.direct === false ? undefined : new OwnerRoutes({ ...routing, locate });
+  return { connection: { ...parts, routes }, metadata };
+}
+
+/** Resolves once connected. Rejects with UNAVAILABLE if there is no connection by `deadline`. */
+export async function waitUntilConnected(
+  connection: ClientConnection,
+  deadline: number,
+  tls: boolean | ConnectTls,
+): Promise<void> {
+  const { channel } = connection;
+  const cause = await channel.ready(deadline);
+  if (cause === undefined) return;
+  const other = "use the gRPC port, 9000 by default";
+  const fault = tls === false ? undefined : tlsFault(await lastFault(connection), tls);
+  const reason = fault ?? `no server answers there; ${other}`;
+  const where = fault === undefined ? channel.addresses.join(", ") : channel.address;
+  throw new CronosError("UNAVAILABLE", `Connect to ${where}: ${reason}`, { cause });
+}
+
+/**
+ * Makes a dummy call to find out why connecting failed, because gRPC reports that only to calls.
+ */
+function lastFault({ channel, clock }: ClientConnection): Promise<string> {
+  return new Promise((resolve) => {
+    const options = { deadline: clock.now() + faultMsMax };
+    const none = (): Buffer => Buffer.alloc(0);
+    const { client } = channel;
+    client.makeUnaryRequest("/", none, none, {}, new Metadata(), options, (failure) => {
+      resolve(failure?.details ?? "");
+    });
+  });
+}
+
+function locatorOver(channel: ServerChannel, metadata: Metadata) {
+  return async (wanted: readonly Located[], signal: AbortSignal) => {
+    const { client } = channel;
+    const method = methodOf("DataService", "Locate");
+    const request = { arguments: wanted.map(encodeData) };
+    const outcome = await callOnce(channelOf(client), { method, request, metadata, signal });
+    if ("answer" in outcome) return decodeData(outcome.answer) as ShardLocations | undefined;
+    // Report the failure, because no other call may be using the main connection.
+    channel.answered(client, outcome.failure.code);
+    throw errorOfStatus(serviceError(outcome.failure));
+  };
+}
+
+function authorization({ username = "default", password }: Credentials): Metadata {
+  const metadata = new Metadata();
+  if (password === undefined) return metadata;
+  const pair = Buffer.from(`${username}:${password}`).toString("base64");
+  metadata.set("authorization", `Basic ${pair}`);
+  return metadata;
+}
