@@ -13,7 +13,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { routes } from "../src/protocols/http/routes.ts";
 import { declaration, environmentName, settingNames } from "../src/server/config/declaration.ts";
-import type { Setting } from "../src/server/config/declaration.ts";
+import type { Setting } from "../src/server/config/setting.ts";
 import { alone } from "../src/protocols/http/route.ts";
 import { ServerMetrics } from "../src/server/metrics/server-metrics.ts";
 import { isProgram, projectRoot } from "./source-tree.ts";

@@ -1,7 +1,8 @@
 /** A setting as a flag of the command line. */
 import { Option } from "commander";
 import { declaration, environmentName } from "../server/config/declaration.ts";
-import type { Setting, SettingName } from "../server/config/declaration.ts";
+import type { SettingName } from "../server/config/declaration.ts";
+import type { Setting } from "../server/config/setting.ts";
 
 export function flagOption(name: SettingName): Option {
   const { form, help, default: initial, unnamed }: Setting = declaration[name];

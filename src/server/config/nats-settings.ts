@@ -1,4 +1,4 @@
-/** Declares the settings for a cluster's NATS account. declaration.ts includes them. */
+/** Declares the settings for a cluster's NATS account. cluster-settings.ts includes them. */
 import * as z from "zod";
 import { clusterNamePattern, defaultClusterName } from "../../log/jetstream/cluster-name.ts";
 import { LOG_HELD_BYTES_MAX } from "../../shard/flusher.ts";

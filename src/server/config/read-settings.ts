@@ -11,7 +11,8 @@ import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
 import { plainJson } from "../../base/plain-json.ts";
-import type { Setting, SettingName, SettingValues } from "./declaration.ts";
+import type { SettingName, SettingValues } from "./declaration.ts";
+import type { Setting } from "./setting.ts";
 import { declaration, environmentName, settingNames } from "./declaration.ts";
 
 export interface SettingSources {
@@ -42,8 +43,8 @@ export function readSettings(sources: SettingSources): ReadSettings {
   const pairs = effective.map(([name, { value }]) => [name, value]);
   const values = Object.freeze(Object.fromEntries(pairs) as SettingValues);
   if (values.requirepass === "") rejectMissedPassword(sources.environment);
-  const doubts = effective.flatMap(([, { warning }]) => warning ?? []);
-  return { values, warnings: [...unknownVariables(sources.environment), ...doubts] };
+  const valueWarnings = effective.flatMap(([, { warning }]) => warning ?? []);
+  return { values, warnings: [...unknownVariables(sources.environment), ...valueWarnings] };
 }
 
 /**
@@ -183,10 +184,11 @@ function layer(
 function missingUnit(setting: Setting, place: string, value: unknown): string | undefined {
   const text = String(value).trim();
   if (!/^0*[1-9]\d*$/.test(text) || Number(text) >= (setting.plausibleMin ?? 0)) return undefined;
-  const [unit, examples] =
-    setting.form === "duration"
-      ? ["milliseconds", `${text}ms, ${text}s or ${text}h`]
-      : ["bytes", `${text}B, ${text}MB or ${text}GB`];
+  const isDuration = setting.form === "duration";
+  const unit = isDuration ? "milliseconds" : "bytes";
+  const examples = isDuration
+    ? `${text}ms, ${text}s or ${text}h`
+    : `${text}B, ${text}MB or ${text}GB`;
   return (
     `${place} is ${text} without a unit, which means ${unit}; the default is ` +
     `${setting.default}. Add the unit that you mean, such as ${examples}`

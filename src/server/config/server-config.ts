@@ -308,12 +308,16 @@ function rejectWithoutCluster(values: SettingValues): void {
 
 /** Returns the TLS files for the NATS connection, or undefined if none is configured. */
 function clusterTls(values: SettingValues): ClientTlsFiles | undefined {
-  const names = ["cluster-tls-ca", "cluster-tls-cert", "cluster-tls-key"] as const;
-  const [ca, cert, key] = names.map((name) => (values[name] === "off" ? undefined : values[name]));
-  if (names.every((name) => values[name] === "off")) return undefined;
-  if ((cert === undefined) !== (key === undefined)) {
-    const [is, lacks] = cert === undefined ? ([names[2], names[1]] as const) : [names[1], names[2]];
-    throw refused(is, values[is], `It must be given together with --${lacks}`);
+  const fileOf = (value: string): string | undefined => (value === "off" ? undefined : value);
+  const ca = fileOf(values["cluster-tls-ca"]);
+  const cert = fileOf(values["cluster-tls-cert"]);
+  const key = fileOf(values["cluster-tls-key"]);
+  if (ca === undefined && cert === undefined && key === undefined) return undefined;
+  if (cert !== undefined && key === undefined) {
+    throw refused("cluster-tls-cert", cert, "It must be given together with --cluster-tls-key");
+  }
+  if (key !== undefined && cert === undefined) {
+    throw refused("cluster-tls-key", key, "It must be given together with --cluster-tls-cert");
   }
   return { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
 }

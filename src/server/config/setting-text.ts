@@ -3,7 +3,8 @@ import { redacted } from "../../base/masked-url.ts";
 import { shownAddresses } from "../../log/jetstream/nats-address.ts";
 import { formatHost } from "./allowed-hosts.ts";
 import { declaration } from "./declaration.ts";
-import type { Setting, SettingName, SettingValues } from "./declaration.ts";
+import type { SettingName, SettingValues } from "./declaration.ts";
+import type { Setting } from "./setting.ts";
 import { formatListenAddress } from "./listen-address.ts";
 import { formatDuration, formatSize } from "./units.ts";
 

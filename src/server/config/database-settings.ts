@@ -1,0 +1,232 @@
+/** Declares the settings for storage, events, queries and scripts. declaration.ts includes them. */
+import { defaultEngineSettings, fsyncModes } from "../../engine/common/settings.ts";
+import { duration, integer, oneOf, size } from "./setting-checks.ts";
+import { formatDuration, formatSize } from "./units.ts";
+import type { Setting } from "./setting.ts";
+
+const day = 86_400_000;
+const year = 366 * day;
+const engine = defaultEngineSettings;
+
+export const databaseSettings = {
+  "partition-count": {
+    form: "number",
+    default: String(engine.partitionCount),
+    help: "Partitions of a topic that is created by its first event",
+    check: integer(1, 1024),
+    reload: "yes",
+  },
+  "segment-size": {
+    form: "size",
+    default: formatSize(engine.segmentBytes),
+    help: "Size at which a log segment file is full",
+    check: size(2 ** 20, 2 ** 32),
+  },
+  "log-keep": {
+    form: "size",
+    default: formatSize(engine.logKeptBytes),
+    help: "Amount of log kept for backups with --since; 0B: only what the next start needs",
+    check: size(0, 2 ** 42),
+    plausibleMin: 2 ** 16,
+  },
+  "index-interval": {
+    form: "size",
+    default: formatSize(engine.indexIntervalBytes),
+    help: "Bytes of log between two entries of a segment's sparse index",
+    check: size(2 ** 10, 2 ** 26),
+  },
+  "fsync-mode": {
+    form: "mode",
+    default: engine.fsyncMode,
+    help:
+      "every_event: a sync per write; batch: concurrent writes share a sync; " +
+      "periodic: writes are acknowledged before the sync, which runs every flush-interval",
+    check: oneOf(fsyncModes),
+  },
+  "flush-interval": {
+    form: "duration",
+    default: formatDuration(engine.flushIntervalMs),
+    help: "Time between two syncs in fsync-mode periodic",
+    check: duration(1, 60_000),
+    plausibleMin: 10,
+  },
+  "tick-ms": {
+    form: "duration",
+    default: formatDuration(engine.tickMs),
+    help: "Scheduler tick: the maximum delay of an event on an idle server",
+    check: duration(1, 1_000),
+  },
+  "wheel-size": {
+    form: "number",
+    default: String(engine.wheelSize),
+    help: "Number of slots in the timing wheel",
+    check: integer(16, 2 ** 20),
+  },
+  "ack-timeout": {
+    form: "duration",
+    default: formatDuration(engine.ackTimeoutMs),
+    help: "Time to acknowledge a delivery; after it, the event is delivered again",
+    check: duration(10, day),
+    plausibleMin: 1_000,
+    reload: "yes",
+  },
+  "max-retries": {
+    form: "number",
+    default: String(engine.maxRetries),
+    help: "Deliveries after the first one before an event becomes a dead letter",
+    check: integer(0, 1_000),
+    reload: "yes",
+  },
+  "retry-backoff": {
+    form: "duration",
+    default: formatDuration(engine.retryBackoffMs),
+    help: "Wait before the first retry; doubles with each one, at most 1 h",
+    check: duration(0, 3_600_000),
+    plausibleMin: 100,
+    reload: "yes",
+  },
+  "max-credits": {
+    form: "number",
+    default: String(engine.maxCredits),
+    help: "Maximum unacknowledged deliveries per subscription",
+    check: integer(1, 100_000),
+    reload: "yes",
+  },
+  "dedup-ttl": {
+    form: "duration",
+    default: formatDuration(engine.dedupTtlMs),
+    help: "How long the id of a finished event is remembered",
+    check: duration(0, 10 * year),
+    plausibleMin: 3_600_000,
+    reload: "yes",
+  },
+  "memtable-size": {
+    form: "size",
+    default: formatSize(engine.memtableBytes),
+    help: "Size of the rows in memory at which they are written to the base tree",
+    check: size(2 ** 14, 2 ** 30),
+  },
+  "disk-reserve": {
+    form: "size",
+    default: formatSize(engine.diskReserveBytes),
+    help: "Disk space reserved for operations that free space; at most an eighth of the disk",
+    check: size(0, 2 ** 40),
+    plausibleMin: 2 ** 16,
+  },
+  "series-head-size": {
+    form: "size",
+    default: formatSize(engine.seriesHeadBytes),
+    help: "Memory for points of time series; above it they are compressed into blocks",
+    check: size(2 ** 14, 2 ** 32),
+  },
+  "max-series-per-database": {
+    form: "number",
+    default: String(engine.seriesPerDatabaseMax),
+    help: "Time series that a database may have; 0: no limit",
+    check: integer(0, 1_000_000_000),
+    reload: "yes",
+  },
+  "max-values-per-tag": {
+    form: "number",
+    default: String(engine.valuesPerTagMax),
+    help: "Values that a tag of a measurement may have; 0: no limit",
+    check: integer(0, 1_000_000_000),
+    reload: "yes",
+  },
+  "query-timeout": {
+    form: "duration",
+    default: formatDuration(engine.queryTimeoutMs),
+    help: "Maximum run time of a time-series query; 0s: no limit",
+    check: duration(0, 7 * day),
+    plausibleMin: 1_000,
+    reload: "yes",
+  },
+  "query-max-concurrent": {
+    form: "number",
+    default: String(engine.queryConcurrentMax),
+    help: "Maximum concurrent time-series queries; 0: no limit",
+    check: integer(0, 1_000_000),
+    reload: "yes",
+  },
+  "query-max-series": {
+    form: "number",
+    default: String(engine.querySeriesMax),
+    help: "Series that a SELECT may read; 0: no limit",
+    check: integer(0, 1_000_000_000),
+    reload: "yes",
+  },
+  "query-max-points": {
+    form: "number",
+    default: String(engine.queryPointsMax),
+    help: "Points that a SELECT may read; 0: no limit",
+    check: integer(0, Number.MAX_SAFE_INTEGER),
+    reload: "yes",
+  },
+  "query-max-buckets": {
+    form: "number",
+    default: String(engine.queryBucketsMax),
+    help: "GROUP BY time() intervals that a SELECT may have per series; 0: no limit",
+    check: integer(0, 1_000_000_000),
+    reload: "yes",
+  },
+  "query-max-held": {
+    form: "number",
+    default: String(engine.queryHeldMax),
+    help: "Values that functions such as median() may hold in memory; 0: no limit",
+    check: integer(0, 1_000_000_000),
+    reload: "yes",
+  },
+  "query-max-memory": {
+    form: "size",
+    default: formatSize(engine.queryMemoryBytes),
+    help: "Memory that all queries of documents and time series may hold; 0: no limit",
+    check: size(0, 2 ** 40),
+    plausibleMin: 2 ** 16,
+    reload: "yes",
+  },
+  "query-max-rows": {
+    form: "number",
+    default: String(engine.queryRowsMax),
+    help: "Rows that a SELECT may return; 0: no limit",
+    check: integer(0, Number.MAX_SAFE_INTEGER),
+    reload: "yes",
+  },
+  "command-max-items": {
+    form: "number",
+    default: String(engine.commandItemsMax),
+    help: "Keys, fields or other items that one command may have, at least 1000; 0: no limit",
+    check: integer(0, Number.MAX_SAFE_INTEGER).refine((max) => max === 0 || max >= 1000, {
+      error: "0, or a whole number of at least 1000",
+    }),
+    reload: "yes",
+  },
+  "script-max-steps": {
+    form: "number",
+    default: String(engine.scriptStepsMax),
+    help: "Steps after which a Lua script is stopped and rolled back",
+    check: integer(10_000, Number.MAX_SAFE_INTEGER),
+    reload: "yes",
+  },
+  "script-max-memory": {
+    form: "size",
+    default: formatSize(engine.scriptMemoryBytes),
+    help: "Memory that a Lua script may use",
+    check: size(2 ** 20, 2 ** 30),
+    reload: "yes",
+  },
+  "script-max-depth": {
+    form: "number",
+    default: String(engine.scriptDepthMax),
+    help: "Nested calls that a Lua script may make",
+    check: integer(10, 20_000),
+    reload: "yes",
+  },
+  "script-timeout": {
+    form: "duration",
+    default: formatDuration(engine.scriptTimeoutMs),
+    help: "Time after which a Lua script is stopped and rolled back",
+    check: duration(1, day),
+    plausibleMin: 100,
+    reload: "yes",
+  },
+} as const satisfies Record<string, Setting>;
