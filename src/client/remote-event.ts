@@ -226,8 +226,8 @@ export class RemoteEvent implements TakenEvent {
         // An earlier attempt succeeded, and only its response was lost.
         if (retries > 0 && isCronosError(error) && error.details["isSettled"] === true) return;
         const isLate = clock.monotonic() - start > RESEND_FOR_MS;
-        const isPassing = isCronosError(error) && isNotLeading(error);
-        if (isLate || !isReturning || !isPassing) throw error;
+        const isTransient = isCronosError(error) && isNotLeading(error);
+        if (isLate || !isReturning || !isTransient) throw error;
       }
       await sleep(clock, backoffMs(RESEND_BACKOFF, retries));
     }

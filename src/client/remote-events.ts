@@ -116,7 +116,7 @@ function batchError(
   event: AnyEventInput | undefined,
   now: number,
 ): BatchError {
-  const told = event === undefined ? undefined : refusalOf(event, now);
-  const { code, message } = told ?? failureOf({ error, error_code });
+  const localError = event === undefined ? undefined : refusalOf(event, now);
+  const { code, message } = localError ?? failureOf({ error, error_code });
   return { index, code, message };
 }

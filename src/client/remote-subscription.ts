@@ -133,9 +133,9 @@ export class RemoteSubscription implements EventSource {
     if (stream === undefined) return;
     this.#tell({ leaves: true, held_delivery_ids: this.#heldIds });
     this.#stream = undefined;
-    const patience = this.#parts.clock.after(LEAVE_MS_MAX, () => stream.cancel());
+    const timeout = this.#parts.clock.after(LEAVE_MS_MAX, () => stream.cancel());
     await new Promise((resolve) => stream.once("status", resolve));
-    patience.cancel();
+    timeout.cancel();
   }
 
   get #heldIds(): string[] {

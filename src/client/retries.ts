@@ -37,8 +37,10 @@ const refusals: ReadonlySet<ErrorCode> = new Set(["READ_ONLY", "FENCED", "CLOSED
  * rejected.
  */
 export function isRefusal(error: CronosError, rpc: string, request: object): boolean {
-  const isSaid = wasNotRun(error) || refusals.has(error.code);
-  return isSaid && rpc === "Call" && !String(fieldOf(request, "operation")).startsWith("events.");
+  const wasRejected = wasNotRun(error) || refusals.has(error.code);
+  return (
+    wasRejected && rpc === "Call" && !String(fieldOf(request, "operation")).startsWith("events.")
+  );
 }
 
 /** Returns whether the error suggests that the server is no longer the leader. */

@@ -174,13 +174,13 @@ function isReady(client: Client, deadline: number): Promise<Error | undefined> {
 function connects(client: Client, deadline: number): Promise<Error | undefined> {
   const channel = client.getChannel();
   return new Promise((resolve) => {
-    const look = (): void => {
+    const check = (): void => {
       const state = channel.getConnectivityState(true);
       if (state === connectivityState.READY) resolve(undefined);
       else if (state === connectivityState.IDLE || state === connectivityState.CONNECTING) {
-        channel.watchConnectivityState(state, deadline, (late) => (late ? resolve(late) : look()));
+        channel.watchConnectivityState(state, deadline, (late) => (late ? resolve(late) : check()));
       } else resolve(new Error("Failed to connect"));
     };
-    look();
+    check();
   });
 }

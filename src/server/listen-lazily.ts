@@ -11,7 +11,9 @@ export async function listenLazily(
   openPort: OpenPort,
   start: (openPort: OpenPort) => Promise<Listener>,
 ): Promise<Listener> {
-  let [starting, listener, acceptor]: [Promise<unknown>?, Listener?, Acceptor?] = [];
+  let starting: Promise<unknown> | undefined;
+  let listener: Listener | undefined;
+  let acceptor: Acceptor | undefined;
   const attach: OpenPort = async (_, given) => {
     acceptor = given;
     return { ...address, close: async () => {} };

@@ -112,8 +112,12 @@ async function send(post: Post, agent: HttpAgent, clock: Clock): Promise<PostAns
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request.on("error", reject).on("response", resolve).end(body);
     });
-    const { statusCode: status = 0, headers: told } = response;
-    return { status, text: await beginningOf(response), retryAfter: told["retry-after"] };
+    const { statusCode: status = 0, headers: responseHeaders } = response;
+    return {
+      status,
+      text: await beginningOf(response),
+      retryAfter: responseHeaders["retry-after"],
+    };
   } finally {
     timer.cancel();
   }

@@ -123,21 +123,21 @@ async function warnOfStoredPassword(users: Users, password: string, warn: Warn):
 function warnOfChangedPassword(users: Users, password: string, warn: Warn): () => void {
   return users.onChange(({ account, before }) => {
     if (account !== users.default || !hasOtherPasswords(before, account.access.state)) return;
-    const look = async (): Promise<void> => {
+    const check = async (): Promise<void> => {
       if (await users.hasOnly(defaultUser, password)) return;
       warn(
         "The password of the user default was changed, but the settings have another one, which " +
           "is valid again after a restart: change CRONOS_REQUIREPASS, too",
       );
     };
-    look().catch((error: unknown) => warn(toCronosError(error).message));
+    check().catch((error: unknown) => warn(toCronosError(error).message));
   });
 }
 
 /** Warns if no user can manage users any more. The check runs now and after each change. */
 function warnOfLockout(users: Users, warn: Warn): void {
   let isLocked = false;
-  const look = (): void => {
+  const check = (): void => {
     const wasLocked = isLocked;
     isLocked = !users.some(mayChangeUsers);
     if (!isLocked || wasLocked) return;
@@ -146,8 +146,8 @@ function warnOfLockout(users: Users, warn: Warn): void {
         "`cronosdb reset-password` on its data directory",
     );
   };
-  look();
-  users.onChange(look);
+  check();
+  users.onChange(check);
 }
 
 function mayChangeUsers({ access }: Account): boolean {

@@ -129,9 +129,9 @@ async function start(
     await detach(config, parts);
   }
   const disk = new RealDisk();
-  const isSpread =
+  const isSharded =
     (await furtherShards(disk, dataDir)).length > 0 || (await isShardedNode(disk, dataDir));
-  if (isSpread || (processes !== "last" && processes !== 1)) {
+  if (isSharded || (processes !== "last" && processes !== 1)) {
     const { Supervisor } = await import("./processes/supervisor.ts");
     await parts.probes.release();
     const own = { ...parts, values: afterDetach(values), certificate: parts.tls };

@@ -397,12 +397,12 @@ export class Server {
         const config = this.#config;
         const listeners = this.#listeners;
         const others = (await this.#shards?.others()) ?? [];
-        const told = { eventLoopDelay: this.#delay.recent, settings: settings?.given ?? {} };
+        const state = { eventLoopDelay: this.#delay.recent, settings: settings?.given ?? {} };
         const logSync = this.#logSyncs.percentiles;
         const backups = this.#backups.counts;
         const damagedReads = this.#metrics.countOf("damagedReads");
-        const figures = { logSync, backups, damagedReads, others };
-        return serverStatus({ ...told, ...figures, config, clock, listeners });
+        const statistics = { logSync, backups, damagedReads, others };
+        return serverStatus({ ...state, ...statistics, config, clock, listeners });
       },
       reload: () => {
         if (settings !== undefined) return settings.reload();

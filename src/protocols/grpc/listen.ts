@@ -127,11 +127,11 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
       health.set("NOT_SERVING");
       live.drain("Server is shutting down");
       connections.stop();
-      const patience = clock.after(drainMsMax, resolve);
+      const timeout = clock.after(drainMsMax, resolve);
       const forwarded = connections.drain();
       server.tryShutdown(() => {
         void forwarded.then(() => {
-          patience.cancel();
+          timeout.cancel();
           resolve();
         });
       });

@@ -71,12 +71,12 @@ export class Child {
     isMeant = (_message: MessageOf<Wanted>): boolean => true,
   ): Promise<MessageOf<Wanted>> {
     return new Promise((resolve, reject) => {
-      const look = (): void => {
+      const check = (): void => {
         const message = this.heard(kind);
-        if (message === undefined || !isMeant(message)) this.#process.once("message", look);
+        if (message === undefined || !isMeant(message)) this.#process.once("message", check);
         else resolve(message);
       };
-      look();
+      check();
       void this.ended.then(reject);
     });
   }

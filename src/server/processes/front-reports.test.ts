@@ -5,8 +5,8 @@ import { FrontReports } from "./front-reports.ts";
 
 test("the meta shard counts the requests of other processes, periodically and on demand", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
-  const [meta, other] = [0, 1].map((shard) => new FrontReports(all.shards(shard).links, all.time));
-  assert.ok(meta && other);
+  const meta = new FrontReports(all.shards(0).links, all.time);
+  const other = new FrontReports(all.shards(1).links, all.time);
   const seen: unknown[] = [];
   const note = (...what: unknown[]): void => void seen.push(what.at(-1));
   meta.sendTo({ metrics: { grpcCall: note, httpRequest: note }, requests: { count: note } });

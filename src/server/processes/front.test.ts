@@ -11,7 +11,7 @@ import type { ServerProcess } from "../../../test/support/server-process.ts";
 import { shardedServers } from "../../../test/support/sharded-server.ts";
 import { must } from "../../base/assert.ts";
 
-/** All requests use one connection. */
+/** Returns an HTTP client that sends all requests over one connection. */
 function httpClient(t: TestContext, server: ServerProcess) {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   t.after(() => agent.destroy());

@@ -87,18 +87,18 @@ export class Planner {
    */
   follow(engine: Engine, announced: () => Assignment | undefined): () => void {
     const { clock } = this.#parts;
-    const look = (): void => {
+    const poll = (): void => {
       engine.refresh("keys");
       this.#tell(engine, false, announced());
-      timer = clock.after(LOOK_MS, look);
+      timer = clock.after(LOOK_MS, poll);
     };
-    let timer = clock.after(LOOK_MS, look);
+    let timer = clock.after(LOOK_MS, poll);
     this.#tell(engine, false, announced());
     return () => timer.cancel();
   }
 
   followed(): void {
-    if (--this.#unfollowed === 0) for (const goOn of this.#waiting.splice(0)) goOn();
+    if (--this.#unfollowed === 0) for (const resume of this.#waiting.splice(0)) resume();
   }
 
   /**

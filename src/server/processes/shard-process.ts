@@ -252,10 +252,10 @@ export class ShardProcess {
     const listener = address && (await listenResp({ ...resp, ...shared, ...address }));
     const cluster = node && (() => must(node.process).metaView);
     const closeFront = await startFront({ ...context, ...served, cluster, ports: this.#ports });
-    const keepHosts = this.#startWebhooks(engine);
+    const stopWatchingHosts = this.#startWebhooks(engine);
     await tell({ kind: "serving", isOn: true });
     return () => {
-      keepHosts?.();
+      stopWatchingHosts?.();
       ignoreReloads?.();
       return this.#drain(served, Promise.all([listener?.close(), closeFront()]));
     };

@@ -10,8 +10,8 @@ import { SharedPorts } from "./shared-ports.ts";
 test("a connection is proxied to the meta shard's process once that process listens", async (t) => {
   const place = { linksDir: mkdtempSync(join(tmpdir(), "cronosdb-")), ports: {} };
   t.after(() => rmSync(place.linksDir, { recursive: true }));
-  const [meta, other] = [0, 1].map(() => new SharedPorts(place, new RealClock()));
-  assert.ok(meta && other);
+  const meta = new SharedPorts(place, new RealClock());
+  const other = new SharedPorts(place, new RealClock());
   assert.equal(meta.opener("mongo"), undefined);
   const ends = { remoteAddress: "192.0.2.1", remotePort: 7 };
   const connecting = other.routeToMeta("http").connect(ends);

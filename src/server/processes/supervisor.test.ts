@@ -79,7 +79,7 @@ test("points are stored on all shards, and survive process crashes", async (t) =
   await server.logged(spread, "ever");
   const post = (path: string, body = "") => fetch(server.url(path), { method: "POST", body });
   await post("/query?q=CREATE DATABASE db");
-  // From the third write on, the body is large enough to be parsed by either process.
+  // The bodies are large enough that, from the third write on, either process may parse them.
   for (let time = 1; time <= 6; time++) {
     const lines = keys.map((key) => `measurement,key=${key} value=${time} ${time}`);
     assert.equal((await post("/write?db=db", lines.join("\n"))).status, 204);

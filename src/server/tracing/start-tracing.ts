@@ -44,12 +44,12 @@ async function flush(
   sending: Promise<void>,
   { clock, warn }: { readonly clock: Clock; readonly warn: (message: string) => void },
 ): Promise<void> {
-  let patience: Timer | undefined;
+  let timeout: Timer | undefined;
   const late = new Promise<string>((resolve) => {
-    patience = clock.after(FLUSH_MS_MAX, () => resolve(`no answer within ${FLUSH_MS_MAX} ms`));
+    timeout = clock.after(FLUSH_MS_MAX, () => resolve(`no answer within ${FLUSH_MS_MAX} ms`));
   });
   const failed = sending.catch((error: unknown) => toCronosError(error).message);
   const fault = await Promise.race([failed, late]);
-  patience?.cancel();
+  timeout?.cancel();
   if (fault !== undefined) warn(`Tracing: the last spans were not sent: ${fault}`);
 }

@@ -236,8 +236,8 @@ class OpenCall extends ServerInterceptingCall implements Client {
 
   #received(handler: Listener, message: unknown): void {
     // Raw bytes hold events rather than parameters, and must not be kept in memory.
-    const isTelling = typeof message === "object" && message !== null && !isBytes(message);
-    if (isTelling) {
+    const isDecoded = typeof message === "object" && message !== null && !isBytes(message);
+    if (isDecoded) {
       this.#request = this.#request ?? message;
       this.#last = message;
     }
@@ -274,10 +274,10 @@ class OpenCall extends ServerInterceptingCall implements Client {
     const isAsked = users !== undefined && !this.#isAboutServer;
     const known = isAsked && verifyHeader(users, this.#authorization, this.remoteAddress);
     if (!known) return pass();
-    const goOn = (): void => {
+    const resume = (): void => {
       if (!this.#isOver) pass();
     };
-    known.then(goOn, (error: unknown) => this.sendStatus(statusOf(error)));
+    known.then(resume, (error: unknown) => this.sendStatus(statusOf(error)));
   }
 
   /** Calls `pass` immediately, or after CLIENT PAUSE ends if the pause applies to this request. */
