@@ -7,7 +7,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import { tooManyItems } from "../../engine/operations/item-limit.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { isAnswerLost } from "../../sharding/transactions/coordinator.ts";
+import { isAnswerLost } from "../../sharding/links/own-shard.ts";
 import { accessDenial, checkAccess } from "./access.ts";
 import { admitCommand } from "./admit-command.ts";
 import { countItems } from "./command-keys.ts";

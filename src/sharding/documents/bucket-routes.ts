@@ -22,8 +22,7 @@ import {
   placementOf,
 } from "../../models/documents/placement.ts";
 import { sleep } from "../../ports/sleep.ts";
-import { bucketMoved, voided } from "../links/own-shard.ts";
-import { isAnswerLost, notDone } from "../transactions/coordinator.ts";
+import { bucketMoved, isAnswerLost, notDone, voided } from "../links/own-shard.ts";
 import { callOn, isWriteCall, contextIn } from "./documents-host.ts";
 import type { CallName, ResultOf } from "./documents-host.ts";
 import { runOnPart } from "./part-call.ts";

@@ -7,13 +7,13 @@ import { Keyspace, shortened } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import { databaseId } from "../../models/namespaces/databases.ts";
 import type { StoredArea } from "../../shard/turns.ts";
-import { Coordinator, notDone } from "../transactions/coordinator.ts";
+import { Coordinator } from "../transactions/coordinator.ts";
 import type { KeysUse } from "../transactions/coordinator.ts";
 import type { LockRequest } from "../transactions/key-locks.ts";
 import type { ListedSlice, SliceRequest } from "../transactions/key-operations.ts";
 import { stripesOf } from "../transactions/lock-names.ts";
 import type { Entries } from "../transactions/lock-names.ts";
-import { notRun } from "../links/own-shard.ts";
+import { notDone, notRun } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 
 /** The conditions that a transaction which changes events waits for before it is retried. */

@@ -3,7 +3,7 @@
  * quotas and create the errors of aborted transactions.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { notRunError } from "../../base/outcome.ts";
+import { notRunError, outcomeOf } from "../../base/outcome.ts";
 import type { Links } from "../../cluster/links.ts";
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -86,6 +86,18 @@ export function notRun(error: unknown): unknown {
   const why = isCronosError(error, "CONFLICT") ? error.details["why"] : undefined;
   if (typeof why !== "string") return error;
   return notRunError(`Nothing was done, send it again: ${why}`, { why });
+}
+
+export function isAnswerLost(error: unknown): boolean {
+  return outcomeOf(error) === "unknown";
+}
+
+/**
+ * Converts an unknown outcome into an abort. This is valid only before the decision, when a lost
+ * reply means that the transaction will not commit.
+ */
+export function notDone(error: unknown): unknown {
+  return isAnswerLost(error) ? voided(processGone) : error;
 }
 
 export const processGone = "a process of the database has ended or does not answer";

@@ -19,9 +19,9 @@ import { elementsPrefix } from "../../models/keys/key-types.ts";
 import { fieldKind, headerKind, Keyspace } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ArrivingFields } from "./arriving-fields.ts";
-import { Coordinator, notDone } from "../transactions/coordinator.ts";
+import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
-import { notRun } from "../links/own-shard.ts";
+import { notDone, notRun } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 
 /** The maximum number of keys in one move transaction. Clients that use these keys wait for it. */

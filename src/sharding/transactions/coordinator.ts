@@ -1,52 +1,37 @@
 /**
- * Runs one client's transactions across shards, with two-phase commit.
- *
- *   1. All of the transaction's shards but the lowest *prepare*: they lock its keys, validate its
- *      reads, and store its writes.
- *   2. The lowest shard, the *commit-point shard*, commits its own part together with a decision
- *      row. From then on the transaction is committed, whichever process crashes.
- *   3. The other shards *finish* by applying the writes. The client then gets its reply.
- *
- * The coordinator stores nothing: a shard that gets no outcome from it asks the commit-point shard.
- * Points and namespaces are never prepared, because they are written on the meta shard, which is
- * the lowest.
- *
- * A transaction that has used one shard commits there directly. A read-only transaction is
- * validated on each shard, unless it has a consistent snapshot (consistent-snapshots.ts).
+ * Gives one client access to all shards. The coordinator sends the client's operations to its
+ * branch on each shard (branch.ts), and begins and ends its transactions, one at a time.
+ * cross-shard-transaction.ts has the commit protocol.
  */
-import { assert } from "../../base/assert.ts";
 import { keySlot } from "../../base/crc16.ts";
-import { isCronosError, toCronosError } from "../../base/errors.ts";
+import { toCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
-import { outcomeOf } from "../../base/outcome.ts";
-import { shardDown } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { CommitPlace } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { isBug } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredArea } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
-import type { BeginRequest, Branch, ClaimedStamp, Committed } from "./branch.ts";
+import type { BeginRequest, Branch, Committed } from "./branch.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
 import type { ConsistentSnapshots } from "./consistent-snapshots.ts";
+import { CrossShardTransaction } from "./cross-shard-transaction.ts";
+import type { BeginOptions, Deferred } from "./cross-shard-transaction.ts";
 import type { LockRequest } from "./key-locks.ts";
 import type { ArgumentsOf, KeyOperation, ResultOf } from "./key-operations.ts";
 import type { Entries } from "./lock-names.ts";
-import { locksNeeded, notRun, processGone, slotsMoved, voided } from "../links/own-shard.ts";
+import { locksNeeded, notDone, notRun, slotsMoved, voided } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 import { Trials } from "./prepared-writes.ts";
 
-/** The minimum interval between keep-alive messages to the shards of an active transaction. */
-const KEEP_ALIVE_MS = 250;
 const trials = new Trials();
 
 export interface CoordinatorHost extends OwnShard {
@@ -86,28 +71,6 @@ export interface LockOptions extends Pick<BeginRequest, "purpose"> {
   readonly names?: ReadonlyMap<number, StoredArea>;
 }
 
-/** Changes that go to their shards only when the transaction commits. */
-export interface Deferred {
-  committing(commit: () => Promise<Committed>): Promise<Committed>;
-}
-
-interface Open {
-  readonly id: string;
-  readonly map: Placement;
-  /** Whether the transaction took its locks when it began. */
-  readonly isLocked: boolean;
-  /** The shards with an open branch, each with the link on which the branch began. */
-  readonly links: Map<number, object | undefined>;
-  readonly used: Set<number>;
-  isAligned: boolean;
-  hasWrites: boolean;
-  hasWriteLocks: boolean;
-  failure: unknown;
-  readonly hooks: (() => void)[];
-  deferred?: Deferred;
-  keptAliveAt: number;
-}
-
 export class Coordinator implements Transactions {
   /** The coordinator's id within this process. */
   readonly client: number;
@@ -117,12 +80,12 @@ export class Coordinator implements Transactions {
   readonly #service: Service<BranchCalls>;
   /** The shards on which the client may have a branch. */
   readonly #reached = new Set<number>();
-  #open: Open | undefined;
+  #open: CrossShardTransaction | undefined;
   /**
    * The shards on which the last transaction had a conflict. The next transaction waits for retry
    * priority there.
    */
-  readonly #failedAt = new Set<number>();
+  readonly #conflictShards = new Set<number>();
   #isClosed = false;
 
   constructor(host: CoordinatorHost, session: Session) {
@@ -214,18 +177,13 @@ export class Coordinator implements Transactions {
     this.reach(shard);
     const open = this.#open;
     if (open === undefined) return;
-    const { links, routes, clock } = this.#host;
+    const { routes } = this.#host;
     if (this.failure !== undefined) throw this.failure;
-    if (!this.#isIntact(open, shard)) this.fail(voided(`shard ${shard} was not running`));
+    if (!open.isIntact(shard)) this.fail(voided(`shard ${shard} was not running`));
     if (!open.isLocked && open.map.version !== routes.map.version) this.fail(voided(slotsMoved));
     open.used.add(shard);
     open.hasWrites ||= isWrite;
-    const now = clock.monotonic();
-    if (now - open.keptAliveAt < KEEP_ALIVE_MS) return;
-    open.keptAliveAt = now;
-    for (const each of open.links.keys()) {
-      if (links.to(each) !== undefined) this.#service.tell(each, "keepAlive", this.client);
-    }
+    open.keepAlive();
   }
 
   /** Aborts the transaction with `error`, and throws the error. */
@@ -264,8 +222,10 @@ export class Coordinator implements Transactions {
       // While slots move, an exclusive lock would block the fetching of keys from their former
       // shards.
       const isExclusive = wantsExclusive && !open.map.isMoving;
-      const first = isExclusive ? shards : shards.filter((shard) => this.#failedAt.has(shard));
-      this.#failedAt.clear();
+      const first = isExclusive
+        ? shards
+        : shards.filter((shard) => this.#conflictShards.has(shard));
+      this.#conflictShards.clear();
       await this.#orRollBack(open, async () => {
         for (const shard of first) await this.#beginOn(open, shard, { isExclusive });
         const others = shards.filter((shard) => !first.includes(shard));
@@ -320,9 +280,7 @@ export class Coordinator implements Transactions {
     if (open === undefined) return;
     const end = async (shard: number): Promise<void> => {
       this.use(shard, false);
-      open.used.delete(shard);
-      const call = this.#service.call(shard, "commit", this.client, { among: "readers" });
-      await this.#ending(open, shard, call);
+      await open.releaseReader(shard);
     };
     await allEnded([...open.used].filter((shard) => !writers.has(shard)).map(end));
   }
@@ -385,11 +343,7 @@ export class Coordinator implements Transactions {
       if (this.failure !== undefined) throw this.failure;
       if (transaction?.hasWrites === true) this.use(own, true);
       if (token !== undefined && open.hasWrites) this.use(META, true);
-      const shards = [...open.used].sort((a, b) => b - a);
-      const lost = shards.find((shard) => !this.#isIntact(open, shard));
-      if (lost !== undefined) throw voided(`shard ${lost} was not running`);
-      for (const shard of open.links.keys()) if (!open.used.has(shard)) this.#leave(open, shard);
-      const committed = await this.#commit(open, shards, token);
+      const committed = await open.commit(token);
       for (const hook of open.hooks) hook();
       // The session may still depend on writes of this shard that are no part of the transaction.
       // Their loss would turn the reply into an error, although the transaction is committed.
@@ -402,118 +356,10 @@ export class Coordinator implements Transactions {
     }
   }
 
-  async #commit(open: Open, shards: number[], token: Key | undefined): Promise<Committed> {
-    const commit = (shard: number, among?: "writers" | "readers", stamp?: ClaimedStamp) => {
-      const request = { token: shard === META ? token : undefined, among, stamp };
-      return this.#ending(open, shard, this.#service.call(shard, "commit", this.client, request));
-    };
-    if (!open.hasWrites && open.isAligned) return this.#endReading(open, shards);
-    const decider = shards.pop();
-    if (decider === undefined) return { place: undefined, results: [] };
-    if (shards.length === 0) return commit(decider);
-    if (!open.hasWrites) {
-      const checks = [...shards, decider].map((shard) => commit(shard, "readers"));
-      await Promise.all(checks).catch((error: unknown) => Promise.reject(notDone(error)));
-      return { place: undefined, results: [] };
-    }
-    assert(token === undefined || decider === META, "A token must be stored with the decision");
-    const finish = (isCommitted: boolean | undefined) => this.#finish(open, shards, isCommitted);
-    const stamp = await this.#prepare(open, shards, decider).catch(async (error: unknown) => {
-      await finish(false);
-      throw notDone(error);
-    });
-    const committed = await commit(decider, "writers", stamp).catch(async (error: unknown) => {
-      await finish(undefined);
-      throw error;
-    });
-    await finish(true);
-    return committed;
-  }
-
-  /**
-   * Ends a read-only transaction with a consistent snapshot. It only waits until the data that it
-   * has read is durable.
-   */
-  async #endReading(open: Open, shards: readonly number[]): Promise<Committed> {
-    const ends = shards.map((shard) => {
-      const call = this.#service.call(shard, "commit", this.client, { isAligned: true });
-      return this.#ending(open, shard, call);
-    });
-    await Promise.all(ends).catch((error: unknown) => Promise.reject(notDone(error)));
-    return { place: undefined, results: [] };
-  }
-
-  /**
-   * Sends the outcome to the prepared shards. A shard that misses it asks for it, so errors other
-   * than failed assertions are ignored.
-   */
-  async #finish({ id }: Open, shards: readonly number[], isCommitted: boolean | undefined) {
-    const calls = shards.map((shard) => this.#service.call(shard, "finish", id, isCommitted));
-    for (const outcome of await Promise.allSettled(calls)) {
-      if (outcome.status === "rejected" && isBug(outcome.reason)) throw outcome.reason;
-    }
-  }
-
-  /**
-   * Prepares the shards, in order if they still have to take their locks. Returns the stamp with
-   * the highest claim.
-   */
-  async #prepare(open: Open, shards: readonly number[], decider: number) {
-    const stamps: (ClaimedStamp | undefined)[] = [];
-    let preparedCount = 0;
-    const prepare = async (shard: number): Promise<void> => {
-      // The commit-point shard locks last. Locks must be taken from the highest shard down to avoid
-      // deadlocks.
-      assert(shard > decider, "The lowest shard of a transaction must decide");
-      const holdsNothing = !open.isLocked && shard === shards[0];
-      const call = this.#service.call(shard, "prepare", this.client, decider, holdsNothing);
-      stamps[shard] = await this.#ending(open, shard, call);
-      preparedCount++;
-    };
-    const prepares: Promise<void>[] = [];
-    for (const shard of shards) {
-      const prepared = prepare(shard);
-      prepares.push(prepared);
-      const isNextFree = open.isLocked || shard === shards.at(-1);
-      if (!isNextFree && !(await this.#holdsLocks(shard, prepared))) break;
-    }
-    await allEnded(prepares);
-    if (this.#open !== open) throw voided("its client has disconnected");
-    if (!this.#isIntact(open, decider)) throw voided(`shard ${decider} was not running`);
-    assert(preparedCount === shards.length, "All shards must be prepared before the decision");
-    return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];
-  }
-
-  /**
-   * Waits until a preparing shard has its locks, but not for its disk. Returns false if the prepare
-   * has failed.
-   */
-  async #holdsLocks(shard: number, prepared: Promise<void>): Promise<boolean> {
-    const isPrepared = prepared.then(
-      () => true,
-      () => false,
-    );
-    if (this.#host.links.olderNode !== undefined) return isPrepared;
-    const asked = this.#service.call(shard, "holdsLocks", this.client);
-    return (await asked.catch(() => false)) || isPrepared;
-  }
-
-  /** Awaits a call that ends the shard's branch, whether it succeeds or fails. */
-  async #ending<T>(open: Open, shard: number, call: Promise<T>): Promise<T> {
-    try {
-      return await call;
-    } catch (error) {
-      if (isCronosError(error, "CONFLICT")) this.#failedAt.add(shard);
-      throw error;
-    } finally {
-      open.links.delete(shard);
-    }
-  }
-
   rollback(): void {
     const open = this.#open;
     this.#open = undefined;
-    for (const shard of open?.links.keys() ?? []) this.#leave(open as Open, shard);
+    open?.rollback();
   }
 
   async outcomeOf(token: Key): Promise<CommitOutcome> {
@@ -524,34 +370,30 @@ export class Coordinator implements Transactions {
   /** Closes the client's branches on all shards, which rolls back any open transaction. */
   close(): void {
     this.#isClosed = true;
+    this.#open?.abandon();
     this.#open = undefined;
     for (const shard of this.#reached) this.#service.tell(shard, "close", this.client);
     this.#reached.clear();
   }
 
-  #start(map: Placement, isLocked: boolean): Open {
+  #start(map: Placement, isLocked: boolean): CrossShardTransaction {
     this.rollback();
-    const { clock } = this.#host;
-    const about = { id: this.#host.newId(), map, isLocked, keptAliveAt: clock.monotonic() };
-    const state = { hasWrites: false, hasWriteLocks: false, failure: undefined, hooks: [] };
-    this.#open = { ...about, ...state, isAligned: false, links: new Map(), used: new Set() };
+    this.#open = new CrossShardTransaction(this.#host, {
+      id: this.#host.newId(),
+      map,
+      isLocked,
+      client: this.client,
+      conflictShards: this.#conflictShards,
+    });
     return this.#open;
   }
 
-  async #beginOn(
-    open: Open,
-    shard: number,
-    how: Omit<BeginRequest, "id" | "version">,
-  ): Promise<boolean> {
+  async #beginOn(open: CrossShardTransaction, shard: number, how: BeginOptions): Promise<boolean> {
     this.reach(shard);
-    const link = this.#host.links.to(shard);
-    if (link === undefined) throw shardDown(shard);
-    open.links.set(shard, link);
-    const request = { ...how, id: open.id, version: open.map.version };
-    return this.#service.call(shard, "begin", this.client, request);
+    return open.beginOn(shard, how);
   }
 
-  async #orRollBack(open: Open, begin: () => Promise<void>): Promise<void> {
+  async #orRollBack(open: CrossShardTransaction, begin: () => Promise<void>): Promise<void> {
     try {
       await begin();
     } catch (error) {
@@ -559,26 +401,4 @@ export class Coordinator implements Transactions {
       throw notDone(error);
     }
   }
-
-  #isIntact(open: Open, shard: number): boolean {
-    const link = open.links.get(shard);
-    return link !== undefined && link === this.#host.links.to(shard);
-  }
-
-  #leave(open: Open, shard: number): void {
-    open.links.delete(shard);
-    this.#service.tell(shard, "rollback", this.client);
-  }
-}
-
-export function isAnswerLost(error: unknown): boolean {
-  return outcomeOf(error) === "unknown";
-}
-
-/**
- * Converts an unknown outcome into an abort. This is valid only before the decision, when a lost
- * reply means that the transaction will not commit.
- */
-export function notDone(error: unknown): unknown {
-  return isAnswerLost(error) ? voided(processGone) : error;
 }

@@ -4,7 +4,7 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { WaitRequest } from "../../../engine/keys/key-waiters.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
-import { isAnswerLost } from "../../../sharding/transactions/coordinator.ts";
+import { isAnswerLost } from "../../../sharding/links/own-shard.ts";
 import { checkAccess } from "../access.ts";
 import { keysOf } from "../command-keys.ts";
 import type { RespClient } from "../command.ts";

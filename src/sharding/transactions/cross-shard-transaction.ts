@@ -1,0 +1,251 @@
+/**
+ * The coordinator's state of one transaction, and the two-phase commit that ends it.
+ *
+ *   1. All of the transaction's shards but the lowest *prepare*: they lock its keys, validate its
+ *      reads, and store its writes.
+ *   2. The lowest shard, the *commit-point shard*, commits its own part together with a decision
+ *      row. From then on the transaction is committed, whichever process crashes.
+ *   3. The other shards *finish* by applying the writes. The client then gets its reply.
+ *
+ * The coordinator stores nothing: a shard that gets no outcome from it asks the commit-point shard.
+ * Points and namespaces are never prepared, because they are written on the meta shard, which is
+ * the lowest.
+ *
+ * A transaction that has used one shard commits there directly. A read-only transaction is
+ * validated on each shard, unless it has a consistent snapshot (consistent-snapshots.ts).
+ */
+import { assert } from "../../base/assert.ts";
+import { isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import { shardDown } from "../../cluster/links.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { isBug } from "../../shard/operation.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import type { BeginRequest, ClaimedStamp, Committed } from "./branch.ts";
+import type { BranchCalls, Branches } from "./branches.ts";
+import { notDone, voided } from "../links/own-shard.ts";
+import type { OwnShard } from "../links/own-shard.ts";
+import type { Placement } from "../../engine/layout/placement.ts";
+
+/** The minimum interval between keep-alive messages to the shards of an active transaction. */
+const KEEP_ALIVE_MS = 250;
+
+export type BeginOptions = Omit<BeginRequest, "id" | "version">;
+
+/** Changes that go to their shards only when the transaction commits. */
+export interface Deferred {
+  committing(commit: () => Promise<Committed>): Promise<Committed>;
+}
+
+type Host = Pick<OwnShard, "links" | "clock"> & { readonly branches: Branches };
+
+interface TransactionOptions extends Pick<CrossShardTransaction, "id" | "map" | "isLocked"> {
+  /** The coordinator's id within this process. */
+  readonly client: number;
+  /** The set to which the transaction adds each shard that reports a conflict. */
+  readonly conflictShards: Set<number>;
+}
+
+export class CrossShardTransaction {
+  readonly id: string;
+  readonly map: Placement;
+  /** Whether the transaction took its locks when it began. */
+  readonly isLocked: boolean;
+  /** The shards with an open branch, each with the link on which the branch began. */
+  readonly links = new Map<number, object>();
+  /** The shards that take part in the commit. */
+  readonly used = new Set<number>();
+  /** Whether the transaction has a consistent snapshot of all shards. */
+  isAligned = false;
+  hasWrites = false;
+  hasWriteLocks = false;
+  /** The error that has aborted the transaction, if any. */
+  failure: unknown;
+  /** The callbacks to run after a successful commit. */
+  readonly hooks: (() => void)[] = [];
+  deferred: Deferred | undefined;
+  readonly #host: Host;
+  readonly #service: Service<BranchCalls>;
+  readonly #client: number;
+  readonly #conflictShards: Set<number>;
+  #keptAliveAt: number;
+  #isAbandoned = false;
+
+  constructor(host: Host, { id, map, isLocked, client, conflictShards }: TransactionOptions) {
+    this.id = id;
+    this.map = map;
+    this.isLocked = isLocked;
+    this.#host = host;
+    this.#service = host.branches.service;
+    this.#client = client;
+    this.#conflictShards = conflictShards;
+    this.#keptAliveAt = host.clock.monotonic();
+  }
+
+  /** Begins the branch on a shard. For an EXEC, it returns whether a watched key has changed. */
+  beginOn(shard: number, how: BeginOptions): Promise<boolean> {
+    const link = this.#host.links.to(shard);
+    if (link === undefined) throw shardDown(shard);
+    this.links.set(shard, link);
+    const request = { ...how, id: this.id, version: this.map.version };
+    return this.#service.call(shard, "begin", this.#client, request);
+  }
+
+  /** Returns whether the shard has a branch, and its link has stayed up since the branch began. */
+  isIntact(shard: number): boolean {
+    const link = this.links.get(shard);
+    return link !== undefined && link === this.#host.links.to(shard);
+  }
+
+  /** Resets the idle timeouts of all branches, unless that was done recently. */
+  keepAlive(): void {
+    const { links, clock } = this.#host;
+    const now = clock.monotonic();
+    if (now - this.#keptAliveAt < KEEP_ALIVE_MS) return;
+    this.#keptAliveAt = now;
+    for (const each of this.links.keys()) {
+      if (links.to(each) !== undefined) this.#service.tell(each, "keepAlive", this.#client);
+    }
+  }
+
+  /** Validates and ends the branch on a shard that was only read. */
+  releaseReader(shard: number): Promise<Committed> {
+    this.used.delete(shard);
+    const call = this.#service.call(shard, "commit", this.#client, { among: "readers" });
+    return this.#endBranch(shard, call);
+  }
+
+  /** Keeps a commit that is still preparing from reaching its decision. */
+  abandon(): void {
+    this.#isAbandoned = true;
+  }
+
+  rollback(): void {
+    this.abandon();
+    for (const shard of this.links.keys()) this.#rollBackBranch(shard);
+  }
+
+  /** Commits on the shards that were used, and rolls back the other branches. */
+  commit(token: Key | undefined): Promise<Committed> {
+    const shards = [...this.used].sort((a, b) => b - a);
+    const lost = shards.find((shard) => !this.isIntact(shard));
+    if (lost !== undefined) throw voided(`shard ${lost} was not running`);
+    for (const shard of this.links.keys()) if (!this.used.has(shard)) this.#rollBackBranch(shard);
+    return this.#commitOn(shards, token);
+  }
+
+  /** `shards` must be in descending order. */
+  async #commitOn(shards: number[], token: Key | undefined): Promise<Committed> {
+    const commit = (shard: number, among?: "writers" | "readers", stamp?: ClaimedStamp) => {
+      const request = { token: shard === META ? token : undefined, among, stamp };
+      return this.#endBranch(shard, this.#service.call(shard, "commit", this.#client, request));
+    };
+    if (!this.hasWrites && this.isAligned) return this.#endReading(shards);
+    const decider = shards.pop();
+    if (decider === undefined) return { place: undefined, results: [] };
+    if (shards.length === 0) return commit(decider);
+    if (!this.hasWrites) {
+      const checks = [...shards, decider].map((shard) => commit(shard, "readers"));
+      await Promise.all(checks).catch((error: unknown) => Promise.reject(notDone(error)));
+      return { place: undefined, results: [] };
+    }
+    assert(token === undefined || decider === META, "A token must be stored with the decision");
+    const finish = (isCommitted: boolean | undefined) => this.#finish(shards, isCommitted);
+    const stamp = await this.#prepare(shards, decider).catch(async (error: unknown) => {
+      await finish(false);
+      throw notDone(error);
+    });
+    const committed = await commit(decider, "writers", stamp).catch(async (error: unknown) => {
+      await finish(undefined);
+      throw error;
+    });
+    await finish(true);
+    return committed;
+  }
+
+  /**
+   * Ends a read-only transaction with a consistent snapshot. It only waits until the data that it
+   * has read is durable.
+   */
+  async #endReading(shards: readonly number[]): Promise<Committed> {
+    const ends = shards.map((shard) => {
+      const call = this.#service.call(shard, "commit", this.#client, { isAligned: true });
+      return this.#endBranch(shard, call);
+    });
+    await Promise.all(ends).catch((error: unknown) => Promise.reject(notDone(error)));
+    return { place: undefined, results: [] };
+  }
+
+  /**
+   * Sends the outcome to the prepared shards. A shard that misses it asks for it, so errors other
+   * than failed assertions are ignored.
+   */
+  async #finish(shards: readonly number[], isCommitted: boolean | undefined) {
+    const calls = shards.map((shard) => this.#service.call(shard, "finish", this.id, isCommitted));
+    for (const outcome of await Promise.allSettled(calls)) {
+      if (outcome.status === "rejected" && isBug(outcome.reason)) throw outcome.reason;
+    }
+  }
+
+  /**
+   * Prepares the shards, in order if they still have to take their locks. Returns the stamp with
+   * the highest claim.
+   */
+  async #prepare(shards: readonly number[], decider: number) {
+    const stamps: (ClaimedStamp | undefined)[] = [];
+    let preparedCount = 0;
+    const prepare = async (shard: number): Promise<void> => {
+      // The commit-point shard locks last. Locks must be taken from the highest shard down to avoid
+      // deadlocks.
+      assert(shard > decider, "The lowest shard of a transaction must decide");
+      const holdsNothing = !this.isLocked && shard === shards[0];
+      const call = this.#service.call(shard, "prepare", this.#client, decider, holdsNothing);
+      stamps[shard] = await this.#endBranch(shard, call);
+      preparedCount++;
+    };
+    const prepares: Promise<void>[] = [];
+    for (const shard of shards) {
+      const prepared = prepare(shard);
+      prepares.push(prepared);
+      const needsNoWait = this.isLocked || shard === shards.at(-1);
+      if (!needsNoWait && !(await this.#holdsLocks(shard, prepared))) break;
+    }
+    await allEnded(prepares);
+    if (this.#isAbandoned) throw voided("its client has disconnected");
+    if (!this.isIntact(decider)) throw voided(`shard ${decider} was not running`);
+    assert(preparedCount === shards.length, "All shards must be prepared before the decision");
+    return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];
+  }
+
+  /**
+   * Waits until a preparing shard has its locks, but not for its disk. Returns false if the prepare
+   * has failed.
+   */
+  async #holdsLocks(shard: number, prepared: Promise<void>): Promise<boolean> {
+    const isPrepared = prepared.then(
+      () => true,
+      () => false,
+    );
+    if (this.#host.links.olderNode !== undefined) return isPrepared;
+    const asked = this.#service.call(shard, "holdsLocks", this.#client);
+    return (await asked.catch(() => false)) || isPrepared;
+  }
+
+  /** Awaits a call that ends the shard's branch, whether it succeeds or fails. */
+  async #endBranch<T>(shard: number, call: Promise<T>): Promise<T> {
+    try {
+      return await call;
+    } catch (error) {
+      if (isCronosError(error, "CONFLICT")) this.#conflictShards.add(shard);
+      throw error;
+    } finally {
+      this.links.delete(shard);
+    }
+  }
+
+  #rollBackBranch(shard: number): void {
+    this.links.delete(shard);
+    this.#service.tell(shard, "rollback", this.#client);
+  }
+}
