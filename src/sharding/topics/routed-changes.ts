@@ -28,7 +28,7 @@ import { badWrite } from "../../shard/operation.ts";
 import type { FoundLocks } from "../keys/found-locks.ts";
 import type { TopicNeeds } from "../keys/several-keys.ts";
 import { notDone, notRun, topicsBusy, voided } from "../links/own-shard.ts";
-import type { Committed } from "../transactions/branch.ts";
+import type { Committed } from "../transactions/branch-messages.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
 import type { Deferred } from "../transactions/cross-shard-transaction.ts";
 import type { PreparedEvents } from "./prepared-events.ts";

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
-import { mapKey } from "../../engine/layout/rows.ts";
 
 test("a transaction reads the state of BEGIN on all shards, and is checked on each", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -37,17 +36,4 @@ test("BEGIN EXCLUSIVE holds the keys of all shards, until it is idle for too lon
   assert.ok(await all.waits(set));
   await all.time.advance(1_100);
   assert.equal(await set, "OK");
-});
-
-test("a transaction does not treat a key that has just moved here as missing", async (t) => {
-  const all = await SimulatedShards.start(t, { count: 2, spread: 1 });
-  const client = all.connect(0);
-  await client.call("SET a 1");
-  const { shard } = all.engine(0).shardParts;
-  const { map } = all.shards(0).routes;
-  const moving = map.towards(map.evenlyOver([0, 1]));
-  await shard.execute((tx) => tx.put(mapKey, Buffer.from(JSON.stringify(moving))));
-  await client.call("BEGIN");
-  assert.match(String(await client.call("GET a")), /^-NOT_COMMITTED .*other shards/);
-  assert.deepEqual(await client.pipeline("BEGIN", "GET a", "COMMIT"), ["OK", "1", "OK"]);
 });

@@ -11,14 +11,9 @@ import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { Branch } from "./branch.ts";
-import type {
-  BeginRequest,
-  BranchHost,
-  ClaimedStamp,
-  CommitRequest,
-  Committed,
-  KeyNeed,
-} from "./branch.ts";
+import type { BranchHost } from "./branch.ts";
+import type { KeyNeed } from "./command-admission.ts";
+import type { BeginRequest, ClaimedStamp, CommitRequest, Committed } from "./branch-messages.ts";
 import { keyOperations } from "./key-operations.ts";
 import type { KeyOperation } from "./key-operations.ts";
 import { namespacesChanged, processGone, slotsMoved, voided } from "../links/own-shard.ts";
@@ -139,7 +134,7 @@ export class Branches {
     if (known !== undefined) return known;
     const branch = new Branch(this.#host, session ?? this.#host.openSession(), process);
     if (session === undefined) branch.session.owner = `a client of shard ${process}`;
-    branch.onMoved = (id) => this.service.tell(process, "moved", id);
+    branch.admission.onMoved = (id) => this.service.tell(process, "moved", id);
     this.#all[process]?.set(client, branch);
     this.#clients.set(branch.session.keysContext, [process, client]);
     this.#clients.set(branch.session.context.sessionKey, [process, client]);
@@ -187,7 +182,7 @@ async function operate(
   if (ready !== undefined) await ready;
   if (session.namespaceName !== namespace) session.enterNamespace(namespace);
   session.assumed = request.assumed;
-  const result: unknown = await branch.admit(request, (): unknown => {
+  const result: unknown = await branch.admission.admit(request, (): unknown => {
     branch.checkTransaction(request.transaction);
     return Reflect.apply(keyOperations[name], undefined, [session, ...args]);
   });
@@ -213,7 +208,7 @@ async function watch(
   branch.session.enterNamespace(namespace);
   // Wait until earlier writes are durable, so that they are part of the watch's initial value.
   const need = { keys: [], entries: [key], isWrite: false, version };
-  await branch.admit(need, () => shard.tipDurable());
+  await branch.admission.admit(need, () => shard.tipDurable());
   const { changed, cancel } = branch.session.watchZMap(key);
   await Promise.race([changed, gone]).finally(cancel);
 }

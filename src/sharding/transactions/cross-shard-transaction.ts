@@ -22,7 +22,7 @@ import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { isBug } from "../../shard/operation.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
-import type { BeginRequest, ClaimedStamp, Committed } from "./branch.ts";
+import type { BeginRequest, ClaimedStamp, Committed } from "./branch-messages.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
 import { notDone, voided } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";

@@ -95,7 +95,7 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const first = keys.inDatabase(databaseAt(args, 0));
   const second = keys.inDatabase(databaseAt(args, 1));
   // A slot move copies one database after another, so it would miss swapped keys.
-  if (server.engine.shards !== undefined && branchOf(session).place.map.isMoving) {
+  if (server.engine.shards !== undefined && branchOf(session).admission.routing.map.isMoving) {
     throw new TransactionError("TRYAGAIN Cannot swap databases while slots move between shards");
   }
   session.write((tx) => {

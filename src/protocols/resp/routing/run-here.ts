@@ -3,7 +3,8 @@ import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { META } from "../../../cluster/slot-map.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
-import type { Branch, KeyNeed } from "../../../sharding/transactions/branch.ts";
+import type { Branch } from "../../../sharding/transactions/branch.ts";
+import type { KeyNeed } from "../../../sharding/transactions/command-admission.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import { runQueued } from "../multi-queue.ts";
@@ -60,7 +61,7 @@ export interface Here {
 /** Whether a command can skip admitted(), because no lock or slot move can affect it. */
 export function isCalm({ branch, version }: Here, { spec }: SentCommand): boolean {
   if (spec.group === "document") return false;
-  return branch.isCalm(version) && spec.group !== "event" && spec.name !== "exec";
+  return branch.admission.isCalm(version) && spec.group !== "event" && spec.name !== "exec";
 }
 
 /**
@@ -71,7 +72,7 @@ export function hasNamespace({ session }: RespClient): boolean {
   return orUndefined(() => session.namespace) !== undefined;
 }
 
-/** Runs a command once its keys are unlocked. See Branch.admit(). */
+/** Runs a command once its keys are unlocked. See CommandAdmission.admit(). */
 export function admitted(
   { client, branch, version }: Here,
   command: SentCommand,
@@ -84,11 +85,11 @@ export function admitted(
     return run();
   };
   const admit = (): void | Promise<void> => {
-    if (branch.isCalm(version)) return checked();
+    if (branch.admission.isCalm(version)) return checked();
     const need = needOf(commands, version);
     const isOfOtherData = need.keys?.length === 0 && need.entries === undefined;
     const willFail = need.keys !== undefined && !hasNamespace(client);
-    return isOfOtherData || willFail ? checked() : branch.admit(need, checked);
+    return isOfOtherData || willFail ? checked() : branch.admission.admit(need, checked);
   };
   const { documents } = client.server.engine;
   const defined = command.spec.group === "document" ? documents.whenDefined() : undefined;

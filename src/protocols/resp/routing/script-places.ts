@@ -54,23 +54,23 @@ export function checkIsLocal(client: RespClient, command: SentCommand, declared:
   const { session, server } = client;
   if (server.engine.shards === undefined) return;
   const branch = branchOf(session);
-  const { map, own } = branch.place;
+  const { map, own } = branch.admission.routing;
   const place = placeOf(command);
   const need = { isWrite: isWrite(command), version: map.version };
   if (place === "keys") {
     if (command.spec.readsOtherKeys?.(command.args) === true) throw new OnOtherShard();
     const all = keyArguments(command);
     if (all.some((key) => map.ownerOf(keySlot(key)) !== own)) throw new OnOtherShard();
-    if (branch.isCalm(map.version)) return;
+    if (branch.admission.isCalm(map.version)) return;
     const admitted = session.namespaceName === declared.namespace ? declared.keys : [];
     const databases = otherDatabases(command);
-    branch.require({ ...need, keys: all.map(keyFromBytes), databases }, admitted);
+    branch.admission.require({ ...need, keys: all.map(keyFromBytes), databases }, admitted);
   } else if (place === "map") {
     if (map.isMoving || map.ownerOfMap(session.namespace.id) !== own) throw new OnOtherShard();
-    branch.require({ ...need, keys: [], entries: entriesOf(command) }, []);
+    branch.admission.require({ ...need, keys: [], entries: entriesOf(command) }, []);
   } else if (place === "keyspace") {
     if (map.shards.some((shard) => shard !== own)) throw new OnOtherShard();
-    branch.require({ ...need, keys: undefined }, []);
+    branch.admission.require({ ...need, keys: undefined }, []);
   } else if (changesEvents(command)) {
     checkTopic(client, command, declared);
   } else if (place === "meta" && own !== META) {

@@ -1,0 +1,53 @@
+/** The requests and replies with which a coordinator begins and ends a branch (branch.ts). */
+import type { Key } from "../../base/key.ts";
+import type { CommitPlace } from "../../shard/interactive-host.ts";
+import type { StoredArea } from "../../shard/turns.ts";
+import type { LockRequest } from "./key-locks.ts";
+
+export interface BeginRequest {
+  /** The transaction's id, which is the same on all shards. */
+  readonly id: string;
+  /** The version of the slot map that the transaction uses. */
+  readonly version: number;
+  readonly lock?: LockRequest | undefined;
+  readonly isExclusive?: boolean;
+  /**
+   * Whether to claim all documents and events along with `lock`, because the transaction may use
+   * them on this shard.
+   */
+  readonly claimsAll?: boolean;
+  /**
+   * The names to claim along with `lock`. An earlier attempt passed them to Branch.hold() and found
+   * them taken.
+   */
+  readonly names?: StoredArea | undefined;
+  /**
+   * The purpose of a transaction with `lock`, if it is an EXEC or moves keys to their new owner.
+   */
+  readonly purpose?: "exec" | "move" | undefined;
+}
+
+export interface CommitRequest {
+  readonly token?: Key | undefined;
+  /**
+   * "writers" if other shards have prepared the transaction, and "readers" if this shard only
+   * validates its reads. It is absent if no other shard takes part.
+   */
+  readonly among?: "writers" | "readers" | undefined;
+  /** Whether the transaction is read-only and has a consistent snapshot of all shards. */
+  readonly isAligned?: boolean;
+  /** The stamp with the highest claim among the prepared shards. */
+  readonly stamp?: ClaimedStamp | undefined;
+}
+
+/** A transaction's stamp on one shard, with its priority. See `stampClaims`. */
+export interface ClaimedStamp {
+  readonly bytes: Uint8Array;
+  readonly claim: number;
+}
+
+export interface Committed {
+  readonly place: CommitPlace | undefined;
+  /** The replies of the commands that ran at commit. */
+  readonly results: readonly Buffer[];
+}

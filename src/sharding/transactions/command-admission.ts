@@ -1,0 +1,205 @@
+/**
+ * Decides when a client's command may run on this shard. The command must have been routed with the
+ * current slot map, and its keys must have arrived from their former shards and must not be locked
+ * by another transaction. Each branch (branch.ts) has one instance.
+ */
+import { keySlot } from "../../base/crc16.ts";
+import { keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import type { BeginRequest } from "./branch-messages.ts";
+import { covers } from "./key-locks.ts";
+import type { KeyLock } from "./key-locks.ts";
+import { stripesOf } from "./lock-names.ts";
+import type { Entries } from "./lock-names.ts";
+import { locksNeeded, notRun, slotsMoved, voided } from "../links/own-shard.ts";
+import type { OwnShard } from "../links/own-shard.ts";
+import type { Placement } from "../../engine/layout/placement.ts";
+
+/** The keys and ordered map entries that a command uses. */
+export interface KeyNeed {
+  /** The keys in the session's namespace, or undefined for all keys. */
+  readonly keys: readonly Key[] | undefined;
+  /** Other numbered databases in which the command uses the same keys. */
+  readonly databases?: readonly number[];
+  /** The header rows to add to the lock that the transaction already holds. See found-locks.ts. */
+  readonly further?: readonly Key[];
+  /** The entries of the namespace's ordered map. */
+  readonly entries?: Entries | undefined;
+  readonly isWrite: boolean;
+  /** The version of the slot map with which the command was routed. */
+  readonly version: number;
+}
+
+export interface AdmissionHost extends OwnShard {
+  /**
+   * Fetches keys that are still on their former shards, or returns undefined if there are none. See
+   * mover.ts.
+   */
+  fetch(namespaceId: number, keys: readonly Key[]): Promise<void> | undefined;
+  /** Fetches ordered maps that are still on their former shards. See map-mover.ts. */
+  readonly maps: {
+    readonly awaited: readonly number[];
+    fetch(namespaceId: number): Promise<void> | undefined;
+  };
+}
+
+/** The state of an open transaction that affects the admission of its commands. */
+export interface AdmissionState extends Pick<BeginRequest, "id" | "version"> {
+  lock: KeyLock | undefined;
+  /**
+   * Whether slots were moving when the snapshot was taken, so that keys may arrive which it lacks.
+   */
+  mayMiss: boolean;
+  /** The source shards whose ordered maps had not arrived when the snapshot was taken. */
+  awaited: readonly number[];
+  /** The slot map at the time the lock was granted. */
+  placement: Placement | undefined;
+}
+
+export class CommandAdmission {
+  /** Called when this shard has aborted the transaction because slots have moved. */
+  onMoved: ((id: string) => void) | undefined;
+  readonly #host: AdmissionHost;
+  readonly #session: Session;
+  #open: Readonly<AdmissionState> | undefined;
+
+  constructor(host: AdmissionHost, session: Session) {
+    this.#host = host;
+    this.#session = session;
+    session.checkMap = (namespaceId) => this.#checkHasOrderedMap(namespaceId);
+  }
+
+  /** Sets the transaction to which later commands belong, or undefined when it has ended. */
+  setTransaction(open: AdmissionState | undefined): void {
+    this.#open = open;
+  }
+
+  /** This shard's number, and the slot map that the branch uses. */
+  get routing(): { readonly own: number; readonly map: Placement } {
+    const open = this.#open;
+    const { routes, links } = this.#host;
+    return { own: links.own, map: (open?.lock && open.placement) ?? routes.map };
+  }
+
+  /** Returns whether a command can skip admit(), because nothing is locked or moving. */
+  isCalm(version: number): boolean {
+    const {
+      locks,
+      routes: { map },
+    } = this.#host;
+    return locks.isEmpty && !map.isMoving && map.version === version && !this.#open?.mayMiss;
+  }
+
+  /**
+   * Runs a command once its keys are on this shard and not locked by others, which is usually
+   * immediately.
+   */
+  admit<T>(need: KeyNeed, run: () => T): T | Promise<Awaited<T>> {
+    const open = this.#open;
+    if (open?.lock !== undefined) {
+      if (need.further !== undefined) this.#extend(open.lock, need.further, open.version);
+      return run();
+    }
+    const { locks } = this.#host;
+    this.checkSlotMap(need.version);
+    const { space } = this.#session.keys();
+    const { keys } = need;
+    const spaces = this.#spacesOf(need);
+    const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
+    const names = headers?.concat(stripesOf(space.namespaceId, need.entries));
+    const lock = { names, isWrite: need.isWrite };
+    const ofKeys = spaces.map((each) => keys && this.#host.fetch(each.namespaceId, keys));
+    const ofMap = need.entries && this.#host.maps.fetch(space.namespaceId);
+    const coming = [...ofKeys, ofMap].filter((each) => each !== undefined);
+    const fetched = coming.length > 1 ? Promise.all(coming) : coming[0];
+    const go = (): T => {
+      this.checkSlotMap(need.version);
+      if (open?.mayMiss === true) this.#checkInSnapshot(headers);
+      return run();
+    };
+    // A transaction that reads from its snapshot need not wait for locks.
+    const isFree = (open !== undefined && !open.mayMiss) || locks.isFree(lock);
+    if (fetched === undefined && isFree) return go();
+    return Promise.resolve(fetched).then(() => locks.inTurn(lock, go)) as Promise<Awaited<T>>;
+  }
+
+  /**
+   * Performs the checks of admit() for a command in a script, which cannot wait. Throws RowsLocked
+   * if a key is locked, and UNAVAILABLE if a key may still be on its former shard. The `admitted`
+   * keys were already fetched.
+   */
+  require(need: KeyNeed, admitted: readonly Key[]): void {
+    const { keys, entries, isWrite } = need;
+    const spaces = this.#spacesOf(need);
+    const { locks, shard } = this.#host;
+    const { map } = this.routing;
+    const { space } = this.#session.keys();
+    const mayBeRemote = (key: Key): boolean => {
+      if (map.sourceOf(keySlot(keyToBytes(key))) === undefined) return false;
+      const unfetched = admitted.includes(key) ? spaces.slice(1) : spaces;
+      return unfetched.some((each) => shard.tip.get(each.header(key)) === undefined);
+    };
+    if (map.isMoving && (keys?.some(mayBeRemote) ?? true)) throw notRun(voided(locksNeeded));
+    const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
+    locks.require({ names: headers?.concat(stripesOf(space.namespaceId, entries)), isWrite });
+  }
+
+  /** Throws if the slot map has changed since the command was routed or its transaction began. */
+  checkSlotMap(version: number, open = this.#open): void {
+    const { routes } = this.#host;
+    if (open === undefined) routes.check(version);
+    else if (open.version !== routes.map.version) this.#abortForMove();
+  }
+
+  /** Returns the keyspaces that a command uses, with the session's keyspace first. */
+  #spacesOf({ databases = [] }: KeyNeed) {
+    const keys = this.#session.keys();
+    return [...new Set([keys.space, ...databases.map((each) => keys.inDatabase(each).space)])];
+  }
+
+  /**
+   * Adds keys to the lock, or aborts. No keys can be added after the slot map has changed, because
+   * they may have moved.
+   */
+  #extend(lock: KeyLock, names: readonly Key[], version: number): void {
+    const { locks, routes } = this.#host;
+    if (version === routes.map.version && locks.extend(lock, names)) return;
+    if (!covers(lock, { names, isWrite: false })) throw voided(locksNeeded);
+  }
+
+  /**
+   * Throws unless the namespace's ordered map is on this shard. The namespace's name may refer to
+   * another id than when the command was routed.
+   */
+  #checkHasOrderedMap(namespaceId: number): void {
+    const open = this.#open;
+    const { links, maps } = this.#host;
+    const placement = this.routing.map;
+    const source = placement.sourceOfMap(namespaceId);
+    if (source !== undefined && open?.awaited.includes(source) === true) this.#abortForMove();
+    const hasArrived = source === undefined || !maps.awaited.includes(source);
+    if (hasArrived && placement.ownerOfMap(namespaceId) === links.own) return;
+    throw notRun(voided("its ordered map is on another shard now"));
+  }
+
+  /**
+   * Aborts if one of the keys arrived after the snapshot was taken, because it would appear not to
+   * exist.
+   */
+  #checkInSnapshot(names: readonly Key[] | undefined): void {
+    const { transaction } = this.#session;
+    const { tip } = this.#host.shard;
+    const isMissed = (name: Key): boolean => {
+      return tip.get(name) !== undefined && transaction?.lacks(name) === true;
+    };
+    if (names === undefined || names.some(isMissed)) this.#abortForMove();
+  }
+
+  #abortForMove(): never {
+    const error = voided(slotsMoved);
+    this.#session.transaction?.end(error);
+    if (this.#open !== undefined) this.onMoved?.(this.#open.id);
+    throw error;
+  }
+}
