@@ -166,6 +166,6 @@ export class BucketPlacer {
 }
 
 function isSame(a: Layout, b: Layout): boolean {
-  const [one, other] = [a, b].map(({ shards, key }) => [shards, [...(key?.keys() ?? [])]]);
-  return JSON.stringify(one) === JSON.stringify(other);
+  const textOf = ({ shards, key }: Layout) => JSON.stringify([shards, [...(key?.keys() ?? [])]]);
+  return textOf(a) === textOf(b);
 }

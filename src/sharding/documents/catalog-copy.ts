@@ -65,7 +65,7 @@ export class CatalogCopy {
   #scopes: readonly WatchedScope[] = [];
   #hasAll = false;
   #isStoring = false;
-  #hasAway: boolean | undefined;
+  #hasRemoteBuckets: boolean | undefined;
 
   constructor(host: DocumentsHost) {
     this.#host = host;
@@ -74,7 +74,7 @@ export class CatalogCopy {
       update: (_from, update) => this.#take(update),
       resend: (from) => this.#sendAll(from),
     });
-    shard.attach({ rebuild: () => void (this.#hasAway = undefined) });
+    shard.attach({ rebuild: () => void (this.#hasRemoteBuckets = undefined) });
     // Nothing is sent until a bucket is placed, so earlier releases never see these calls.
     if (links.own === META) {
       for (const [key, row] of shard.tip.range(definitions.start, definitions.end)) {
@@ -108,8 +108,8 @@ export class CatalogCopy {
   }
 
   /** Whether some bucket has documents outside of the meta shard, or is about to. */
-  get hasAway(): boolean {
-    return this.#isStoring || (this.#hasAway ??= this.#findsAway());
+  get hasRemoteBuckets(): boolean {
+    return this.#isStoring || (this.#hasRemoteBuckets ??= this.#findsAway());
   }
 
   #findsAway(): boolean {
@@ -138,7 +138,7 @@ export class CatalogCopy {
     operation.peek({ put: note, delete: note, deleteRange: () => {} });
     if (rows === undefined) return undefined;
     if (rows.size > 0) {
-      this.#hasAway = undefined;
+      this.#hasRemoteBuckets = undefined;
       this.wasSent = true;
     }
     const update = { rows, scopes: watchedScopes(operation), isAll: false };
@@ -215,7 +215,7 @@ export class CatalogCopy {
       if (this.#rows.size > 0) namespaces.touch();
       this.#rows.clear();
       this.#isStoring = false;
-      this.#hasAway = undefined;
+      this.#hasRemoteBuckets = undefined;
     });
   };
 

@@ -33,7 +33,7 @@ export class CopiedDocuments {
     const { documents, shardParts } = engine;
     const clock = shardParts.queryClock;
     const catalog = {
-      hasAway: true,
+      hasRemoteBuckets: true,
       // Both the sender and the receiver of every call check this, so it is where the replica is
       // refreshed.
       get isCurrent(): boolean {

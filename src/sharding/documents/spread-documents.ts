@@ -104,7 +104,7 @@ export class SpreadDocuments implements DocumentRouter {
 
   /** Whether commands on documents may need other shards than the meta shard. */
   get hasAway(): boolean {
-    return this.#host.catalog.hasAway;
+    return this.#host.catalog.hasRemoteBuckets;
   }
 
   /** Returns the number of buckets that have a part on the shard. Runs on the meta shard. */

@@ -94,7 +94,7 @@ export function routePipeline(
       const [shard, other] = placementOf(target.bucket).shards;
       if (other === undefined) return routes.on(target, must(shard), call);
     } else if (links.own !== META) return routes.onMeta(context, call);
-    else if (!catalog.hasAway || !usesOtherShards(routes.host, context, request)) {
+    else if (!catalog.hasRemoteBuckets || !usesOtherShards(routes.host, context, request)) {
       const written = named.find(({ isWritten }) => isWritten);
       const result = calls.aggregate(context, request);
       return written === undefined ? result : traffic.writing(written.bucket, result);

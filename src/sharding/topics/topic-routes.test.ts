@@ -8,7 +8,8 @@ test("a hold delays new calls on its topic in order, and can wait for running ca
   const world = await TopicShards.start(t, { count: 2 });
   await world.create("a", 0);
   await world.create("b", 0);
-  const [a, b] = ["a", "b"].map((name) => world.model(0).catalog.get(name));
+  const a = world.model(0).catalog.get("a");
+  const b = world.model(0).catalog.get("b");
   const routes = new TopicRoutes(world.all.shards(0));
   const ran: string[] = [];
   const run = (name: string, topics: (typeof a)[] | undefined, isPublish = false) => {
