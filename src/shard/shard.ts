@@ -7,54 +7,39 @@
  *
  *   run(op) ─▶ tip ─▶ open batch ─seal─▶ log.append ─▶ durable mark ─▶ hooks, promises, observers
  *
- * States:
- *   open       Operations run. On a full disk, writes must free space (disk-reserve.ts). While
- *              flushes keep failing, all writes are rejected (flusher.ts).
- *   read-only  An append has failed. Writes that were not durable are undone, derived state is
- *              rebuilt, and new writes are rejected until the log has recovered.
- *   closing    New operations are rejected, and records in flight finish.
- *   closed
- *
  * Invariants: records become durable in order. `durable` contains exactly the records up to
  * `durableIndex`. The tip is `durable` plus the sealed batches plus the open batch. Shard time
  * never goes back, even across restarts.
  *
- * Memory use consists of the memtables, at most MEMORY_FACTOR_MAX times memtableBytesMax, and the
- * record buffers that hold their values (freeze-rule.ts). Interactive transactions and the commit
- * history have their own limits. A caller that awaits room() before writing is slowed down before
- * it would be rejected.
- *
- * The meaning of rows is defined in models/, files are handled in log/ and store/, and conflicts
- * are checked in interactive.ts.
+ * shard-status.ts decides when writes are rejected, shard-storage.ts manages memory and disk space,
+ * and interactive.ts checks conflicts. The meaning of rows is defined in models/.
  */
 import { assert } from "../base/assert.ts";
-import { toCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
 import { shardTimeMs } from "../base/ids.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
-import type { Log, LogRecord } from "../log/log.ts";
-import type { Clock, Timer } from "../ports/clock.ts";
+import type { LogRecord } from "../log/log.ts";
+import type { Clock } from "../ports/clock.ts";
 import { recordingSpan } from "../ports/tracing.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
-import type { Store, TipMark } from "../store/store.ts";
+import type { Store } from "../store/store.ts";
 import type { WaitingSpan } from "./batch-spans.ts";
-import type { Batch, Pending, Seal } from "./batch.ts";
-import { DiskReserve, hasRoomForRows } from "./disk-reserve.ts";
-import { Flusher } from "./flusher.ts";
-import type { FreezeRule } from "./freeze-rule.ts";
+import type { Pending, Seal } from "./batch.ts";
+import { hasRoomForRows } from "./disk-reserve.ts";
 import { GroupCommit } from "./group-commit.ts";
-import { HeldSnapshots } from "./held-snapshots.ts";
 import type { InteractiveOptions } from "./interactive-host.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
-import { ObserverFeed } from "./observer.ts";
 import { LongWrites } from "./long-writes.ts";
+import { ObserverFeed } from "./observer.ts";
 import { OpenTransactions } from "./open-transactions.ts";
 import { Operation } from "./operation.ts";
 import { replay } from "./replay.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
-import { calledInside, closedError, memoryFull, notLeading, notWritable } from "./shard-errors.ts";
+import { calledInside, closedError, notLeading } from "./shard-errors.ts";
 import type { DerivedState, Leadership, ShardOptions, ShardStats } from "./shard-options.ts";
+import { ShardStatus } from "./shard-status.ts";
+import { ShardStorage } from "./shard-storage.ts";
 import { RowsLocked } from "./spread.ts";
 import type { Spread } from "./spread.ts";
 import { Stamps } from "./stamps.ts";
@@ -62,16 +47,10 @@ import type { Transaction } from "./transaction.ts";
 import { Turns } from "./turns.ts";
 import { WatchedRows } from "./watched-rows.ts";
 
-/** How often a read-only shard tries to append again. */
-const RECOVERY_INTERVAL_MS = 250;
 /** Callers of execute() must wait while this many frozen memtables are waiting to be flushed. */
 const FROZEN_MAX = 2;
-/** Memory for rows, as a multiple of memtableBytesMax, above which writes are refused. */
-const MEMORY_FACTOR_MAX = 8;
 
 const alreadyDurable: Promise<void> = Promise.resolve();
-
-type State = "open" | "read-only" | "closing" | "closed";
 
 const mustWrite = { mayRead: false };
 
@@ -87,94 +66,45 @@ export class Shard {
    */
   guard: ((operation: Operation) => void) | undefined;
   spread: Spread | undefined;
-  readonly #options: ShardOptions;
-  readonly #log: Log;
   readonly #leadership: Leadership | undefined;
   readonly #clock: Clock;
-  readonly #replica: Replica;
   readonly #store: Store;
-  readonly #freezeRule: FreezeRule;
   readonly #commits: GroupCommit;
-  readonly #flusher: Flusher;
   readonly #operation: Operation;
-  readonly #snapshots: HeldSnapshots;
   readonly #transactions: OpenTransactions;
   readonly #feed: ObserverFeed;
-  readonly #derived: DerivedState[] = [];
-  readonly #memoryBytesMax: number;
-  readonly #disk: DiskReserve | undefined;
-  #state: State = "open";
-  #cause: CronosError | undefined;
-  /** Whether the last call of onStateChange reported the shard as read-only. */
-  #isToldReadOnly = false;
-  #recovery: Timer | undefined;
-  /** Whether the derived state does not match the rows because rebuilding it has failed. */
-  #derivedIsStale = false;
+  readonly #storage: ShardStorage;
+  readonly #status: ShardStatus;
   #lastTime: number;
-  #durableIndex: LogIndex;
-  #durableMark: TipMark;
-  #durableView: ReadView;
   #closing: Promise<void> | undefined;
 
   protected constructor(options: ShardOptions, replica: Replica) {
     const { log, clock } = options;
-    const { store, freezeRule } = replica;
-    this.#options = options;
-    this.#log = log;
+    const { store } = replica;
     this.#leadership = options.leadership;
     this.#clock = clock;
     this.turns = new Turns(clock);
     this.longWrites = new LongWrites(clock);
-    this.#replica = replica;
     this.#store = store;
-    this.#freezeRule = freezeRule;
-    this.#memoryBytesMax = options.memtableBytesMax * MEMORY_FACTOR_MAX;
     this.#lastTime = log.headTime;
-    this.#durableIndex = log.head;
-    this.#durableMark = store.mark();
-    this.#durableView = store.view(this.#durableMark);
-    const durableIndex = () => this.#durableIndex;
+    this.#storage = new ShardStorage(options, replica, {
+      flush: () => this.flush(),
+      advanceSnapshots: (leastAgeMs) => this.#transactions.moveOn(leastAgeMs),
+      onCauseChange: () => this.#status.report(),
+    });
+    this.#status = new ShardStatus(options, this.#storage);
     this.#commits = new GroupCommit(options, {
-      seal: (index, batch) => this.#seal(index, batch),
+      seal: (index, batch) => {
+        const mark = this.#storage.endRecord(index, batch.arena.byteLength);
+        return { index, time: this.#lastTime, mark };
+      },
       durable: (seal) => this.#becameDurable(seal),
       lost: (cause) => this.#lost(cause),
     });
     this.stamps = new Stamps(this, this.#commits);
     this.#operation = new Operation(store.tip, this.#commits.operationBytesMax, this.stamps.next);
-    this.#feed = new ObserverFeed(log, durableIndex);
-    const snapshots = new HeldSnapshots({ ...options, onEnded: options.onSnapshotEnded });
-    this.#snapshots = snapshots;
+    this.#feed = new ObserverFeed(log, () => this.#storage.durableIndex);
     this.#transactions = this.#openTransactions();
-    const { disk, base } = options;
-    this.#disk =
-      disk &&
-      new DiskReserve({
-        disk,
-        base,
-        clock,
-        snapshots,
-        memoryBytes: () => store.activeRowBytes + store.frozenRowBytes,
-        flush: () => this.flush(),
-        moveOn: () => this.#transactions.moveOn(0),
-        onChange: () => this.#tellState(),
-      });
-    this.#flusher = new Flusher({
-      ...options,
-      store,
-      durableIndex,
-      hasRoom: async (rowBytes) => (await this.#disk?.hasRoom(rowBytes)) ?? true,
-      heldBytesMax: () => this.#disk?.logHeldBytesMax,
-      onProgress: () => {
-        snapshots.endTooLarge();
-        this.#disk?.keepReserve();
-      },
-      onFlush: (durationMs) => {
-        options.onFlush?.(durationMs);
-        void this.#transactions.moveOn();
-      },
-      onCause: () => this.#tellState(),
-    });
-    if (options.othersNeedFrom !== undefined) this.#flusher.hold(options.othersNeedFrom);
   }
 
   #openTransactions(): OpenTransactions {
@@ -182,14 +112,14 @@ export class Shard {
       store: this.#store,
       commits: this.#commits,
       stamp: this.stamps.next,
-      snapshots: this.#snapshots,
+      snapshots: this.#storage.snapshots,
       clock: this.#clock,
       turns: this.turns,
       now: () => this.now,
-      checkOpen: () => this.#checkOpen(),
+      checkOpen: () => this.#status.checkOpen(),
       execute: (operation, turn) => {
-        const isFirst = turn !== undefined && turn === this.turns.exclusive;
-        return this.#executeAfter(isFirst ? this.#storageRoom() : this.room(), operation);
+        const isExclusive = turn !== undefined && turn === this.turns.exclusive;
+        return this.#executeAfter(isExclusive ? this.#storageRoom() : this.room(), operation);
       },
     });
   }
@@ -202,13 +132,13 @@ export class Shard {
     const replica = options.replica ?? openReplica(options.base, options.memtableBytesMax);
     await replay(options.log, replica, (rowBytes) => hasRoomForRows(options, rowBytes));
     const shard = new Shard(options, replica);
-    await shard.#disk?.look();
+    await shard.#storage.disk?.look();
     return shard;
   }
 
   /** The state as of the newest durable record. Use the view within one tick of the event loop. */
   get durable(): ReadView {
-    return this.#durableView;
+    return this.#storage.durableView;
   }
 
   /**
@@ -217,8 +147,8 @@ export class Shard {
    */
   get current(): ReadView {
     if (!this.isCurrent) throw notLeading();
-    if (this.#state === "closed") this.#refuse();
-    return this.#durableView;
+    if (this.#status.isClosed) this.#status.refuse();
+    return this.#storage.durableView;
   }
 
   /** Whether this node is certainly still the leader, so that its durable state is not stale. */
@@ -227,7 +157,7 @@ export class Shard {
   }
 
   get durableIndex(): LogIndex {
-    return this.#durableIndex;
+    return this.#storage.durableIndex;
   }
 
   /** The index of the record that the next write will be part of. */
@@ -268,12 +198,12 @@ export class Shard {
    * free space.
    */
   get cause(): CronosError | undefined {
-    return this.#disk?.cause ?? this.#cause ?? this.#flusher.cause;
+    return this.#status.cause;
   }
 
   /** Registers derived state that must be rebuilt when the tip is rolled back. */
   attach(derived: DerivedState): void {
-    this.#derived.push(derived);
+    this.#status.attach(derived);
   }
 
   /**
@@ -288,20 +218,17 @@ export class Shard {
     const tx = this.#operation;
     assert(!tx.running, "An operation must not start inside another one");
     if (!this.isCurrent) throw notLeading({ wasRun: false });
-    const isReadOnly = this.#state !== "open" || this.#flusher.cause !== undefined;
-    const isClosed = this.#state === "closing" || this.#state === "closed";
-    if (isReadOnly && (!mayRead || isClosed || this.#derivedIsStale)) this.#refuse();
-    // The memory limit is waived on a full disk, where only a deletion can free memory.
-    const isFull = this.#disk?.cause !== undefined;
-    const bytes = this.#memtableBytes;
-    if (bytes > this.#memoryBytesMax && !isFull) throw memoryFull(bytes, this.#memoryBytesMax);
+    const { isReadOnly } = this.#status;
+    if (isReadOnly && !(mayRead && this.#status.canRunReads)) this.#status.refuse();
+    const isFull = this.#storage.isDiskFull;
+    this.#storage.checkMemory();
     this.#commits.makeRoom();
     tx.begin(this.#commits.open.arena, this.now);
     let result: T;
     try {
       result = operation(tx);
       tx.checkEnd();
-      if (isReadOnly ? tx.hasWrites : isFull && !tx.freesSpace) this.#refuse();
+      if (isReadOnly ? tx.hasWrites : isFull && !tx.freesSpace) this.#status.refuse();
       this.spread?.check(tx);
       this.guard?.(tx);
     } catch (error) {
@@ -336,10 +263,10 @@ export class Shard {
   }
 
   async #executeAfter<T>(
-    room: Promise<void> | undefined,
+    backpressure: Promise<void> | undefined,
     operation: (tx: Transaction) => T,
   ): Promise<T> {
-    if (room !== undefined) await room;
+    if (backpressure !== undefined) await backpressure;
     let result: T;
     try {
       result = this.run(operation, { mayRead: true });
@@ -365,7 +292,7 @@ export class Shard {
 
   #storageRoom(): Promise<void> | undefined {
     if (this.#store.frozenCount >= FROZEN_MAX) return this.#makesRoom();
-    return this.#disk?.room() ?? this.#commits.room();
+    return this.#storage.disk?.room() ?? this.#commits.room();
   }
 
   /**
@@ -386,7 +313,7 @@ export class Shard {
 
   async #makesRoom(): Promise<void> {
     // Wait for one attempt only. If flushes are failing, writes continue until memory is full.
-    await this.#flusher.layerDone();
+    await this.#storage.flusher.layerDone();
     await this.#commits.room();
   }
 
@@ -417,9 +344,9 @@ export class Shard {
    * stale data, throws UNAVAILABLE if another node may be the leader.
    */
   snapshot(mayBeOld = false): Snapshot {
-    if (this.#state === "closed") this.#refuse();
+    if (this.#status.isClosed) this.#status.refuse();
     if (!this.isCurrent && !mayBeOld) throw notLeading();
-    return this.#snapshots.hold(this.#store.snapshot(this.#durableMark));
+    return this.#storage.snapshot();
   }
 
   /** Starts an interactive transaction on a snapshot of the tip. */
@@ -443,13 +370,13 @@ export class Shard {
    * function that releases the hold. A log larger than LOG_HELD_BYTES_MAX is trimmed regardless.
    */
   holdLog(from: () => LogIndex): () => void {
-    return this.#flusher.hold(from);
+    return this.#storage.flusher.hold(from);
   }
 
   get stats(): ShardStats {
-    const { ageMs, pinnedBytes } = this.#snapshots.stats;
+    const { ageMs, pinnedBytes } = this.#storage.snapshots.stats;
     return {
-      memtableBytes: this.#memtableBytes,
+      memtableBytes: this.#storage.memtableBytes,
       inFlight: this.#commits.sealedCount,
       transactions: this.#transactions.count,
       transactionAgeMsMax: this.#transactions.ageMsMax,
@@ -469,10 +396,10 @@ export class Shard {
     // Replace the old mark, which would keep the flushed rows in memory until the next record.
     const mark = this.#store.mark();
     const { newest } = this.#commits;
-    if (newest?.seal === undefined) this.#setDurable(this.#durableIndex, mark);
+    if (newest?.seal === undefined) this.#storage.setDurable(this.#storage.durableIndex, mark);
     else newest.seal = { ...newest.seal, mark };
     await this.tipDurable();
-    await this.#flusher.flush();
+    await this.#storage.flusher.flush();
   }
 
   /**
@@ -492,20 +419,13 @@ export class Shard {
   }
 
   async #close(): Promise<void> {
-    this.#state = "closing";
-    this.#recovery?.cancel();
+    this.#status.beginClosing();
     await this.finishWrites();
     this.#commits.seal();
     await this.#commits.settled();
-    await this.#disk?.close();
-    await this.#flusher.close();
+    await this.#storage.close();
     this.#feed.close();
-    this.#replica.index = this.#durableIndex;
-    this.#state = "closed";
-  }
-
-  get #memtableBytes(): number {
-    return this.#store.activeBytes + this.#store.frozenBytes;
+    this.#status.finishClosing();
   }
 
   /** Runs the hooks of a read-only operation once the data that it read is durable. */
@@ -516,95 +436,16 @@ export class Shard {
     else for (const hook of hooks) hook();
   }
 
-  /**
-   * Throws CLOSED after close(). A read-only shard counts as open, because it can still be read.
-   */
-  #checkOpen(): void {
-    if (this.#state === "closing" || this.#state === "closed") this.#refuse();
-  }
-
-  #seal(index: LogIndex, batch: Batch): Seal {
-    const isDue = this.#freezeRule.isDue(this.#store, batch.arena.byteLength);
-    // On a full disk the DiskReserve decides when to flush. The memtable may not fit, and deletions
-    // can still shrink it while it is active.
-    if (isDue && this.#disk?.cause === undefined) this.#store.freeze(index);
-    this.#disk?.wrote(batch.arena.byteLength);
-    return { index, time: this.#lastTime, mark: this.#store.mark() };
-  }
-
-  #setDurable(index: LogIndex, mark: TipMark): void {
-    this.#durableIndex = index;
-    this.#durableMark = mark;
-    this.#durableView = this.#store.view(mark);
-  }
-
   #becameDurable(seal: Seal): void {
-    this.#setDurable(seal.index, seal.mark);
+    this.#storage.setDurable(seal.index, seal.mark);
     this.#feed.wake();
-    this.#flusher.start();
+    this.#storage.flusher.start();
   }
 
   #lost(cause: CronosError): void {
-    this.#store.rollback(this.#durableMark);
-    this.#durableView = this.#store.view(this.#durableMark);
+    this.#storage.rollBack();
     this.watched.deleteRange("", undefined);
     this.#transactions.lost(cause);
-    if (this.#state !== "open") return;
-    this.#state = "read-only";
-    this.#cause = cause;
-    this.#derivedIsStale = true;
-    try {
-      this.#rebuildDerived();
-    } catch (error) {
-      // A row could not be read. Recovery retries the rebuild, and writes are rejected until it
-      // succeeds.
-      this.#cause = toCronosError(error);
-    }
-    if (cause.code === "DISK_FULL") this.#disk?.failed(cause);
-    this.#tellState();
-    this.#scheduleRecovery();
-  }
-
-  #tellState(): void {
-    const { cause } = this;
-    if ((cause !== undefined) === this.#isToldReadOnly) return;
-    this.#isToldReadOnly = cause !== undefined;
-    this.#options.onStateChange?.(cause);
-  }
-
-  #rebuildDerived(): void {
-    if (!this.#derivedIsStale) return;
-    for (const derived of this.#derived) derived.rebuild(this.#durableView);
-    this.#derivedIsStale = false;
-  }
-
-  #scheduleRecovery(): void {
-    if (this.#state !== "read-only") return;
-    this.#recovery = this.#clock.after(RECOVERY_INTERVAL_MS, () => void this.#recover());
-  }
-
-  async #recover(): Promise<void> {
-    try {
-      await this.#log.recover();
-      if (this.#state !== "read-only") return;
-      assert(this.#log.head === this.#durableIndex, "A recovered log ends where it was durable");
-      this.#rebuildDerived();
-    } catch (error) {
-      this.#cause = toCronosError(error);
-      this.#scheduleRecovery();
-      return;
-    }
-    this.#state = "open";
-    this.#cause = undefined;
-    this.#tellState();
-  }
-
-  #refuse(): never {
-    const { cause } = this;
-    if (cause === undefined || this.#state === "closing" || this.#state === "closed") {
-      throw closedError();
-    }
-    this.#options.onRefused?.();
-    throw notWritable(cause);
+    this.#status.appendFailed(cause);
   }
 }

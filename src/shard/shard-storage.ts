@@ -1,0 +1,143 @@
+/**
+ * Manages the memory and the disk space of a shard's store. It tracks the durable state, freezes
+ * memtables, and connects the flusher with the disk reserve and the open snapshots.
+ *
+ * Memory use consists of the memtables, at most MEMORY_FACTOR_MAX times memtableBytesMax, and the
+ * record buffers that hold their values (freeze-rule.ts). Interactive transactions and the commit
+ * history have their own limits. A caller that awaits room() before writing is slowed down before
+ * it would be rejected.
+ */
+import type { LogIndex } from "../base/ids.ts";
+import type { ReadView, Snapshot } from "../store/base-tree.ts";
+import type { Store, TipMark } from "../store/store.ts";
+import { DiskReserve } from "./disk-reserve.ts";
+import { Flusher } from "./flusher.ts";
+import { HeldSnapshots } from "./held-snapshots.ts";
+import type { Replica } from "./replica.ts";
+import { memoryFull } from "./shard-errors.ts";
+import type { ShardOptions } from "./shard-options.ts";
+
+/** Memory for rows, as a multiple of memtableBytesMax, above which writes are refused. */
+const MEMORY_FACTOR_MAX = 8;
+
+export interface ShardStorageHost {
+  /** Seals the open batch and flushes all memtables. */
+  readonly flush: () => Promise<void>;
+  /** Moves open transactions to newer snapshots where possible. */
+  readonly advanceSnapshots: (leastAgeMs?: number) => Promise<void>;
+  /** Called when a full disk or failing flushes start or stop blocking writes. */
+  readonly onCauseChange: () => void;
+}
+
+export class ShardStorage {
+  readonly snapshots: HeldSnapshots;
+  readonly flusher: Flusher;
+  readonly disk: DiskReserve | undefined;
+  readonly #replica: Replica;
+  readonly #store: Store;
+  readonly #memoryBytesMax: number;
+  #durableIndex: LogIndex;
+  #durableMark: TipMark;
+  #durableView: ReadView;
+
+  constructor(options: ShardOptions, replica: Replica, host: ShardStorageHost) {
+    const { store } = replica;
+    this.#replica = replica;
+    this.#store = store;
+    this.#memoryBytesMax = options.memtableBytesMax * MEMORY_FACTOR_MAX;
+    this.#durableIndex = options.log.head;
+    this.#durableMark = store.mark();
+    this.#durableView = store.view(this.#durableMark);
+    const snapshots = new HeldSnapshots({ ...options, onEnded: options.onSnapshotEnded });
+    this.snapshots = snapshots;
+    const { disk, base, clock } = options;
+    this.disk =
+      disk &&
+      new DiskReserve({
+        disk,
+        base,
+        clock,
+        snapshots,
+        memoryBytes: () => store.activeRowBytes + store.frozenRowBytes,
+        flush: host.flush,
+        moveOn: () => host.advanceSnapshots(0),
+        onChange: host.onCauseChange,
+      });
+    this.flusher = new Flusher({
+      ...options,
+      store,
+      durableIndex: () => this.#durableIndex,
+      hasRoom: async (rowBytes) => (await this.disk?.hasRoom(rowBytes)) ?? true,
+      heldBytesMax: () => this.disk?.logHeldBytesMax,
+      onProgress: () => {
+        snapshots.endTooLarge();
+        this.disk?.keepReserve();
+      },
+      onFlush: (durationMs) => {
+        options.onFlush?.(durationMs);
+        void host.advanceSnapshots();
+      },
+      onCause: host.onCauseChange,
+    });
+    if (options.othersNeedFrom !== undefined) this.flusher.hold(options.othersNeedFrom);
+  }
+
+  get durableIndex(): LogIndex {
+    return this.#durableIndex;
+  }
+
+  get durableView(): ReadView {
+    return this.#durableView;
+  }
+
+  get isDiskFull(): boolean {
+    return this.disk?.cause !== undefined;
+  }
+
+  get memtableBytes(): number {
+    return this.#store.activeBytes + this.#store.frozenBytes;
+  }
+
+  /** Throws OVERLOADED if the memtables exceed their limit. */
+  checkMemory(): void {
+    const bytes = this.memtableBytes;
+    // The limit is waived on a full disk, where only a deletion can free memory.
+    if (bytes > this.#memoryBytesMax && !this.isDiskFull) {
+      throw memoryFull(bytes, this.#memoryBytesMax);
+    }
+  }
+
+  /** Returns a snapshot of the durable state. */
+  snapshot(): Snapshot {
+    return this.snapshots.hold(this.#store.snapshot(this.#durableMark));
+  }
+
+  /** Ends record `index`, freezes the memtable if that is due, and marks the resulting state. */
+  endRecord(index: LogIndex, recordBytes: number): TipMark {
+    const isDue = this.#replica.freezeRule.isDue(this.#store, recordBytes);
+    // On a full disk the DiskReserve decides when to flush. The memtable may not fit, and deletions
+    // can still shrink it while it is active.
+    if (isDue && !this.isDiskFull) this.#store.freeze(index);
+    this.disk?.wrote(recordBytes);
+    return this.#store.mark();
+  }
+
+  setDurable(index: LogIndex, mark: TipMark): void {
+    this.#durableIndex = index;
+    this.#durableMark = mark;
+    this.#durableView = this.#store.view(mark);
+  }
+
+  /** Discards all writes that are not durable. */
+  rollBack(): void {
+    this.#store.rollback(this.#durableMark);
+    this.#durableView = this.#store.view(this.#durableMark);
+  }
+
+  /** Stops the background work, and leaves the replica ready for its next owner. */
+  async close(): Promise<void> {
+    await this.disk?.close();
+    await this.flusher.close();
+    this.#replica.index = this.#durableIndex;
+  }
+}

@@ -1,0 +1,41 @@
+/** The callbacks that an interactive transaction collects until it commits or rolls back. */
+import type { ReadView } from "../store/base-tree.ts";
+import type { Transaction } from "./transaction.ts";
+
+export type Hook = () => void;
+
+export class TransactionHooks {
+  readonly checks: ((view: ReadView) => void)[] = [];
+  readonly atCommit: ((tx: Transaction) => void)[] = [];
+  readonly applied: Hook[] = [];
+  readonly durable: Hook[] = [];
+  readonly undone: Hook[] = [];
+
+  /**
+   * Returns a function that removes the callbacks added from now on, and runs the `undone` hooks
+   * among them. Checks are kept, like the reads that they protect.
+   */
+  mark(): () => void {
+    const atCommitCount = this.atCommit.length;
+    const appliedCount = this.applied.length;
+    const durableCount = this.durable.length;
+    const undoneCount = this.undone.length;
+    return () => {
+      this.atCommit.length = atCommitCount;
+      this.applied.length = appliedCount;
+      this.durable.length = durableCount;
+      for (const run of this.undone.splice(undoneCount).toReversed()) run();
+    };
+  }
+
+  /** Runs the deferred writes in the operation of the commit, and passes the hooks on to it. */
+  applyTo(tx: Transaction): void {
+    for (const run of this.atCommit) run(tx);
+    for (const run of this.applied) tx.onApplied(run);
+    for (const run of this.durable) tx.onDurable(run);
+  }
+
+  runUndone(): void {
+    for (const run of this.undone.toReversed()) run();
+  }
+}

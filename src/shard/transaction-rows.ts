@@ -1,0 +1,306 @@
+/**
+ * The rows as an interactive transaction sees them: its buffered writes on top of its snapshot.
+ * This file decides which reads join the read set, and can therefore cause a conflict.
+ *
+ * A read that is narrowed by assume() conflicts only if the assumption no longer holds. A read
+ * through forQuery() conflicts only if the query's result may have changed. Blind writes and
+ * modify() never conflict. The merges of modify() are deferred to the commit, unless their key is
+ * read first, which turns them into ordinary writes.
+ */
+import type { Key } from "../base/key.ts";
+import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
+import { checkRowKey } from "../store/store.ts";
+import { anyStamp, unknownStamp } from "./interactive-errors.ts";
+import type { QueryRows } from "./query-reads.ts";
+import type { Hook } from "./transaction-hooks.ts";
+import type { TransactionReads, ReadRange } from "./transaction-reads.ts";
+import { QUERY_OVERHEAD_BYTES, READ_OVERHEAD_BYTES } from "./transaction-size.ts";
+import type { TransactionSize } from "./transaction-size.ts";
+import type { Assumption, Merge, Query, Transaction } from "./transaction.ts";
+import { WriteOverlay } from "./write-overlay.ts";
+import type { WriteSink } from "./write-overlay.ts";
+
+/** The merges that are applied to one row at commit. */
+interface DeferredMerges {
+  readonly merges: Merge[];
+  /** The result of applying the merges to the row as it is in the snapshot `seenIn`. */
+  value: Uint8Array | undefined;
+  seenIn: ReadView;
+}
+
+export interface TransactionRowsParts {
+  readonly reads: TransactionReads;
+  readonly size: TransactionSize;
+  /** The transaction's settings, which may change between calls. See InteractiveTransaction. */
+  readonly settings: {
+    readonly snapshotReads: boolean;
+    readonly earlyStamp: (() => Uint8Array) | undefined;
+  };
+  /** Throws if the transaction has ended, and otherwise resets its idle time. */
+  readonly use: () => void;
+}
+
+export class TransactionRows {
+  /** The keys whose merges use the commit stamp. */
+  stampedRows: Set<Key> | undefined;
+  /** The undo log of the current savepoint for merges and assumptions, oldest entry first. */
+  undoLog: Hook[] | undefined;
+  readonly #overlay = new WriteOverlay();
+  /** The merges that are applied at commit, after the overlay's writes. */
+  readonly #changes = new Map<Key, DeferredMerges>();
+  /** The key that the last get() added to the read set. */
+  #keyAdded: Key | undefined;
+  readonly #reads: TransactionReads;
+  readonly #size: TransactionSize;
+  readonly #settings: TransactionRowsParts["settings"];
+  readonly #use: () => void;
+
+  constructor({ reads, size, settings, use }: TransactionRowsParts) {
+    this.#reads = reads;
+    this.#size = size;
+    this.#settings = settings;
+    this.#use = use;
+  }
+
+  get hasWrites(): boolean {
+    return this.#overlay.size + this.#changes.size > 0;
+  }
+
+  /** Returns whether the key was put or deleted. Deferred merges do not count. */
+  isWritten(key: Key): boolean {
+    return this.#overlay.lookup(key) !== undefined;
+  }
+
+  get(key: Key): Uint8Array | undefined {
+    this.#use();
+    this.#keyAdded = undefined;
+    if (this.#changes.size > 0) this.#materialize(key);
+    return this.read(key);
+  }
+
+  /**
+   * See CheckedView. An earlier read of the key still counts in full, and the transaction's own
+   * writes need no check.
+   */
+  assume(key: Key, assumption: Assumption): void {
+    this.#use();
+    if (this.#overlay.lookup(key) !== undefined) return;
+    if (this.#keyAdded === key) this.#reads.keys.delete(key);
+    if (this.#settings.snapshotReads && assumption.mend === undefined) return;
+    this.#size.add(key.length + READ_OVERHEAD_BYTES);
+    const dropCorrection = this.#reads.assume(key, assumption);
+    // After a rollback to a savepoint the read still counts, but there is no write left to correct.
+    const holds = this.#settings.snapshotReads ? undefined : assumption.holds;
+    this.undoLog?.push(() => dropCorrection(holds));
+  }
+
+  forQuery(query: Query): ReadView {
+    this.#use();
+    const { queries } = this.#reads;
+    if (!this.#settings.snapshotReads && !queries.has(query)) this.#size.add(QUERY_OVERHEAD_BYTES);
+    const rows = this.#settings.snapshotReads ? undefined : queries.of(query);
+    return {
+      get: (key) => {
+        this.#use();
+        const value = this.read(key, rows !== undefined, rows);
+        const changes = this.#changes.get(key);
+        if (changes !== undefined) this.#recompute(key, changes);
+        return changes === undefined ? value : changes.value;
+      },
+      range: (start, end, options = {}) => this.range({ start, end }, options, rows),
+    };
+  }
+
+  /** Reads a row without its deferred merges. If `isChecked`, the key joins the read set. */
+  read(
+    key: Key,
+    isChecked = !this.#settings.snapshotReads,
+    rows?: QueryRows,
+  ): Uint8Array | undefined {
+    const own = this.#overlay.lookup(key);
+    // Reading its own write cannot make a transaction conflict, so the key stays out of the read
+    // set.
+    if (own !== undefined) return own ?? undefined;
+    if (isChecked && !(rows ?? this.#reads).keys.has(key)) {
+      this.#size.add(key.length + READ_OVERHEAD_BYTES);
+      this.#reads.add(key, rows);
+      if (rows === undefined) this.#keyAdded = key;
+    }
+    if (!isChecked) this.#reads.stay();
+    return this.#reads.seen.view.get(key);
+  }
+
+  *range({ start, end }: ReadRange, options: RangeOptions, rows?: QueryRows): Iterable<Row> {
+    this.#use();
+    const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
+    if (limit <= 0) return;
+    for (const key of this.#changedIn(start, end)) this.#materialize(key);
+    let read: ReadRange | undefined;
+    let left = limit;
+    const view = this.#overlay.over(this.#reads.seen.view);
+    this.#reads.scans++;
+    try {
+      for (const row of view.range(start, end, options)) {
+        const [key] = row;
+        read ??= this.#recordRange(reverse ? { start: key, end } : { start, end: key }, rows);
+        if (reverse) read.start = key;
+        else read.end = `${key}\0`;
+        left--;
+        yield row;
+        this.#use();
+      }
+    } finally {
+      this.#reads.scans--;
+    }
+    if (left <= 0) return;
+    read ??= this.#recordRange({ start, end }, rows);
+    read.start = start;
+    read.end = end;
+  }
+
+  reserve(key: Key, length: number): Buffer {
+    this.#use();
+    checkRowKey(key);
+    this.#size.addWrite(key.length + length);
+    const bytes = Buffer.alloc(length);
+    this.#dropMerges(key);
+    this.#overlay.put(key, bytes);
+    return bytes;
+  }
+
+  delete(key: Key): void {
+    this.#use();
+    this.#size.addWrite(key.length);
+    this.#dropMerges(key);
+    this.#overlay.delete(key);
+  }
+
+  deleteRange(start: Key, end: Key | undefined): void {
+    this.#use();
+    this.#size.addWrite(start.length + (end?.length ?? 0));
+    for (const key of this.#changedIn(start, end)) this.#dropMerges(key);
+    this.#overlay.deleteRange(start, end);
+  }
+
+  modify(key: Key, merge: Merge, heldBytes: number): void {
+    this.#use();
+    checkRowKey(key);
+    const known = this.#changes.get(key);
+    const changes = known ?? { merges: [], value: this.#peek(key), seenIn: this.#reads.seen.view };
+    this.#recompute(key, changes);
+    const before = changes.value;
+    const value = this.#preview(key, merge, before);
+    const written = known === undefined ? 0 : key.length + (before?.length ?? 0);
+    this.#size.addWrite(Math.max(0, key.length + (value?.length ?? 0) - written), heldBytes);
+    this.undoLog?.push(() => {
+      changes.merges.pop();
+      changes.value = before;
+      if (known === undefined) this.#changes.delete(key);
+    });
+    changes.merges.push(merge);
+    changes.value = value;
+    this.#changes.set(key, changes);
+  }
+
+  /** Returns a function that undoes later writes, and the later entries of `undoLog`. */
+  mark(undoLog: Hook[]): () => void {
+    const size = this.#overlay.mark();
+    const { length } = undoLog;
+    return () => {
+      this.#overlay.truncate(size);
+      for (const undo of undoLog.splice(length).toReversed()) undo();
+    };
+  }
+
+  /** Sends the writes to `sink`. A key with deferred merges is reported as a deletion. */
+  reportWrites(sink: WriteSink): void {
+    this.#overlay.replayInto(sink);
+    for (const key of this.#changes.keys()) sink.delete(key);
+  }
+
+  /** Applies the writes, and then the deferred merges, in the operation of the commit. */
+  applyTo(tx: Transaction): void {
+    this.#overlay.replayInto(tx);
+    for (const [key, changes] of this.#changes) {
+      tx.modify(key, (before, stamp) => {
+        return changes.merges.reduce((value, merge) => merge(value, stamp), before);
+      });
+    }
+  }
+
+  clear(): void {
+    this.#overlay.clear();
+    this.#changes.clear();
+  }
+
+  /** Returns the row's value without adding the key to the read set. */
+  #peek(key: Key): Uint8Array | undefined {
+    const own = this.#overlay.lookup(key);
+    return own === undefined ? this.#reads.seen.view.get(key) : (own ?? undefined);
+  }
+
+  /**
+   * Recomputes the merged value if the transaction has moved to a newer snapshot.
+   */
+  #recompute(key: Key, changes: DeferredMerges): void {
+    const { view } = this.#reads.seen;
+    if (changes.seenIn === view) return;
+    let value = this.#peek(key);
+    for (const merge of changes.merges) value = this.#preview(key, merge, value);
+    changes.value = value;
+    changes.seenIn = view;
+  }
+
+  #changedIn(start: Key, end: Key | undefined): Key[] {
+    if (this.#changes.size === 0) return [];
+    return [...this.#changes.keys()].filter((key) => {
+      return key >= start && (end === undefined || key < end);
+    });
+  }
+
+  /** Turns the deferred merges of a key into an ordinary write, because the key is being read. */
+  #materialize(key: Key): void {
+    const changes = this.#changes.get(key);
+    if (changes === undefined) return;
+    // The written value depends on the old value, so this read is always checked for conflicts.
+    const before = this.read(key, true);
+    let value = before;
+    for (const merge of changes.merges)
+      value = merge(value, this.#settings.earlyStamp ?? unknownStamp);
+    this.#dropMerges(key);
+    if (value === before) return;
+    if (value === undefined) this.delete(key);
+    else this.reserve(key, value.length).set(value);
+  }
+
+  /** Runs a merge provisionally, so that its errors are thrown now rather than at commit. */
+  #preview(key: Key, merge: Merge, value: Uint8Array | undefined): Uint8Array | undefined {
+    try {
+      return merge(value, () => {
+        (this.stampedRows ??= new Set()).add(key);
+        return anyStamp();
+      });
+    } catch (error) {
+      // The error reveals something about the row's value, so it counts as a read.
+      this.read(key, true);
+      throw error;
+    }
+  }
+
+  #dropMerges(key: Key): void {
+    const changes = this.#changes.get(key);
+    if (changes === undefined) return;
+    this.undoLog?.push(() => this.#changes.set(key, changes));
+    this.#changes.delete(key);
+  }
+
+  #recordRange(range: ReadRange, rows: QueryRows | undefined): ReadRange {
+    if (this.#settings.snapshotReads) {
+      this.#reads.stay();
+      return range;
+    }
+    this.#size.add(range.start.length + (range.end?.length ?? 0) + READ_OVERHEAD_BYTES);
+    this.#reads.addRange(range, rows);
+    return range;
+  }
+}
