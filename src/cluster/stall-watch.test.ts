@@ -23,7 +23,8 @@ class Node {
 
   constructor(world: World, node: string) {
     const { time, stream, random, faults } = world;
-    [this.main, this.thread] = [new NodeClock(time), new NodeClock(time)];
+    this.main = new NodeClock(time);
+    this.thread = new NodeClock(time);
     const connect = (clock: Clock) => stream.connect({ clock, random, faults });
     let newest: Renewal | undefined;
     const watch = new StallWatch({

@@ -66,7 +66,8 @@ export async function verifyReplicas(parts: VerifyParts, after = "0:"): Promise<
     } while (missing.length > 0 && ++tries < TRIES_MAX);
     for (const node of missing) notCompared.add(named(node));
     rows += found.rows;
-    [shard, start] = found.next === undefined ? [shard + 1, ""] : [shard, found.next];
+    if (found.next === undefined) shard++;
+    start = found.next ?? "";
   }
   const result = { rows, differing: [...differing], notCompared: [...notCompared] };
   if (shard >= shardCount) return result;

@@ -1,0 +1,122 @@
+/**
+ * A node's part in the election of a leader. A follower polls the lease and claims it after its
+ * election delay, and a leader renews it.
+ */
+import { toCronosError } from "../base/errors.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { Role } from "./cluster-view.ts";
+import { untilReady } from "./hand-over-waits.ts";
+import type { LeaderLease } from "./leader-lease.ts";
+import type { Members } from "./members.ts";
+import type { NodeRows } from "./node-rows.ts";
+import { TakeoverBackOff } from "./takeover-back-off.ts";
+import { turnMs } from "./whose-turn.ts";
+
+/** The maximum number of lease requests in flight. */
+const LEASE_REQUESTS_MAX = 5;
+
+export interface ElectionParts {
+  readonly name: string;
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+  readonly lease: LeaderLease;
+  readonly members: Members;
+  readonly rows: Pick<NodeRows, "isChecked">;
+  readonly node: { readonly role: Role; readonly index: number };
+  /** Returns whether the node is shutting down, and must not become the leader again. */
+  readonly isRetired: () => boolean;
+  /** Ends the node's current role. It is called when the node wins or loses the lease. */
+  readonly interrupt: () => void;
+}
+
+export class Election {
+  /** Whether the node has acquired the lease but not yet started the takeover. */
+  isElected = false;
+  readonly #parts: ElectionParts;
+  readonly #lease: LeaderLease;
+  readonly #backOff: TakeoverBackOff;
+  #epochSeen = 0;
+  #requestsInFlight = 0;
+  #isTaking = false;
+
+  constructor(parts: ElectionParts) {
+    this.#parts = parts;
+    this.#lease = parts.lease;
+    this.#backOff = new TakeoverBackOff(parts.clock);
+  }
+
+  /** Whether the node is elected, is taking over, or is the leader. */
+  get leads(): boolean {
+    const { role } = this.#parts.node;
+    return this.isElected || role === "leading" || role === "taking over";
+  }
+
+  /** How long the lease must have been free before this node claims it. */
+  get delayMs(): number {
+    return turnMs(this.#lease, this.#parts.members, this.#parts.node.index);
+  }
+
+  /** Records an epoch that was found in the log. The next claim will have a higher epoch. */
+  observeEpoch(epoch: number): void {
+    this.#epochSeen = Math.max(this.#epochSeen, epoch);
+  }
+
+  takeoverSucceeded(): void {
+    this.#backOff.succeeded();
+  }
+
+  /** Backs off after a failed takeover, unless the only problem was an outdated epoch. */
+  takeoverFailed(error: unknown): void {
+    const { epochInLog } = toCronosError(error).details;
+    if (typeof epochInLog === "number") this.observeEpoch(epochInLog);
+    else this.#backOff.failed({ hadLease: this.#lease.isHeld });
+  }
+
+  /** Renews the lease on a leader, and runs for leader on any other running node. */
+  async maintainLease(): Promise<void> {
+    if (this.#requestsInFlight >= LEASE_REQUESTS_MAX) return;
+    this.#requestsInFlight++;
+    try {
+      if (this.leads) await this.#renew();
+      else if (this.#parts.node.role !== "stopped") await this.runForLeader();
+    } finally {
+      this.#requestsInFlight--;
+    }
+  }
+
+  /** Polls the lease, and claims it if it has been free for long enough. */
+  async runForLeader(): Promise<void> {
+    await this.#lease.look();
+    if (this.#isTaking || !this.#mayLead || this.#lease.freeForMs < this.delayMs) return;
+    this.#isTaking = true;
+    const isTaken = await this.#lease.take(this.#epochSeen).finally(() => {
+      this.#isTaking = false;
+    });
+    if (!isTaken || !this.#mayLead) return;
+    this.isElected = true;
+    this.#parts.interrupt();
+  }
+
+  /** Resolves when the node has record `index` and may lead. Throws UNAVAILABLE on a timeout. */
+  waitUntilReady(index: number): Promise<void> {
+    const { clock, name, timeoutMs, node, isRetired } = this.#parts;
+    const obstacle = (): string | undefined => {
+      if (this.#mayLead && node.index >= index) return undefined;
+      const restS = Math.ceil(this.#backOff.leftMs / 1_000);
+      if (restS > 0) return `it has just failed to take over, and may try again in ${restS} s`;
+      return `it is ${node.role}, at record ${node.index} of ${index}`;
+    };
+    return untilReady({ clock, name, timeoutMs, obstacle, isClosed: isRetired });
+  }
+
+  async #renew(): Promise<void> {
+    await this.#lease.renew();
+    if (!this.#lease.isOurs && this.leads) this.#parts.interrupt();
+  }
+
+  get #mayLead(): boolean {
+    const { node, rows, isRetired } = this.#parts;
+    const isFree = node.role === "following" && !isRetired() && !this.isElected;
+    return isFree && rows.isChecked && this.#backOff.leftMs === 0;
+  }
+}

@@ -1,0 +1,165 @@
+/**
+ * Begins and ends a node's terms as leader. A term begins by fencing the log and opening the
+ * database. It ends by closing both and releasing the lease, if possible to a chosen successor.
+ */
+import { CronosError } from "../base/errors.ts";
+import { logIndex } from "../base/ids.ts";
+import type { Epoch } from "../base/ids.ts";
+import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
+import type { StreamLog } from "../log/jetstream/jetstream-log.ts";
+import type { ShardStream } from "../log/jetstream/shard-stream.ts";
+import { within } from "../ports/sleep.ts";
+import { findSuccessor } from "./find-successor.ts";
+import type { LeaderLease } from "./leader-lease.ts";
+import type { LogHolds } from "./log-holds.ts";
+import type { Members } from "./members.ts";
+import type { ClusterNodeOptions, Leader } from "./node-options.ts";
+import { askNode } from "./node-request.ts";
+import type { NodeRows } from "./node-rows.ts";
+
+/** The interval at which a leader with a full disk tries to hand over. */
+const FULL_DISK_RETRY_MS = 10_000;
+/** How long a leader that steps down gracefully waits for appends with an unknown outcome. */
+const CLOSE_MS_MAX = 10_000;
+
+export interface LeaderTermParts {
+  readonly timeoutMs: number;
+  readonly lease: LeaderLease;
+  readonly members: Members;
+  readonly rows: NodeRows;
+  readonly holds: LogHolds;
+  /** Returns the index of the node's newest record. */
+  readonly index: () => number;
+  /** Returns whether the node is the leader and holds a valid lease. */
+  readonly isServing: () => boolean;
+  /** Returns whether the node is shutting down. */
+  readonly isRetired: () => boolean;
+  /** Returns whether the node is cut off, or has not seen a valid lease for a long time. */
+  readonly isLeaseUnreachable: () => boolean;
+  /** Makes the node's main loop call end(). */
+  readonly interrupt: () => void;
+  /** Stops the node permanently. */
+  readonly stop: () => void;
+}
+
+export class LeaderTerm {
+  /** The writable log, which exists only while this node is the leader. */
+  log: StreamLog | undefined;
+  leader: Leader | undefined;
+  readonly #options: ClusterNodeOptions;
+  readonly #parts: LeaderTermParts;
+  readonly #lease: LeaderLease;
+  /** The node that the leader is handing over to. */
+  #successor: string | undefined;
+  #handOverNotBefore = 0;
+
+  constructor(options: ClusterNodeOptions, parts: LeaderTermParts) {
+    this.#options = options;
+    this.#parts = parts;
+    this.#lease = parts.lease;
+  }
+
+  /** Whether the leader has been asked to step down gracefully. */
+  get isEnding(): boolean {
+    return this.#parts.isRetired() || this.#successor !== undefined;
+  }
+
+  /**
+   * Opens the log and the database. Returns false if the node's rows are too old for the log.
+   * The caller must call end() whatever the outcome.
+   */
+  async begin(epoch: Epoch, stream: ShardStream): Promise<boolean> {
+    const { clock, random } = this.#options;
+    const { rows, holds, members, interrupt: onEnd } = this.#parts;
+    const { replica, history } = rows;
+    const log = await openStreamLog({ stream, clock, random, epoch, onEnd, history });
+    this.log = log;
+    // The log no longer goes back to these rows. The follower will detect that and copy them
+    // again.
+    if (replica.index + 1 < log.first) return false;
+    this.leader = await this.#options.lead(log, {
+      epoch,
+      replica,
+      leadership: this.#lease,
+      othersNeedFrom: () => logIndex(holds.oldest(members.neededFrom - 1) + 1),
+    });
+    return true;
+  }
+
+  /** Starts a handover, and resolves with the successor's name once that node is ready. */
+  async handOver(to: string | undefined): Promise<string> {
+    const { isServing } = this.#parts;
+    if (isServing() && to === this.#options.name) return to;
+    const next = isServing() ? await this.#findSuccessor(to) : "";
+    // This node may have lost leadership in the meantime.
+    if (!isServing()) throw new CronosError("UNAVAILABLE", "This node is not the leader");
+    this.#successor = next;
+    this.#parts.interrupt();
+    return next;
+  }
+
+  /** Hands over to a node with free disk space, if there is one. Attempts are rate-limited. */
+  async handOverFromFullDisk(): Promise<void> {
+    const { members, isServing } = this.#parts;
+    const now = this.#options.clock.monotonic();
+    if (!isServing() || now < this.#handOverNotBefore) return;
+    if (!members.live.some(({ isFull, isJoining }) => !isFull && !isJoining)) return;
+    this.#handOverNotBefore = now + FULL_DISK_RETRY_MS;
+    await this.handOver(undefined);
+  }
+
+  /** Steps down at once, if the node leads. Appends in flight fail with an unknown outcome. */
+  abandon(): void {
+    if (this.log === undefined) return;
+    this.#lease.end();
+    this.log.abandon();
+    this.#parts.interrupt();
+  }
+
+  /** Closes the database and the log, and releases the lease. */
+  async end(): Promise<void> {
+    const { clock } = this.#options;
+    const { leader, log } = this;
+    // A graceful handover first answers the requests in flight. Otherwise another node may already
+    // be the leader, so the lease ends at once.
+    const isGraceful = this.isEnding && this.#lease.isHeld;
+    if (!isGraceful) this.#lease.end();
+    else if (leader !== undefined && this.#successor === undefined) {
+      this.#successor = await this.#findSuccessor().catch(() => undefined);
+    }
+    const giveUp = clock.after(isGraceful ? CLOSE_MS_MAX : 0, () => void log?.close());
+    try {
+      await (leader ?? log)?.close();
+    } catch (error) {
+      // The failed leader may still be using the replica, so only a new process can safely
+      // continue.
+      this.#parts.stop();
+      throw error;
+    } finally {
+      giveUp.cancel();
+      this.leader = undefined;
+      this.log = undefined;
+      await this.#releaseLease();
+    }
+  }
+
+  #findSuccessor(to?: string): Promise<string> {
+    const { clock, peers } = this.#options;
+    const { members, index, timeoutMs } = this.#parts;
+    return findSuccessor({ clock, peers, members, leader: this.leader, index, timeoutMs }, to);
+  }
+
+  async #releaseLease(): Promise<void> {
+    const { clock, peers } = this.#options;
+    const next = this.#successor;
+    this.#successor = undefined;
+    // The lease has expired, and trying to release it would only delay the start of the follower.
+    if (this.#parts.isLeaseUnreachable() && !this.#lease.isHeld) return this.#lease.end();
+    const wasOurs = this.#lease.isOurs;
+    await this.#lease.giveBack(next);
+    if (next === undefined || !wasOurs) return;
+    // Notify the successor, which would otherwise notice only at its next tick.
+    const taking = askNode(peers, next, { kind: "lead" });
+    await within(clock, this.#parts.timeoutMs, taking).catch(() => undefined);
+  }
+}
