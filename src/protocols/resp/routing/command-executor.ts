@@ -3,6 +3,7 @@
  * or across shards. It owns the state that RESET or a disconnect discards, and stops commands that
  * were still waiting at that moment.
  */
+import { isAnswerLost } from "../../../sharding/links/own-shard.ts";
 import { outdatedMap, outdatedMapError } from "../../../sharding/placement/routes.ts";
 import type { CountedCommand, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
