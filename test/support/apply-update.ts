@@ -1,4 +1,4 @@
-/** Updates of documents, all written as extended JSON. */
+/** Helpers for testing document updates. Inputs and results are written as extended JSON. */
 import assert from "node:assert/strict";
 import {
   parseExtendedDocument,
@@ -19,7 +19,7 @@ export interface UpdateOptions extends Partial<QueryContext> {
   readonly arrayFilters?: string;
 }
 
-/** 2024-01-31, noon. */
+/** The current time in these tests: 2024-01-31 at noon UTC. */
 export const now = Date.UTC(2024, 0, 31, 12);
 
 export function updateOf(update: string, options: UpdateOptions = {}): Update {
@@ -33,7 +33,7 @@ export function updateOf(update: string, options: UpdateOptions = {}): Update {
   });
 }
 
-/** The document afterwards; "same" if nothing changes, and for an error its code and text. */
+/** Returns the updated document, "same" if nothing changed, or an error's code and message. */
 export function applyUpdate(document: string, update: string, options?: UpdateOptions): string {
   return answerOf(() => {
     const changed = changeOf(document, update, options);
@@ -41,7 +41,7 @@ export function applyUpdate(document: string, update: string, options?: UpdateOp
   });
 }
 
-/** The document that an upsert inserts; a new _id is 24 zeros. */
+/** Returns the document that an upsert inserts. A generated _id is 24 zeros. */
 export function upsert(filter: string, update: string, options?: UpdateOptions): string {
   return answerOf(() => {
     const newId = (): ObjectId => new ObjectId("0".repeat(24));
@@ -49,7 +49,10 @@ export function upsert(filter: string, update: string, options?: UpdateOptions):
   });
 }
 
-/** What change streams tell: fields with their values, "-" and what is removed, "<" and cuts. */
+/**
+ * Formats the update description that a change stream would report: the updated fields with their
+ * values, "-field" for a removed field and "<field:size" for a truncated array.
+ */
 export function describeUpdate(document: string, update: string, options?: UpdateOptions): string {
   const description = changeOf(document, update, options)?.description;
   if (description === undefined) return "replaced";
@@ -79,7 +82,7 @@ function answerOf(act: () => string): string {
   }
 }
 
-/** A document, an update, and what applyUpdate() gives. */
+/** A document, an update, and the expected result of applyUpdate(). */
 export type UpdateCase = readonly [document: string, update: string, answer: string];
 
 export function checkUpdates(cases: readonly UpdateCase[], options?: UpdateOptions): void {
@@ -88,7 +91,7 @@ export function checkUpdates(cases: readonly UpdateCase[], options?: UpdateOptio
   }
 }
 
-/** Updates that are refused, whatever the document is, and their errors. */
+/** Asserts that each invalid update fails with the given error. */
 export function checkRefusals(
   refusals: Readonly<Record<string, string>>,
   options?: UpdateOptions,

@@ -1,10 +1,10 @@
-/** Relays between one node and the NATS servers, with which a test cuts the node off. */
+/** TCP relays between one node and the NATS servers, so that a test can isolate the node. */
 import type { TestContext } from "node:test";
 import type { NatsAccount } from "./nats-account.ts";
 import { TcpRelay } from "./tcp-relay.ts";
 
 export interface BrokerRelays {
-  /** For --cluster. */
+  /** The addresses to pass to --cluster. */
   readonly servers: readonly string[];
   vanish(): void;
 }
@@ -15,7 +15,7 @@ export async function brokerRelays(t: TestContext, nats: NatsAccount): Promise<B
   for (const address of nats.addresses) {
     const [user = "", place = ""] = address.split("@");
     const relay = await TcpRelay.to(t, place);
-    // Otherwise the node would learn the servers' own addresses.
+    // The node must not discover the real addresses of the servers and bypass the relays.
     relay.hide("connect_urls");
     relays.push(relay);
     servers.push(`${user}@${relay.address}`);

@@ -1,4 +1,4 @@
-/** Requests with the headers that browsers send, which fetch() does not let anybody choose. */
+/** Sends HTTP requests with the headers of a browser, which fetch() does not allow setting. */
 import { request } from "node:http";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { buffer } from "node:stream/consumers";
@@ -13,9 +13,9 @@ export interface Answered {
   json<T = Record<string, unknown>>(): T;
 }
 
-/** A page that keeps its cookies; by default one of the console. */
+/** A simulated browser page that stores its cookie. By default it acts as the web console. */
 export class Page {
-  /** As they are sent. */
+  /** The value of the Cookie request header. */
   cookie: string | undefined;
   readonly #server: string;
   readonly #headers: Headers;
@@ -26,7 +26,7 @@ export class Page {
     this.cookie = cookie;
   }
 
-  /** Another page in the same browser. */
+  /** Returns another page with the same cookie, as in a second tab of the browser. */
   beside(headers: Headers, server = this.#server): Page {
     return new Page(server, headers, this.cookie);
   }
@@ -35,7 +35,7 @@ export class Page {
     return this.ask("POST /session", { user, password });
   }
 
-  /** `line` is "GET /session"; an object is sent as JSON. */
+  /** Sends a request such as "GET /session" and reads the response. Objects are sent as JSON. */
   async ask(line: string, body?: object | string): Promise<Answered> {
     const response = await this.open(line, body);
     const { statusCode: status = 0, headers } = response;
@@ -57,7 +57,7 @@ export class Page {
     return this.ask(`${method} /query?db=db&q=${encodeURIComponent(text)}`);
   }
 
-  /** Resolves when the headers of the answer are there. */
+  /** Sends a request and resolves when the response headers arrive. */
   open(line: string, body?: object | string): Promise<IncomingMessage> {
     const [method, path] = line.split(" ");
     const isJson = typeof body === "object";

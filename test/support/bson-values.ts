@@ -1,4 +1,4 @@
-/** Random values of every BSON type, many of them nearly equal. */
+/** Generators of random values of every BSON type. Many of the values are nearly equal. */
 import * as fc from "fast-check";
 import { writeDecimal } from "../../src/bson/decimal.ts";
 import {
@@ -21,7 +21,7 @@ const texts = fc.oneof(
   fc.constantFrom("", "a", "b", "ab", "a\0", "a\0b", "B", "é", "\u{1f600}", "\uffee", "10", "2"),
   fc.string({ unit: "binary", maxLength: 5 }),
 );
-/** Names of fields have no zero byte. */
+/** Generates field names, which cannot contain a zero byte. */
 export const fieldNames: fc.Arbitrary<string> = texts.map((text) => text.replaceAll("\0", "0"));
 
 const decimals = fc
@@ -91,12 +91,12 @@ function documentsOf(inner: fc.Arbitrary<BsonValue>): fc.Arbitrary<BsonDocument>
   return fc.array(fc.tuple(fieldNames, inner), { maxLength: 3 }).map((fields) => new Map(fields));
 }
 
-/** Values of all types, nested up to `depth` levels. */
+/** Generates values of all types, nested up to `depth` levels. */
 export function bsonValues(depth = 2): fc.Arbitrary<BsonValue> {
   return nested(depth);
 }
 
-/** Documents with such values. */
+/** Generates documents with values of all types, nested up to `depth` levels. */
 export function bsonDocuments(depth = 2): fc.Arbitrary<BsonDocument> {
   return documentsOf(nested(depth - 1));
 }

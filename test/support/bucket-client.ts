@@ -1,11 +1,11 @@
-/** A client of BUCKET commands that speaks JSON, for tests. */
+/** A test client that sends BUCKET commands and exchanges documents as JSON. */
 import { test } from "node:test";
 import { respDatabase } from "./resp-database.ts";
 import type { RespConnection } from "./resp-connection.ts";
 import { readReplies } from "./resp-reader.ts";
 import type { Reply } from "./resp-reader.ts";
 
-/** A reply as plain values: errors are texts with "-", documents in JSON are objects. */
+/** A reply as plain values. Errors become strings that start with "-", and JSON is parsed. */
 export type Said = unknown;
 
 export class BucketClient {
@@ -35,7 +35,7 @@ export class BucketClient {
     return said(reply as Reply);
   }
 
-  /** The documents that a query finds, without their _id. */
+  /** Returns the documents that match a query, without their _id. */
   async find(bucket: string, query: object, ...options: readonly unknown[]): Promise<Said> {
     const reply = await this.ask("BUCKET.QUERY", bucket, query, ...options);
     const { entries } = reply as { readonly entries?: readonly Record<string, unknown>[] };
@@ -58,7 +58,7 @@ function said(reply: Reply): Said {
   return Object.fromEntries(names.map((name, at) => [name, items[2 * at + 1]]));
 }
 
-/** A test with a client, and a way to get more of them. */
+/** Defines a test that receives a client of a new database and a function to connect more. */
 export function bucketScenario(
   name: string,
   run: (client: BucketClient, connect: () => Promise<BucketClient>) => Promise<void>,

@@ -1,4 +1,7 @@
-/** For programs that a test starts very often: one script with a code cache, like `cronosdb`. */
+/**
+ * Speeds up programs that a test starts many times by bundling them into one script with a code
+ * cache, like `cronosdb` itself.
+ */
 import { writeFileSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { buildSync } from "esbuild";
@@ -7,7 +10,7 @@ import { asAscii } from "../../tools/bundle.ts";
 
 const codeCache = new URL("../../src/cli/code-cache.js", import.meta.url);
 
-/** `path`: of a compiled program without a top-level await. Returns the file to start instead. */
+/** Bundles a compiled program, which must have no top-level await. Returns the file to run. */
 export function bundledProgram(path: string): string {
   const script = path.replace(/\.js$/, ".bundle.cjs");
   const launcher = path.replace(/\.js$/, ".bundle.mjs");

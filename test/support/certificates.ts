@@ -1,5 +1,5 @@
 /**
- * Certificates for tests, made in this process: an authority, and what it signs, with any dates.
+ * An in-process certificate authority that issues test certificates with any validity period.
  *
  *   certificate = SEQUENCE { to be signed, algorithm, signature }, as in RFC 5280
  */
@@ -11,16 +11,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-/** PEM. */
+/** A certificate and its private key, in PEM format. */
 export interface Issued {
   readonly cert: string;
   readonly key: string;
 }
 
 export interface CertificateOptions {
-  /** Names and addresses that it is for. */
+  /** The host names and IP addresses for which the certificate is valid. */
   readonly hosts?: readonly string[];
-  /** Unix ms. Default: from yesterday, for a year. */
+  /** The validity period, in Unix milliseconds. The default is one year from yesterday. */
   readonly from?: number;
   readonly to?: number;
 }
@@ -32,7 +32,7 @@ const objectId = { ecdsa: "2a8648ce3d040302", name: "550403", basic: "551d13", h
 export class Authority {
   readonly #name: string;
   readonly #keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  /** Its own certificate. */
+  /** The self-signed certificate of the authority. */
   readonly cert: string;
 
   constructor(name = "Test authority") {
@@ -77,12 +77,12 @@ export class Authority {
   }
 }
 
-/** Type, length, content. */
+/** Encodes a DER value: its type, length and content. */
 function der(type: number, ...parts: readonly Buffer[]): Buffer {
   const content = Buffer.concat(parts);
   const { length } = content;
   if (length < 128) return Buffer.concat([Buffer.of(type, length), content]);
-  // The shortest form: Go reads no other.
+  // Use the shortest encoding of the length, because Go rejects any other.
   if (length < 256) return Buffer.concat([Buffer.of(type, 0x81, length), content]);
   return Buffer.concat([Buffer.of(type, 0x82, length >> 8, length & 0xff), content]);
 }
@@ -96,7 +96,7 @@ function nameOf(text: string): Buffer {
   return der(sequence, der(0x31, pair));
 }
 
-/** "20261222214000Z" */
+/** Encodes a time as a GeneralizedTime, such as "20261222214000Z". */
 function timeOf(at: number): Buffer {
   const digits = new Date(at).toISOString().replaceAll(/\.\d+|\D/g, "");
   return der(24, Buffer.from(`${digits}Z`));
@@ -112,7 +112,7 @@ function extension(id: string, value: Buffer): Buffer {
   return der(sequence, der(6, hex(id)), der(4, value));
 }
 
-/** Writes files into a directory that the test removes; gives their paths. */
+/** Writes PEM files to a directory that is removed after the test, and returns their paths. */
 export function writeFiles<Files extends object>(
   t: TestContext,
   files: Files,

@@ -1,12 +1,12 @@
 /**
- * Deadlines for tests of real clusters. On an overloaded machine a healthy process stalls for
- * seconds, which the defaults take for a failure.
+ * Long timeouts for tests of real clusters. On an overloaded machine a healthy process can stall
+ * for seconds, which the default timeouts would treat as a failure.
  */
 
-/** For connectNats() and its like. */
+/** Options with a long timeout, for connectNats() and similar functions. */
 export const patient = { timeoutMs: 10_000 } as const;
 
-/** For a test in which no leader is killed or paused: a hand-over does not wait for the lease. */
+/** The lease in tests that never kill or pause a leader. A handover does not wait for it. */
 const steadyLease = "30s";
 export const steadyFlags: readonly string[] = flagsWith(steadyLease);
 export const steadyEnvironment = {
@@ -14,7 +14,7 @@ export const steadyEnvironment = {
   CRONOS_CLUSTER_TIMEOUT: `${patient.timeoutMs}ms`,
 };
 
-/** Each failover waits for the lease, so it is only as long as a stall may be. */
+/** Flags for failover tests. Each failover waits for the lease, so it only just covers a stall. */
 export const failoverFlags: readonly string[] = flagsWith("8s");
 
 function flagsWith(lease: string): string[] {

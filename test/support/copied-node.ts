@@ -1,6 +1,6 @@
 /**
- * A node with a copy of each of some simulated shards. Those that follow stand still until they are
- * told to catch up; those that lead are the shards themselves.
+ * A node with a replica of each simulated shard. Follower replicas stay frozen until the test calls
+ * catchUp(). A leader replica is the shard itself.
  */
 import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -34,7 +34,7 @@ export class CopiedNode {
     this.#all = all;
   }
 
-  /** It leads the shard `led`, and follows the others. */
+  /** Starts a node that is the leader of shard `led` and a follower of all other shards. */
   static async start(t: TestContext, all: SimulatedShards, led?: number): Promise<CopiedNode> {
     const node = new CopiedNode(all);
     const { time: clock, random } = all;
@@ -60,7 +60,7 @@ export class CopiedNode {
     return node;
   }
 
-  /** That of the meta shard. */
+  /** The engine of the meta shard. */
   get engine(): Engine {
     return must(this.#copies[0]).engine;
   }
@@ -69,7 +69,7 @@ export class CopiedNode {
     return this.#all.until(must(this.#copies[0]).copies.show());
   }
 
-  /** Without numbers: all. */
+  /** Brings the replicas of the given shards up to date, or all replicas if none is given. */
   async catchUp(...shards: readonly number[]): Promise<void> {
     await this.#all.time.advance(100);
     for (const shard of shards.length > 0 ? shards : this.#copies.keys()) this.catchUpNow(shard);
@@ -79,7 +79,7 @@ export class CopiedNode {
     this.#copies[shard]?.catchUp();
   }
 
-  /** A client of the process of a shard, with what else its listener has. */
+  /** Connects a client to the process of a shard. `more` overrides options of the listener. */
   async connect(shard: number, more: Partial<RespServerOptions>): Promise<PipeClient> {
     const client = new PipeClient(1);
     const openPort: OpenPort = async (address, acceptor) => {

@@ -1,6 +1,4 @@
-/**
- * Segments of the dedup index for its tests: made from entries, written to a RowStore, searched.
- */
+/** Helpers that build segments of the deduplication index in a RowStore and search them. */
 import assert from "node:assert/strict";
 import { mixHash1, mixHash2 } from "../../src/models/events/dedup/dedup-hash.ts";
 import type { EntrySource } from "../../src/models/events/dedup/dedup-segment-writer.ts";
@@ -9,14 +7,14 @@ import type { DedupSegment } from "../../src/models/events/dedup/dedup-segment.t
 import { DedupTable } from "../../src/models/events/dedup/dedup-table.ts";
 import type { RowStore } from "./row-store.ts";
 
-/** An id in the index; its partition is 3. */
+/** The index entry of one event id. All entries belong to partition 3. */
 export interface Entry {
   readonly hash1: number;
   readonly hash2: number;
   readonly offset: number;
 }
 
-/** Entries of ids `first` … as mixed hashes. */
+/** Returns `count` entries with well-distributed hashes and offsets starting at `first`. */
 export function spreadEntries(first: number, count: number): Entry[] {
   return Array.from({ length: count }, (_, k) => {
     const offset = first + k;
@@ -24,7 +22,7 @@ export function spreadEntries(first: number, count: number): Entry[] {
   });
 }
 
-/** The entries, sorted. */
+/** Returns a source that yields the entries in sorted order. */
 export function source(entries: readonly Entry[]): EntrySource {
   const table = new DedupTable();
   for (const { hash1, hash2, offset } of entries) {
@@ -39,14 +37,14 @@ export function source(entries: readonly Entry[]): EntrySource {
   };
 }
 
-/** Writes a segment in slices; its newest is 1000 + id. */
+/** Writes a segment slice by slice. The time of its newest entry is set to 1000 + id. */
 export function writeSegment(store: RowStore, id: number, from: EntrySource): DedupSegment {
   const writer = new DedupSegmentWriter(id, from);
   while (!store.run((tx) => writer.writeSlice(tx)));
   return store.run((tx) => writer.finish(tx, 1000 + id));
 }
 
-/** Offsets of the entries with the hashes of `entry`. */
+/** Returns the offsets of all entries in the segment that have the given hashes. */
 export function offsets(store: RowStore, segment: DedupSegment, { hash1, hash2 }: Entry): number[] {
   const found: number[] = [];
   segment.candidates([hash1, hash2], store, (partition, offset) => {

@@ -1,4 +1,4 @@
-/** Compares queries over three parts with the same queries over one collection. */
+/** Compares queries on a collection divided into three parts with queries on an undivided copy. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { documentsDatabase, numbered } from "./documents-database.ts";
@@ -53,7 +53,7 @@ export async function dividedQueries(t: TestContext) {
   };
   const whole = must(new BucketCatalog().find(engine.shardParts.shard.tip, 0, "whole"));
   const context = { now: 0, searchIndexes: rulesOf(whole).searchIndexes };
-  /** Returns how many documents the parts have sent. */
+  /** Checks one query and returns the number of documents that the parts sent for merging. */
   return async (given: object): Promise<number> => {
     const request = Array.isArray(given)
       ? { pipeline: bson(given) as BsonArray }

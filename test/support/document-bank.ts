@@ -1,4 +1,7 @@
-/** Transfers over MongoDB's protocol: accounts in a divided bucket, a journal on another shard. */
+/**
+ * A bank-transfer workload over the MongoDB protocol. The accounts are in a divided bucket, and the
+ * journal is on another shard.
+ */
 import assert from "node:assert/strict";
 import { MongoClient, MongoNetworkError } from "mongodb";
 import { changeShards } from "../../src/cli/cluster/remote-shards.ts";
@@ -30,7 +33,7 @@ export class DocumentBank {
     await changeShards(node.url(""), "move", { namespace: "bank", bucket: "journal", shard });
   }
 
-  /** The driver repeats it during a failover, but not after every lost connection. */
+  /** Runs one transfer. The driver retries it in a failover, but not after every disconnect. */
   async transfer(): Promise<void> {
     const _id = ++this.#last;
     const from = _id % ACCOUNTS;
@@ -51,7 +54,7 @@ export class DocumentBank {
     }
   }
 
-  /** Each transfer was done once, and completely. */
+  /** Asserts that each transfer was applied atomically and exactly once. */
   async audit(): Promise<void> {
     const entries = await this.#journal.find().sort({ _id: 1 }).toArray();
     const ids = entries.map(({ _id }) => _id);

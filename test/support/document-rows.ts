@@ -1,4 +1,4 @@
-/** Checks the rows of documents against each other, as if all of them were made anew. */
+/** Checks that the stored index and statistics rows equal those rebuilt from the documents. */
 import assert from "node:assert/strict";
 import { asBuffer } from "../../src/base/as-buffer.ts";
 import type { Key } from "../../src/base/key.ts";
@@ -19,8 +19,8 @@ import {
 import type { ReadView } from "../../src/store/base-tree.ts";
 
 /**
- * Every index that is ready has exactly the entries of its documents, the planner knows of their
- * arrays, the figures are right, and nothing is left of what was dropped.
+ * Asserts that each index has exactly the entries of its documents, that array fields are marked as
+ * multikey, that the statistics are correct, and that dropped data left no rows behind.
  */
 export function checkDocumentRows(view: ReadView): void {
   const expected = new Map<Key, string>();
@@ -64,7 +64,7 @@ function hex(value: Uint8Array): string {
   return asBuffer(value).subarray(0, 100).toString("hex");
 }
 
-/** In the order of their keys, readable. */
+/** Formats the rows as strings, sorted by key. */
 function named(rows: ReadonlyMap<Key, string>): readonly string[] {
   return Array.from(rows, ([key, value]) => `${keyToBytes(key).toString("hex")} ${value}`).sort();
 }

@@ -1,4 +1,4 @@
-/** A database in memory with short ways to the documents of bucket "b". */
+/** An in-memory database with shorthand methods for the documents of bucket "b". */
 import type { BsonArray } from "../../src/bson/types.ts";
 import type { Documents } from "../../src/engine/documents/documents.ts";
 import type { Engine } from "../../src/engine/engine.ts";
@@ -28,7 +28,7 @@ export interface DocumentsDatabase {
   find(filter?: Fields, bucket?: string): Promise<readonly unknown[]>;
   cursor(request?: Omit<FindRequest, "bucket">): DocumentCursor;
   update(filter: Fields, update: unknown, isMulti?: boolean): Promise<UpdateResult>;
-  /** Returns the ids of what was deleted. */
+  /** Deletes the matching documents and returns their ids. */
   remove(filter?: Fields): Promise<BsonArray>;
   aggregate(...stages: readonly Fields[]): Promise<readonly unknown[]>;
 }
@@ -69,12 +69,12 @@ export async function documentsDatabase(
   };
 }
 
-/** For assert.throws() and assert.rejects(): an error with this code of MongoDB. */
+/** Returns a predicate for assert.throws() or assert.rejects() that matches a MongoDB code. */
 export function isCode(code: number): (error: unknown) => boolean {
   return (error) => mongoCodeOf(error) === code;
 }
 
-/** Documents with _id from 0 on. */
+/** Returns `count` documents whose _id values count up from 0. */
 export function numbered(count: number, fieldsOf: (id: number) => Fields = () => ({})): Fields[] {
   return Array.from({ length: count }, (_, id) => ({ _id: id, ...fieldsOf(id) }));
 }

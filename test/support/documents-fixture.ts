@@ -1,10 +1,10 @@
-/** A database in memory with short ways to its documents. */
+/** Conversions between plain JavaScript values and BSON, which keep document tests short. */
 import { readDocument } from "../../src/bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
 import { encodeDocument } from "../../src/bson/write.ts";
 import type { DocumentCursor } from "../../src/engine/documents/documents-api.ts";
 
-/** Plain objects and arrays as BSON values, for short tests. */
+/** Converts plain objects and arrays to BSON values. */
 export function bson(value: unknown): BsonValue {
   if (Array.isArray(value)) return value.map(bson);
   const isPlain = typeof value === "object" && value !== null && value.constructor === Object;
@@ -19,14 +19,14 @@ export function encoded(fields: Readonly<Record<string, unknown>>): Buffer {
   return encodeDocument(documentOf(fields));
 }
 
-/** The opposite of bson(): documents as plain objects. */
+/** Converts BSON documents to plain objects. This is the inverse of bson(). */
 export function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain);
   if (!(value instanceof Map)) return value;
   return Object.fromEntries(Array.from(value, ([name, each]) => [name, plain(each)]));
 }
 
-/** All that is left in a cursor. */
+/** Reads the remaining documents of a cursor and closes it. */
 export async function allOf(cursor: DocumentCursor, count = 100): Promise<readonly unknown[]> {
   const documents: unknown[] = [];
   while (!cursor.isExhausted) {

@@ -1,7 +1,7 @@
 /**
- * A whole database in memory for tests of the events promises: simulated time, a log and a base
- * tree that survive a kill, a log that can be held back and made to fail, and subscribers that keep
- * what they were handed.
+ * A complete in-memory database for testing event guarantees. Time is simulated, the log and the
+ * base tree survive a simulated kill, appends can be delayed or made to fail, and subscribers
+ * record their deliveries.
  */
 import type { TestContext } from "node:test";
 import { CronosError } from "../../src/base/errors.ts";
@@ -25,23 +25,23 @@ import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 
-/** Start of every fixture's clock. */
+/** The time at which every fixture's clock starts. */
 export const T0 = Date.UTC(2030, 0, 1);
 
-/** Turns of the event loop after which requests are done. */
+/** The number of event loop ticks that pending requests need to complete. */
 const turnsUntilQuiet = 12;
 
 export interface FixtureOptions {
   readonly settings?: Partial<EngineSettings>;
-  /** Settings of topic "t", which is made with one partition unless this says otherwise. */
+  /** The settings of topic "t", which has one partition by default. */
   readonly topic?: Partial<TopicSettings>;
-  /** Longest body of a record of the log. */
+  /** The maximum size of a log record's body. */
   readonly recordBytesMax?: number;
-  /** Makes the clock of each process, which begins at this time. */
+  /** Creates the clock of each simulated process, starting at the given time. */
   readonly clock?: (start: number) => SimulatedClock;
 }
 
-/** Gives the event loop turns until nothing is left to do at this instant. */
+/** Runs the event loop until pending work is done, without advancing simulated time. */
 export async function quiet(turns = turnsUntilQuiet): Promise<void> {
   for (let turn = 0; turn < turns; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -63,7 +63,7 @@ export class EngineFixture {
     this.#settings = engineSettings({ retryBackoffMs: 1000, ...settings });
   }
 
-  /** A started database with a topic "t" of one partition. Closed when the test ends. */
+  /** Starts a database with a topic "t". The database is closed when the test ends. */
   static async start(t: TestContext, options: FixtureOptions = {}): Promise<EngineFixture> {
     const fixture = new EngineFixture(options);
     await fixture.#start();
@@ -81,12 +81,12 @@ export class EngineFixture {
     return this.engine.events;
   }
 
-  /** Wall clock, Unix ms. */
+  /** The simulated wall-clock time, in Unix milliseconds. */
   get now(): number {
     return this.clock.now();
   }
 
-  /** Event input with what a test does not care about filled in. */
+  /** Builds an event for topic "t", with defaults for the omitted fields. */
   event(id: string, at: number = this.now, more: Partial<EventInput> = {}): EventInput {
     return { topic: "t", id, at, payload: `payload of ${id}`, ...more };
   }
@@ -105,15 +105,15 @@ export class EngineFixture {
     return this.events.publishBatch(events);
   }
 
-  /** Lets time pass, and what it wakes be done. */
+  /** Advances the clock and waits for the work that this triggers. */
   async advance(ms: number): Promise<void> {
     await this.clock.advance(ms);
     await quiet();
   }
 
   /**
-   * Opens a subscription on topic "t" in group "g", and waits until it was handed what is there.
-   * Its consumer has everything in work that it was handed.
+   * Subscribes to topic "t" in group "g" and waits for the ready events to be delivered. All
+   * delivered events count as in progress rather than buffered.
    */
   async subscribe(options: Partial<EncodedSubscribeOptions> = {}): Promise<Inbox> {
     const inbox = new Inbox();
@@ -129,24 +129,24 @@ export class EngineFixture {
     return quiet();
   }
 
-  /** The next append fails with `error`; the log can be used again 250 ms later. */
+  /** Makes the next append fail with `error`. The log is usable again 250 ms later. */
   failAppend(error = new CronosError("IO", "Disk is gone")): void {
     this.log.failNext(error);
   }
 
-  /** Ends the process without warning, `downMs` later another one opens what it left. */
+  /** Simulates a crash, and reopens the database `downMs` later. */
   async kill(downMs = 0): Promise<void> {
     const isWriting = (this.#process?.inFlight ?? 0) > 0;
     this.#process?.cut();
     if (isWriting) {
-      // What is not written yet never will be.
+      // Appends that are still in flight are lost.
       this.log.failNext(new CronosError("IO", "Killed"));
       this.log.release();
       await quiet();
       await this.log.recover();
     } else this.log.release();
     this.#engine = undefined;
-    // The process is gone with its timers: the next one has a clock of its own.
+    // The timers of the killed process must not fire, so the new process gets a new clock.
     this.clock = this.#newClock(this.now + downMs);
     await this.#start();
   }
@@ -181,21 +181,21 @@ export class EngineFixture {
   }
 }
 
-/** One thing an inbox was handed. */
+/** An event that an inbox received, with the details of its delivery. */
 export interface Received extends StoredEvent {
   readonly deliveryId: string;
   readonly attempt: number;
   readonly ackTimeoutMs: number;
 }
 
-/** A subscriber that keeps what it was handed. */
+/** A subscriber that records its deliveries. */
 export class Inbox implements EncodedSubscriber {
   readonly deliveries: EncodedDelivery[] = [];
-  /** All events, in the order in which they came. */
+  /** All received events, in order of arrival. */
   readonly received: Received[] = [];
-  /** What deliver() answers: false says that the socket is full. */
+  /** The return value of deliver(). Set it to false to simulate a full socket. */
   hasRoom = true;
-  /** Acknowledges at once what it is handed. */
+  /** Whether deliveries are acknowledged immediately. */
   isAcking = false;
   endReason: string | undefined;
   #subscription: EncodedSubscription | undefined;
@@ -231,13 +231,13 @@ export class Inbox implements EncodedSubscriber {
     this.endReason = reason;
   }
 
-  /** Forgets what was handed out so far and returns it. */
+  /** Returns the events received so far and clears the inbox. */
   take(): readonly Received[] {
     this.deliveries.length = 0;
     return this.received.splice(0);
   }
 
-  /** Acknowledges everything it was handed and has not taken; resolves when that is durable. */
+  /** Acknowledges and removes all events in the inbox. Resolves when the acks are durable. */
   async ackAll(): Promise<void> {
     const ids = new Set(this.take().map(({ deliveryId }) => deliveryId));
     await Promise.all(Array.from(ids, (id) => this.subscription.ack(id)));
@@ -268,9 +268,9 @@ export class Inbox implements EncodedSubscriber {
   }
 }
 
-/** The log as one process sees it: when the process is killed, nothing of it goes on. */
+/** One process's handle to the log. After a kill, the process can no longer modify the log. */
 class ProcessLog implements Log {
-  /** Appends that are not durable yet. */
+  /** The number of appends that are not durable yet. */
   inFlight = 0;
   readonly #log: MemoryLog;
   #isCut = false;
@@ -335,6 +335,6 @@ class ProcessLog implements Log {
     return this.#log.stats();
   }
 
-  /** The log outlives the process. */
+  /** Does nothing, because the log outlives the process. */
   async close(): Promise<void> {}
 }

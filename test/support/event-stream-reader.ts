@@ -1,19 +1,19 @@
-/** A client of Server-Sent Events that keeps the messages it gets, for tests over HTTP. */
+/** A Server-Sent Events client that records the messages it receives, for HTTP tests. */
 import assert from "node:assert/strict";
 import type { MemoryDatabase } from "../../src/engine/open/open.ts";
 import { until } from "./until.ts";
 
-/** Simulated time that a message may take: less than the time to acknowledge a delivery. */
+/** The maximum simulated time to wait for a message. It is shorter than the ack timeout. */
 const SIMULATED_MS_MAX = 20_000;
 
 export interface EventStreamMessage {
-  /** "" for one without a name. */
+  /** The event name, or "" if the message has none. */
   readonly event: string;
   readonly id: string | undefined;
   readonly data: string | undefined;
 }
 
-/** The data of a delivery, as far as tests look at it. */
+/** The fields of a delivery that tests inspect. */
 export interface StreamedDelivery {
   readonly id: string;
   readonly deliveryId: string;
@@ -25,7 +25,7 @@ export class EventStreamReader {
   readonly messages: EventStreamMessage[] = [];
   readonly #abort = new AbortController();
 
-  /** Resolves when the server has answered; it must have said 200. */
+  /** Opens the stream and asserts that the response has status 200. */
   async start(url: string, headers: Readonly<Record<string, string>> = {}): Promise<this> {
     const response = await fetch(url, { signal: this.#abort.signal, headers });
     assert.equal(response.status, 200, await (response.ok ? "" : response.text()));
@@ -34,7 +34,7 @@ export class EventStreamReader {
     return this;
   }
 
-  /** Takes the next message of this name, and drops those before it; time goes on meanwhile. */
+  /** Advances the clock until a message named `event` arrives. Earlier messages are dropped. */
   nextOf(event: string, { clock }: MemoryDatabase): Promise<EventStreamMessage> {
     const end = clock.now() + SIMULATED_MS_MAX;
     const next = async (): Promise<EventStreamMessage | undefined> => {
@@ -46,12 +46,12 @@ export class EventStreamReader {
     return until(next, { everyTurn: true, explain: () => `No message ${event} came` });
   }
 
-  /** The next delivery. */
+  /** Waits for the next delivery and parses it. */
   async next(db: MemoryDatabase): Promise<StreamedDelivery> {
     return JSON.parse((await this.nextOf("delivery", db)).data ?? "") as StreamedDelivery;
   }
 
-  /** Breaks the connection off. */
+  /** Aborts the connection. */
   stop(): void {
     this.#abort.abort();
   }

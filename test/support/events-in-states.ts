@@ -1,4 +1,4 @@
-/** A topic with one event in each state, for tests of what is done to events on their way. */
+/** A topic with one event in each state, for testing operations that change published events. */
 import type { TestContext } from "node:test";
 import type { EventDelivery, EventState } from "../../src/engine/events/events-api.ts";
 import { EngineFixture } from "./engine-fixture.ts";
@@ -14,7 +14,7 @@ export async function openTopic(t: TestContext) {
   return { db, publish };
 }
 
-/** One event in each state, and the consumer that has the running one. */
+/** Creates one event in each state. The result includes the delivery of the running event. */
 export async function oneOfEach(t: TestContext) {
   const { db, publish } = await openTopic(t);
   const subscription = db.events.subscribe({ topic, group });
@@ -44,7 +44,7 @@ export async function oneOfEach(t: TestContext) {
   throw new Error("Unreachable");
 }
 
-/** Where each event is; `nobody` there is not. */
+/** The expected state of each event, by id. The event `nobody` does not exist. */
 export const states: Readonly<Record<string, EventState | undefined>> = {
   later: "pending",
   waiting: "ready",

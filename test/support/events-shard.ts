@@ -1,6 +1,4 @@
-/**
- * The events model on a shard in memory, without an engine: for tests of the model's parts.
- */
+/** Runs the events model on an in-memory shard without an engine, for unit tests of the model. */
 import { epoch } from "../../src/base/ids.ts";
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import type { EventFields } from "../../src/models/events/messages/event-encoder.ts";
@@ -38,7 +36,7 @@ const topicDefaults: TopicSettings = {
   retryBackoffMs: 1000,
 };
 
-/** Where an event was stored. */
+/** The position at which an event was stored. */
 export interface StoredPlace {
   readonly partition: number;
   readonly offset: number;
@@ -85,7 +83,7 @@ export class EventsShard {
     return new EventsShard({ clock, log, shard }, settings);
   }
 
-  /** Publishes one batch; where each event is. */
+  /** Publishes one batch and returns the position of each event. */
   publish(events: readonly EventFields[]): Promise<StoredPlace[]> {
     const { list } = this.model;
     return this.shard.execute((tx) => {

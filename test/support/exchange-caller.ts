@@ -1,4 +1,4 @@
-/** Speaks EnvelopeService.Exchange by the proto file alone, as a foreign client would. */
+/** Calls EnvelopeService.Exchange using only the proto file, as a third-party client would. */
 import { once } from "node:events";
 import type { TestContext } from "node:test";
 import { Client, credentials } from "@grpc/grpc-js";
@@ -33,7 +33,7 @@ export function openExchange(t: TestContext, address: string) {
     accepted: once(stream, "metadata").catch(() => {}),
     ended: new Promise<{ code: number; details: string }>((done) => stream.once("status", done)),
     send: (...envelopes: Partial<WireEnvelope>[]) => void stream.write({ envelopes }),
-    /** The first envelope of this call and kind. */
+    /** Waits for the first envelope with the given call number and kind. */
     next: (call: number, kind: string): Promise<WireEnvelope> => {
       return until(() => received.find((each) => each.call === call && each.kind === kind));
     },
@@ -44,7 +44,7 @@ export function opening(call: number, rpc: string, metadata = ""): Partial<WireE
   return { call, kind: "OPEN", bytes: Buffer.from(`/cronos_db.${rpc}`), metadata };
 }
 
-/** The envelopes of a call with one request. */
+/** Returns the envelopes that make up a call with a single request. */
 export function asking(call: number, rpc: string, bytes: Buffer): Partial<WireEnvelope>[] {
   return [opening(call, rpc), { call, kind: "MESSAGE", bytes }, { call, kind: "END" }];
 }

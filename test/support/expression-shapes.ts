@@ -1,12 +1,12 @@
-/** Random expressions of aggregations that mostly make sense, so that they are not just refused. */
+/** Generates random aggregation expressions. Most are well typed, so that they get evaluated. */
 import * as fc from "fast-check";
 import { BsonDate } from "../../src/bson/types.ts";
 import type { BsonValue } from "../../src/bson/types.ts";
 import { bsonValues } from "./bson-values.ts";
 
 /**
- * What each operator makes of what. Parameters with names are written "name:kind"; a last "…" means
- * any number of arguments.
+ * The operator signatures. Each line starts with the result kind, followed by operators with their
+ * argument kinds. "name:kind" is a named parameter, and "…" means any number of arguments.
  */
 const shapes = `
 number $abs number | $ceil number | $floor number | $exp number | $ln number | $log10 number
@@ -58,7 +58,7 @@ any $switch branches:branches default:any
 
 const units = "year quarter month week day hour minute second millisecond".split(" ");
 
-/** What is no call of an operator, by kinds. The fields are those of expressionDocuments. */
+/** Literals and references of each kind. The field paths refer to `expressionDocuments`. */
 const leaves: Readonly<Record<string, fc.Arbitrary<BsonValue>>> = {
   number: fc.constantFrom<BsonValue>("$number", "$$this", 0, 1, -7, 2.5, 0.1, 10n, 1e300),
   small: fc.constantFrom<BsonValue>(0, 1, 2, -1, 3, "$number"),
@@ -96,7 +96,7 @@ for (const line of shapes.trim().split("\n")) {
 const DEPTH_MAX = 4;
 const known = new Map<string, fc.Arbitrary<BsonValue>>();
 
-/** Expressions whose results are mostly of this kind. */
+/** Generates expressions that usually evaluate to the given kind. */
 export function expressionsOf(kind = "any", depth = 0): fc.Arbitrary<BsonValue> {
   const key = `${kind} ${depth}`;
   const made = known.get(key) ?? makeExpressions(kind, depth);
@@ -147,7 +147,7 @@ function callsOf(
   return values.map((operands) => new Map([[name, operands]]));
 }
 
-/** A document with fields of all kinds. */
+/** Generates documents with one field of each kind. */
 export const expressionDocuments: fc.Arbitrary<ReadonlyMap<string, BsonValue>> = fc
   .record({
     number: fc.oneof(fc.integer({ min: -5, max: 50 }), fc.double({ noInteger: true })),

@@ -1,4 +1,4 @@
-/** A client of a server that does nothing. */
+/** Registers an idle stub connection in a server's list of clients. */
 import type { Client, Clients } from "../../src/protocols/clients.ts";
 
 export function fakeClient(clients: Clients, changes: Partial<Client>): Client {

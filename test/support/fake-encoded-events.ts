@@ -1,6 +1,4 @@
-/**
- * FakeEvents with the raw side on top: for tests of the gRPC listener and of the client.
- */
+/** Extends FakeEvents with the API for encoded events, to test the gRPC listener and client. */
 import { CronosError } from "../../src/base/errors.ts";
 import type {
   EncodedDelivery,
@@ -19,7 +17,7 @@ import { messageDefinition } from "../../src/protocols/grpc/messages/proto-file.
 import { FakeEvents } from "./fake-events.ts";
 
 export class FakeEncodedEvents extends FakeEvents implements EncodedEventsApi {
-  /** The next publish fails with this. */
+  /** If set, the next publish fails with this error. */
   failure: CronosError | undefined;
 
   async publishEncoded(event: Uint8Array): Promise<PublishReceipt> {
@@ -63,7 +61,7 @@ export class FakeEncodedEvents extends FakeEvents implements EncodedEventsApi {
   }
 }
 
-/** A delivery of events with these ids, at offsets 0, 1, 2 ... of partition 3. */
+/** Builds a delivery of events with the given ids, at offsets 0, 1, 2 ... of partition 3. */
 export function fakeDelivery(deliveryId: string, ids: readonly string[]): EncodedDelivery {
   const codec = messageDefinition("Event");
   const events = ids.map((id, offset) => ({

@@ -1,6 +1,6 @@
 /**
- * An EventsApi of a few maps, for tests of what stands on it. It has one topic partition,
- * delivers nothing by itself and knows no time; the engine's own rules are tested with the engine.
+ * A fake EventsApi backed by a few maps, for testing the layers above it. It has one partition and
+ * no clock, and delivers nothing by itself. Event semantics are tested with the real engine.
  */
 import { Buffer } from "node:buffer";
 import { CronosError } from "../../src/base/errors.ts";
@@ -86,14 +86,14 @@ const noChange: ChangedEvents = {
   unknown: 0,
 };
 
-/** A subscription a test can hand deliveries to. */
+/** A fake subscription to which a test can push deliveries. */
 export interface FakeEncodedSubscription {
   readonly options: EncodedSubscribeOptions;
   readonly subscriber: EncodedSubscriber;
   resumes: number;
   closed: boolean;
   released: boolean;
-  /** What allow() was called with. */
+  /** The argument of each call to allow(). */
   readonly allowed: number[];
 }
 
@@ -105,7 +105,7 @@ export class FakeEvents
   readonly stored = new Map<string, StoredEvent>();
   readonly settled: string[] = [];
   readonly encodedSubscriptions: FakeEncodedSubscription[] = [];
-  /** Options of the last call of each operation that has some. */
+  /** The options of the most recent call, by operation name. */
   readonly asked: Record<string, unknown> = {};
   readonly #schedules = new Map<string, Schedule>();
   readonly #topics = new Map<string, TopicInfo>();

@@ -1,4 +1,4 @@
-/** The client's end of an exchange over calls that a test answers by hand. */
+/** A client-side Exchange on top of fake gRPC calls, for which the test plays the server. */
 import { Metadata } from "@grpc/grpc-js";
 import { must } from "../../src/base/assert.ts";
 import type { Call, CallListener } from "../../src/client/enveloped-call.ts";
@@ -9,7 +9,7 @@ import type { Envelope } from "../../src/protocols/grpc/envelopes/envelope.ts";
 
 export function fakeExchange() {
   const clock = new SimulatedClock();
-  /** What was done with each call that has its own stream; the first is the exchange. */
+  /** The recorded steps of each underlying gRPC call. The first call carries the exchange. */
   const plain: { readonly steps: string[]; listener?: CallListener }[] = [];
   const plainCall = (path: string): Call => {
     const seen: (typeof plain)[number] = { steps: [path] };
@@ -28,7 +28,7 @@ export function fakeExchange() {
   };
   const exchange = new Exchange({ clock, plainCall, onUnsupported: () => {}, onEnded: () => {} });
   const outer = must(plain[0]?.listener);
-  /** Starts a call; `heard` has its messages and its status. */
+  /** Starts a call. The messages and the status that it receives are collected in `heard`. */
   const begin = (path: string) => {
     const heard: (string | number)[] = [];
     const call = exchange.createCall(path);

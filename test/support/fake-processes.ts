@@ -1,4 +1,4 @@
-/** The processes of a server as connect() meets them: each address gives connections in turn. */
+/** Fakes the processes of a server for connect(). Connections reach them in round-robin order. */
 import type { Client } from "@grpc/grpc-js";
 
 export class FakeChannel {
@@ -14,7 +14,7 @@ export class FakeChannel {
   }
 }
 
-/** `tokens` is by address. Other addresses are unreachable. */
+/** `tokens` lists the process tokens behind each address. Other addresses are unreachable. */
 export function fakeProcesses(tokens: Readonly<Record<string, readonly string[]>>) {
   const opened: FakeChannel[] = [];
   const open = (address: string): Client => {

@@ -1,6 +1,6 @@
 /**
- * Two servers in this process: one that leads, and one that follows and has a database of its own,
- * so that answers show whose they are.
+ * Runs a leader and a follower in this process. The follower has a separate database, so a test can
+ * see from a reply which server produced it.
  */
 import { connect } from "node:net";
 import type { TestContext } from "node:test";
@@ -28,7 +28,7 @@ export async function followingServer(t: TestContext) {
   const parts = { clock, log: { info: log, warn: log, error: log }, listeners };
   const leader = await Server.start(config, { ...parts, openEngine: async () => led });
   const passedOn = new Set<RelayedConnection>();
-  /** breaks: connections to the node that leads end as soon as they are there. */
+  /** While `breaks` is set, new connections to the leader are closed immediately. */
   const state = { leads: true, refreshed: 0, breaks: false, catchUp: async () => true };
   const cluster = () => {
     return { ...alone, node: "follower", leader: state.leads ? "leader" : undefined };
@@ -77,11 +77,11 @@ export async function followingServer(t: TestContext) {
       connections.push(connection);
       return connection;
     },
-    /** The node that leads is gone, with all its connections. */
+    /** Simulates the loss of the leader and closes all connections to it. */
     loseLeader: async () => {
       state.leads = false;
       for (const connection of passedOn) connection.destroy();
-      // The follower notices a loss by the event "close".
+      // The follower only detects the loss through the "close" event.
       await until(() => passedOn.size === 0);
     },
   };

@@ -1,4 +1,4 @@
-/** Makes the databases of this process place their buckets as test-layout.ts says. */
+/** Patches all databases in this process to use the bucket layout selected in test-layout.ts. */
 import { must } from "../../src/base/assert.ts";
 import { Documents } from "../../src/engine/documents/documents.ts";
 import { afterwards } from "../../src/engine/documents/soon.ts";
@@ -21,7 +21,7 @@ export function forceLayout(): void {
   if (testLayout === "divided") keepUniqueWhole();
 }
 
-/** Unique indexes and $out need a whole bucket. */
+/** Keeps a bucket on one shard if it has a unique index or is the target of $out. */
 function keepUniqueWhole(): void {
   BucketCatalog.prototype.save = function (tx, bucket) {
     const isWhole = bucket.placement === divided && hasUnique(bucket.indexes);

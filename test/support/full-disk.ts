@@ -1,4 +1,4 @@
-/** A shard whose log and base tree share a disk that has an end. */
+/** A test shard whose log and base tree share a disk of limited size. */
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import type { ShardOptions } from "../../src/shard/shard-options.ts";
 import { MemoryTreeStorage } from "../../src/store/memory/memory-tree.ts";
@@ -10,7 +10,7 @@ export const isFull = hasCode("DISK_FULL");
 
 export class TestDisk {
   totalBytes = 1024 * KiB;
-  /** What others have written. */
+  /** The disk space used by other programs. */
   otherBytes = 0;
   readonly log = new MemoryLog();
   readonly storage = new MemoryTreeStorage();

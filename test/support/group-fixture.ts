@@ -1,6 +1,6 @@
 /**
- * A group's place in a partition over a small store, with a model beside it: which events fired and
- * which of them are settled or out.
+ * Runs a GroupPartition on a small store, next to a reference model that tracks which events have
+ * fired and which of them are settled or in flight.
  */
 import assert from "node:assert/strict";
 import { appendFired, firedRowEnd } from "../../src/models/events/topics/fired.ts";
@@ -15,7 +15,7 @@ import { RowStore } from "./row-store.ts";
 interface ModelEvent {
   readonly offset: number;
   readonly due: number;
-  /** Left out by the group's start, or settled. */
+  /** Whether the event is settled or lies before the group's start position. */
   isSettled: boolean;
   isOut: boolean;
 }
@@ -28,10 +28,10 @@ export class GroupFixture {
   );
   readonly start: { readonly offsetMin: number; readonly dueMin: number };
   at: GroupPartition;
-  /** By sequence. */
+  /** The fired events, indexed by sequence number. */
   readonly events: ModelEvent[] = [];
   readonly out: GroupSpan[] = [];
-  /** The position as it was stored last. */
+  /** The most recently stored position of the group. */
   stored: Buffer;
   #nextOffset = 0;
 
@@ -41,7 +41,7 @@ export class GroupFixture {
     this.at = this.#open();
   }
 
-  /** Spans fire together; every second time the newest offsets fire first. */
+  /** Fires spans in one transaction. About half of the calls fire the newest offsets first. */
   fire(runs: readonly { readonly count: number; readonly due: number }[]): void {
     const placed = runs.map(({ count, due }) => {
       const offset = this.#nextOffset;
@@ -68,7 +68,7 @@ export class GroupFixture {
     this.at.fill(this.store);
   }
 
-  /** Takes a span, and leaves all but `keep` events of it (if it has more) in the queue. */
+  /** Takes a span of up to `count` events, keeps `keep` of them and requeues the rest. */
   take(count: number, keep: number): void {
     const span = this.at.take(count);
     if (span === undefined) return;
@@ -91,7 +91,7 @@ export class GroupFixture {
     this.at.giveBack(span);
   }
 
-  /** Settles some of what is out, in one operation that may fail. */
+  /** Settles some in-flight spans in one transaction, which rolls back if `isUndone` is set. */
   settle(nths: readonly number[], isUndone: boolean): void {
     const settling: GroupSpan[] = [];
     for (const nth of nths) {
@@ -121,7 +121,7 @@ export class GroupFixture {
     this.at.advance();
   }
 
-  /** Retention removes what all groups settled. */
+  /** Simulates retention by deleting the rows of settled events. */
   trim(): void {
     const { firedPrefix, firedEnd } = this.partition;
     this.store.run((tx) => {
@@ -131,7 +131,7 @@ export class GroupFixture {
     });
   }
 
-  /** Starts from the stored position, as a restart does: what was out waits again. */
+  /** Reloads the stored position, as a restart does. In-flight events return to the queue. */
   reload(): void {
     this.at.moveTo(decodePosition(this.stored), this.store);
     this.out.length = 0;
@@ -148,7 +148,7 @@ export class GroupFixture {
     if (this.start.offsetMin + this.start.dueMin === 0) assert.equal(at.waiting, waiting);
   }
 
-  /** Offsets that are not settled, in fired order. */
+  /** Returns the unsettled offsets in the order in which they fired. */
   unsettled(): number[] {
     return this.events.filter(({ isSettled }) => !isSettled).map(({ offset }) => offset);
   }
@@ -158,12 +158,12 @@ export class GroupFixture {
     return waiting.map(({ offset }) => offset);
   }
 
-  /** What a place that starts from the stored position hands out. */
+  /** Returns the offsets that a new GroupPartition delivers from the stored position. */
   drainFresh(): number[] {
     return drain(this.#open(), this.store);
   }
 
-  /** What this place still hands out. */
+  /** Takes and settles all queued events, and returns their offsets. */
   drain(): number[] {
     return drain(this.at, this.store);
   }

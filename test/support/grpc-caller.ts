@@ -1,6 +1,6 @@
 /**
- * A gRPC client that knows nothing but method definitions, as grpcurl does: messages are plain
- * objects with the names of the wire.
+ * A generic gRPC client that uses only the method definitions, like grpcurl. Messages are plain
+ * objects with the field names of the proto file.
  */
 import { once } from "node:events";
 import { Client, Metadata, credentials } from "@grpc/grpc-js";
@@ -10,7 +10,7 @@ import { serviceDefinition } from "../../src/protocols/grpc/messages/proto-file.
 
 type Message = Readonly<Record<string, unknown>>;
 
-/** What a call needs to know of a method. */
+/** The part of a method definition that is needed to call it. */
 interface Method {
   readonly path: string;
   readonly requestSerialize: (message: object) => Buffer;
@@ -22,13 +22,13 @@ export class GrpcCaller {
 
   readonly #metadata = new Metadata();
 
-  /** `metadata` goes with every call. */
+  /** `metadata` is sent with every call. */
   constructor(address: string, metadata: Readonly<Record<string, string>> = {}) {
     for (const [name, value] of Object.entries(metadata)) this.#metadata.set(name, value);
     this.#client = new Client(address, credentials.createInsecure());
   }
 
-  /** Calls a method with one answer; rejects with the ServiceError of a status that is not OK. */
+  /** Calls a unary method. Rejects with a ServiceError if the status is not OK. */
   call(service: ServiceName, name: string, request: object = {}): Promise<Message> {
     const method = methodOf(service, name);
     return new Promise((resolve, reject) => {
@@ -44,19 +44,19 @@ export class GrpcCaller {
   }
 
   /**
-   * Resolves when the server has read all that was sent, and the client all that the server had
-   * sent by then. It takes two calls, because HTTP/2 may reorder the frames of one write.
+   * Resolves when both sides have read everything that the other side had sent. This takes two
+   * calls, because HTTP/2 may reorder the frames of one write.
    */
   async roundTrip(): Promise<void> {
     for (let trip = 0; trip < 2; trip++) await this.call("TopicService", "ListTopics");
   }
 
-  /** Opens a two-way stream. */
+  /** Opens a bidirectional stream. */
   stream(service: ServiceName, name: string): ClientDuplexStream<object, object> {
     return this.streamOf(methodOf(service, name));
   }
 
-  /** Opens a two-way stream of a method of another package. */
+  /** Opens a bidirectional stream for a method from another proto package. */
   streamOf(method: Method): ClientDuplexStream<object, object> {
     return this.#client.makeBidiStreamRequest(
       method.path,
@@ -66,7 +66,7 @@ export class GrpcCaller {
     );
   }
 
-  /** Opens a stream of answers to one request. */
+  /** Calls a server-streaming method. */
   read(service: ServiceName, name: string, request: object): ClientReadableStream<object> {
     const method = methodOf(service, name);
     return this.#client.makeServerStreamRequest(
@@ -83,7 +83,7 @@ export class GrpcCaller {
   }
 }
 
-/** The next message of a stream, as a plain object. */
+/** Returns the next message of a stream as a plain object. */
 export async function nextOf(stream: ClientReadableStream<object>): Promise<Message> {
   const [message] = await once(stream, "data");
   return { ...(message as Message) };

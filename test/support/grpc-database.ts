@@ -1,6 +1,6 @@
 /**
- * A gRPC listener over a real database in memory, with simulated time; a caller that knows the wire
- * only, and a client. All end with the test.
+ * Serves an in-memory database with simulated time over gRPC, and connects a generic caller and a
+ * typed client to it. Everything is closed when the test ends.
  */
 import type { TestContext } from "node:test";
 import { connect } from "../../src/client/connect.ts";
@@ -40,7 +40,7 @@ export async function serveDatabase(
     await listener.close();
     await database.close();
   });
-  /** Another client, of a user with this password. */
+  /** Connects another client with the given credentials. */
   const connectAs = async (username: string, password: string): Promise<RemoteDatabase> => {
     const client = await connect(listener.address, { username, password });
     t.after(() => client.close());

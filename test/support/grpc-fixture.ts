@@ -1,6 +1,4 @@
-/**
- * A gRPC listener over a fake engine, and a caller connected to it; both end with the test.
- */
+/** Serves a fake engine over gRPC and connects a caller. Both are closed when the test ends. */
 import type { TestContext } from "node:test";
 import type { AdminApi } from "../../src/engine/admin/admin-api.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -20,7 +18,7 @@ export async function serveFakeEvents(t: TestContext, admin?: AdminApi) {
   return { events, listener, caller };
 }
 
-/** A listener over a fake engine; the caller closes it. */
+/** Starts a gRPC listener on a fake engine. The test must close the listener. */
 export function listenFake(
   events: FakeEncodedEvents,
   address: string,

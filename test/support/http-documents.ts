@@ -1,4 +1,4 @@
-/** A server with documents in memory, asked over a real connection. */
+/** Serves the document routes of an in-memory database over a real HTTP connection. */
 import assert from "node:assert/strict";
 import { layoutEngine } from "./layout-engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -7,10 +7,9 @@ import { HttpDocuments } from "../../src/protocols/http/documents/http-documents
 import { listenHttp } from "../../src/protocols/http/http-server.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
 
-/** What a request needs besides its path. */
 export interface AskOptions {
   readonly method?: string;
-  /** Text is sent as it is, all else as JSON. */
+  /** The request body. A string is sent unchanged, and any other value as JSON. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -45,7 +44,7 @@ export async function httpDocuments() {
       ...(body === undefined ? {} : { body: text }),
     });
   };
-  /** The status and the text of an answer. */
+  /** Sends a request and returns the response as "status body". */
   const ask = async (path: string, options?: AskOptions): Promise<string> => {
     const answer = await fetchPath(path, options);
     return `${answer.status} ${await answer.text()}`;

@@ -1,4 +1,4 @@
-/** An HTTP server in memory, with users, for tests of results, batches and workflows. */
+/** An HTTP server on an in-memory database with users, to test results, batches and workflows. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { libraryDatabase } from "../../src/jobs/with-jobs.ts";
@@ -42,7 +42,10 @@ export async function httpJobs(t: TestContext) {
   return { engine, db, listener, origin, ask, user };
 }
 
-/** `line` is a method and a path below /api/v1/. Returns the status and the parsed body. */
+/**
+ * Creates a function that sends a request such as "POST command" to a path under /api/v1/ and
+ * returns the status and the parsed body.
+ */
 export function asker(page: Page) {
   return async (line: string, body?: object) => {
     const response = await page.ask(line.replace(" ", " /api/v1/"), body);

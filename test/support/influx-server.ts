@@ -1,4 +1,4 @@
-/** The routes of InfluxDB on a shard in memory that has a database "db". */
+/** Serves the InfluxDB routes from an in-memory shard that has a database named "db". */
 import assert from "node:assert/strict";
 import type { FastifyInstance } from "fastify";
 import fastify from "fastify";

@@ -1,4 +1,4 @@
-/** A shard with the keys model and active expiry, in memory and simulated time. */
+/** An in-memory shard with the keys model, active expiry and a simulated clock. */
 import { Keyspace } from "../../src/models/keys/rows.ts";
 import { collectionIds } from "../../src/models/keys/collection-ids.ts";
 import { ExpiryRunner } from "../../src/models/keys/expiry-runner.ts";
@@ -8,18 +8,18 @@ import type { Transaction } from "../../src/shard/transaction.ts";
 import type { TestShard } from "./test-shard.ts";
 import { openTestShard, turn } from "./test-shard.ts";
 
-/** Turns of the event loop in which what was started is durable. */
+/** The number of event loop ticks after which pending writes are durable. */
 const turnsUntilQuiet = 6;
 
 export interface KeysFixture extends TestShard {
   /** The keyspace notifications, as "event key". */
   readonly told: string[];
   readonly errors: unknown[];
-  /** Where operations work, now. */
+  /** Returns the context for operations in a namespace at the current time. */
   context(namespaceId?: number): KeyContext;
   /** Runs one operation. */
   run<T>(operation: (tx: Transaction, keys: KeyContext) => T): T;
-  /** Lets time pass, and what it brings be done. */
+  /** Advances the clock and waits for the work that this triggers. */
   pass(ms: number): Promise<void>;
 }
 

@@ -1,4 +1,4 @@
-/** GeoJSON with many vertices. */
+/** Builds GeoJSON shapes with many vertices. */
 
 type Ring = readonly (readonly number[])[];
 
@@ -8,7 +8,7 @@ function ringOf(size: number, placeAt: (angle: number, at: number) => readonly n
   });
 }
 
-/** A ring with bays of every size, like a coast. */
+/** Returns a ring with indentations at every scale, like a coastline. */
 export function coast(size: number, radius = 10, [x, y] = [20, 40]): Ring {
   return ringOf(size, (angle) => {
     let reach = radius;
@@ -19,7 +19,7 @@ export function coast(size: number, radius = 10, [x, y] = [20, 40]): Ring {
   });
 }
 
-/** A valid ring in which the boxes of most edges overlap. */
+/** Returns a valid star-shaped ring in which the bounding boxes of most edges overlap. */
 export function star(size: number): Ring {
   return ringOf(size, (angle, at) => {
     const reach = at % 2 === 0 ? 10 : 0.5;
@@ -27,7 +27,7 @@ export function star(size: number): Ring {
   });
 }
 
-/** Up to 10,000 separate rings within coast(), in no spatial order. */
+/** Returns up to 10,000 disjoint rings inside coast(), in no spatial order. */
 export function islands(count: number): readonly Ring[] {
   return Array.from({ length: count }, (_, at) => {
     const cell = (at * 7_919) % 10_000;

@@ -1,4 +1,4 @@
-/** Queries that make keys of large values or compare them. */
+/** Test queries that compare large values or build sort and group keys from them. */
 import assert from "node:assert/strict";
 import { distinctEntries } from "../../src/mql/distinct-entries.ts";
 import { makeCollation } from "../../src/mql/make-collation.ts";
@@ -13,7 +13,7 @@ export const ofAll = (n: unknown): readonly unknown[] => {
 const joined = { $lookup: { from: "o", localField: "v", foreignField: "v", as: "all" } };
 const sized = { $project: { n: { $size: "$all" } } };
 
-/** Pipelines for values that end in 2, 1 and 2, and the field n of their results. */
+/** Pipelines to run on three values that end in 2, 1 and 2, with the expected values of `n`. */
 const cases: readonly (readonly [readonly unknown[], readonly unknown[]])[] = [
   [
     [{ $group: { _id: "$v", n: { $sum: 1 } } }, { $project: { _id: 0 } }],
@@ -29,7 +29,7 @@ const cases: readonly (readonly [readonly unknown[], readonly unknown[]])[] = [
   [[{ $limit: 1 }, joined, sized], [2]],
 ];
 
-/** `make` returns values that differ only at their end. */
+/** Asserts that queries yield on large values. Values from `make` must differ only at the end. */
 export function assertQueriesPause(make: (end: number) => unknown, locale = "simple"): void {
   const collation = makeCollation(documentOf({ locale }));
   const documents = [2, 1, 2].map((end, n) => encoded({ n, v: make(end) }));

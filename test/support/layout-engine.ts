@@ -1,4 +1,7 @@
-/** A database in memory. For test-layout.ts, it is shard 0 of several in this process. */
+/**
+ * Opens an in-memory database. If test-layout.ts selects a layout, the database is shard 0 of
+ * several shards in this process.
+ */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";

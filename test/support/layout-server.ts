@@ -1,4 +1,4 @@
-/** The program `cronosdb`, with the placement of test-layout.ts. */
+/** Runs the `cronosdb` program with the bucket layout selected in test-layout.ts. */
 import { join } from "node:path";
 import { runProgram } from "../../src/cli/program.ts";
 import { forceLayout } from "./force-layout.ts";

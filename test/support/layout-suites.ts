@@ -1,4 +1,4 @@
-/** Runs the tests of documents again, with their buckets on other shards: see test-layout.ts. */
+/** Reruns the document tests with their buckets on other shards. See test-layout.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { testFiles } from "../../tools/testing/plan.ts";
@@ -7,7 +7,7 @@ import { failuresOf } from "../../tools/testing/summary.ts";
 
 const FILE_MS_MAX = 300_000;
 
-/** The files of each suite share a process. */
+/** The file pattern of each suite. All files of a suite run in one process. */
 const suites: Readonly<Record<string, RegExp>> = {
   "MongoDB's driver": /^test\/mongo\/(?:driver|change-streams|sessions)\./,
   "transactions and retries": /^test\/mongo\/(?:isolation|retries)\./,
@@ -17,7 +17,7 @@ const suites: Readonly<Record<string, RegExp>> = {
   "import and export": /\/(?:document-sink|export-documents|import-rows|import-mongodb)\./,
 };
 
-/** Tests that may fail on a divided bucket, each with what also differs in sharded MongoDB. */
+/** Tests that may fail on a divided bucket, and why. Sharded MongoDB has the same differences. */
 const differences: Readonly<Record<string, string>> = {
   "explain of count and of countDocuments() has COUNT_SCAN and no documents": "the plan's shape",
 };

@@ -1,11 +1,11 @@
-/** A database as users get it, in memory with a simulated clock. It is closed with the test. */
+/** Opens an in-memory database with a simulated clock through the public API, for one test. */
 import type { TestContext } from "node:test";
 import { open } from "../../src/index.ts";
 import type { MemoryDatabase } from "../../src/index.ts";
 
 export const dayMs = 86_400_000;
 
-/** Options of a worker whose failures are expected. */
+/** Worker options that silence expected handler failures. */
 export const quietly = { onFailure: (): void => {} };
 
 export async function openLibrary(t: TestContext): Promise<MemoryDatabase> {
@@ -14,12 +14,12 @@ export async function openLibrary(t: TestContext): Promise<MemoryDatabase> {
   return db;
 }
 
-/** Work of a handler that takes simulated time. */
+/** Simulates a handler that works for `ms` of simulated time. */
 export function busyFor(db: MemoryDatabase, ms: number): Promise<void> {
   return new Promise((resolve) => db.clock.after(ms, resolve));
 }
 
-/** A promise that the test resolves. */
+/** Returns a promise and a function that resolves it. */
 export function latch(): { readonly opened: Promise<void>; open(): void } {
   let release = (): void => {};
   const opened = new Promise<void>((resolve) => (release = resolve));

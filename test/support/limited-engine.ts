@@ -1,4 +1,4 @@
-/** A database in memory whose limits have a time that moves only when a test says so. */
+/** An in-memory database whose rate limits use a clock that the test advances manually. */
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { engineSettings } from "../../src/engine/common/settings.ts";
@@ -7,7 +7,7 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 
-/** Its timers are real. */
+/** A clock with real timers whose monotonic time is set by the test. */
 export class HeldClock extends RealClock {
   ms = 0;
 

@@ -1,4 +1,4 @@
-/** A server in this process with every listener, over the database of limited-engine.ts. */
+/** An in-process server with all listeners, on the database from limited-engine.ts. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import type { LimitValues } from "../../src/engine/limits/limit-names.ts";
@@ -13,7 +13,7 @@ import { limitedEngine } from "./limited-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
 
 export interface Asking {
-  /** An object is sent as JSON. */
+  /** The request body. An object is sent as JSON. */
   readonly body?: object | string;
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -47,9 +47,9 @@ export async function limitedServer(t: TestContext) {
     time,
     ready,
     ask,
-    /** Runs before the server stops. */
+    /** Registers a cleanup function to run before the server stops. */
     atEnd: (end: () => unknown) => void ends.push(end),
-    /** Sets the limits of "users/ann". */
+    /** Sets the limits of a subject such as "users/ann". */
     limit: async (subject: string, body: LimitValues): Promise<void> => {
       const response = await ask(`PUT /api/v1/limits/${subject}`, { body });
       assert.equal(response.status, 200, await response.text());

@@ -1,4 +1,4 @@
-/** Real shards in one process. */
+/** Runs several on-disk shards in one process, connected by an in-process network. */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import type { Engine } from "../../src/engine/engine.ts";
@@ -8,7 +8,7 @@ import { LocalNetwork } from "../../src/ports/local-network.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { Shards } from "../../src/sharding/shards.ts";
 
-/** Runs three shards as a server does, and stops them in order. */
+/** Starts three shards as a server does, calls `work`, and shuts the shards down cleanly. */
 export async function runShards(
   path: string,
   work: (meta: Engine, shards: Shards, engines: readonly Engine[]) => Promise<void>,

@@ -1,6 +1,4 @@
-/**
- * A simulated database whose process is ended by the handlers in it.
- */
+/** A simulated embedded database for testing handlers that crash their own process. */
 import type { TestContext } from "node:test";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { DeadLetter, EventDelivery, WorkOptions } from "../../src/engine/events/events-api.ts";
@@ -10,10 +8,9 @@ import { SimulatedNode } from "./simulated-node.ts";
 export const marksFile = "data/in-work";
 export const never = new Promise<never>(() => {});
 
-/** What is done with an event. */
 export type Handler = (event: EventDelivery) => unknown;
 
-/** A handler that has the event until its signal aborts. */
+/** A handler that holds its event until the delivery's signal is aborted. */
 export function untilTold({ signal }: EventDelivery): Promise<never> {
   return new Promise((_, reject) => signal.addEventListener("abort", reject));
 }
@@ -49,7 +46,7 @@ export class Lives {
     await this.db.events.publishBatch(ids.map((id) => ({ topic: "t", id, at, payload: id })));
   }
 
-  /** Works on the events; `handler` gets only what this process hands out. */
+  /** Starts a worker. `handler` is no longer called once this simulated process has died. */
   async work(handler: Handler, options: Partial<WorkOptions> = {}): Promise<void> {
     const life = this.#life;
     const onFailure = (): void => {};
@@ -61,14 +58,14 @@ export class Lives {
     await quiet();
   }
 
-  /** For handlers, too: the process ends here and now. */
+  /** Kills the process immediately. Returns a promise that never settles, for use in handlers. */
   die(): Promise<never> {
     this.#life++;
     this.node.die("kill");
     return never;
   }
 
-  /** Ends the process well. Handlers have half a minute to come to an end. */
+  /** Shuts down gracefully, giving handlers 30 seconds to finish. */
   async close(): Promise<void> {
     const closed = this.db.close();
     await this.advance(30_000);
@@ -80,7 +77,7 @@ export class Lives {
     await quiet();
   }
 
-  /** What was handed out since the last call: "id@attempt", one after the other. */
+  /** Returns the deliveries since the last call as a space-separated list of "id@attempt". */
   take(): string {
     return this.#handed.splice(0).join(" ");
   }

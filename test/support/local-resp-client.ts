@@ -1,4 +1,4 @@
-/** A RESP client without a socket: all commands, each answered once what it did is durable. */
+/** A RESP client that dispatches commands without a socket and waits until they are durable. */
 import type { Engine } from "../../src/engine/engine.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { ConnectedClient } from "../../src/protocols/resp/client.ts";
@@ -10,7 +10,7 @@ import { ListeningServer } from "../../src/protocols/resp/resp-server.ts";
 import { readReplies } from "./resp-reader.ts";
 import type { Reply } from "./resp-reader.ts";
 
-/** Text as it is, an error behind "-", an array of answers. */
+/** A decoded reply. Errors are strings that start with "-", and null is undefined. */
 export type Answer = string | undefined | readonly Answer[];
 
 export class LocalRespClient {

@@ -1,4 +1,4 @@
-/** The commands of an engine, as the HTTP interface runs them. */
+/** Runs RESP commands on an engine without a connection, as the HTTP interface does. */
 import type { Engine } from "../../src/engine/engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";

@@ -1,7 +1,7 @@
 /**
- * The least that can stand behind the gRPC services for a load test of themselves: events of one
- * topic are kept in memory until they are due and handed to one subscriber. Nothing is durable,
- * deduplicated or delivered twice; the engine has its own tests.
+ * A minimal backend for load-testing the gRPC services in isolation. It keeps the events of one
+ * topic in memory until they are due and delivers them to one subscriber. It has no durability,
+ * deduplication or redelivery.
  */
 import { ProtobufReader } from "../../src/base/protobuf.ts";
 import type {
@@ -99,7 +99,7 @@ export class LoopbackEvents extends FakeEncodedEvents {
     return 0;
   }
 
-  /** Stands for the scheduler, whose tick is 1 ms. */
+  /** Delivers due events every millisecond, in place of the real scheduler. */
   async #tick(): Promise<void> {
     while (!this.#isStopped) {
       this.#deliver();

@@ -1,6 +1,6 @@
 /**
- * Our gRPC client and server connected without sockets, for tests in simulated time: the real code
- * of both ends, and connections that break on request.
+ * Connects the real gRPC client code to the real handlers without sockets, so that tests can run in
+ * simulated time and break connections on demand.
  */
 import { EventEmitter } from "node:events";
 import { Metadata, status } from "@grpc/grpc-js";
@@ -15,27 +15,27 @@ import { subscribeHandler } from "../../src/protocols/grpc/services/subscribe.ts
 
 type Message = Parameters<typeof encodeDelivery>[0] | Buffer;
 
-/** The server, as far as it can be reached. */
+/** An in-memory network between clients and one server that can go up and down. */
 export class LoopbackNetwork {
   #events: EncodedEventsApi | undefined;
   #live = new LiveCalls();
   readonly #calls = new Set<Call>();
 
-  /** A server is there from now on. */
+  /** Makes a server with the given backend reachable. */
   up(events: EncodedEventsApi): void {
     this.#events = events;
     this.#live = new LiveCalls();
   }
 
-  /** The server's process ended. */
+  /** Simulates the exit of the server, which breaks all open calls. */
   down(): void {
     this.#events = undefined;
     for (const call of this.#calls) call.breakOff();
   }
 
   /**
-   * A connection of one client; `cut()` breaks it, and the next call makes it anew. After `end()`
-   * there is none any more: the client's process is gone.
+   * Creates a client connection. `cut()` breaks it, and the next call reconnects. `end()` breaks it
+   * permanently, as if the client had exited.
    */
   connect(): { readonly calls: RemoteCalls; cut(): void; end(): void } {
     const own = new Set<Call>();
@@ -61,7 +61,7 @@ export class LoopbackNetwork {
   }
 }
 
-/** One call: two ends, and messages that arrive in a later turn, in their order. */
+/** Both ends of one call. Messages arrive in order, in a later tick of the event loop. */
 class Call {
   readonly client: ClientDuplexStream<Buffer, Buffer>;
   onEnd: () => void = () => {};
@@ -77,7 +77,7 @@ class Call {
       end: () => this.#later(() => this.#serverEnd.emit("end")),
       cancel: () => this.#later(() => this.#cancelled()),
     }) as unknown as ClientDuplexStream<Buffer, Buffer>;
-    // Without a listener an error would be thrown.
+    // An "error" event without a listener would throw.
     this.#clientEnd.on("error", () => {});
   }
 
@@ -91,7 +91,7 @@ class Call {
     else subscribeHandler(events, live)(server as never);
   }
 
-  /** The connection is gone: both ends learn of it. */
+  /** Reports a dropped connection to both ends. */
   breakOff(): void {
     if (this.#isOver) return;
     this.#cancelled();
@@ -135,7 +135,7 @@ class Call {
       },
       end: () => toClient("end"),
     });
-    // The server fails a call by an error of its end.
+    // A handler fails the call by emitting "error" on its stream.
     end.on("error", (failure: object) => {
       this.#later(() => {
         if (this.#isOver) return;

@@ -1,4 +1,4 @@
-/** Clients with two addresses, whose first server is lost at a known point of a call. */
+/** Creates clients with two server addresses, the first of which fails before or during a call. */
 import type { TestContext } from "node:test";
 import { Client, connectivityState } from "@grpc/grpc-js";
 import { must } from "../../src/base/assert.ts";
@@ -8,15 +8,15 @@ import { serveFakeEvents } from "./grpc-fixture.ts";
 import { TcpRelay } from "./tcp-relay.ts";
 import { until } from "./until.ts";
 
-/** The client has noticed the loss, so its next call is not sent to the first server. */
+/** Returns a client that has already detected the loss of its first server. */
 export async function lostBeforeCall(t: TestContext, next: string): Promise<RemoteDatabase> {
   const { listener, caller } = await serveFakeEvents(t);
   caller.close();
-  // connect() does not show the state of its connection.
+  // connect() does not expose the connection state, so spy on the gRPC channel.
   const channels = t.mock.method(Client.prototype, "getChannel");
   const db = await connect([listener.address, next]);
   t.after(() => db.close());
-  // Timers of earlier clients in this process call it too.
+  // Timers of earlier clients also call getChannel(), so pick the channel by its address.
   const seen = channels.mock.calls.map(({ result }) => must(result));
   const channel = must(seen.findLast((each) => each.getTarget().endsWith(listener.address)));
   channels.mock.restore();
@@ -25,7 +25,10 @@ export async function lostBeforeCall(t: TestContext, next: string): Promise<Remo
   return db;
 }
 
-/** Both addresses lead to one server. The first breaks when a request with `text` has passed. */
+/**
+ * Returns a client with two routes to the same server. The first route breaks right after it has
+ * forwarded a request that contains `text`.
+ */
 export async function lostDuringCall(
   t: TestContext,
   address: string,

@@ -1,4 +1,4 @@
-/** Lua programs and their results. test/conformance checks that redis-server has the same. */
+/** Lua programs and their expected results, which test/conformance verifies on redis-server. */
 const r = String.raw;
 
 export type LuaCase = readonly [source: string, shown: string];
@@ -20,7 +20,7 @@ export const showFunction = `
     return table.concat(parts, ' ')
   end `.replaceAll(/\s+/g, " ");
 
-/** A script that returns the results or the error of `source` as text. */
+/** Wraps `source` in a script that returns its results or its error as text. */
 export function showing(source: string): string {
   return `${showFunction} return show(select(2, pcall(function(...) ${source}\nend)))`;
 }

@@ -1,4 +1,4 @@
-/** A database in memory in real time, whose log can be held back and made to fail. */
+/** An in-memory engine whose log can be delayed or made to fail. It uses real time by default. */
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { engineSettings } from "../../src/engine/common/settings.ts";

@@ -1,4 +1,4 @@
-/** A subscriber of the events model that keeps what it was handed. */
+/** A subscriber for the events model that records its deliveries. */
 import type { SubscribeRequest } from "../../src/models/events/deliveries/consumers.ts";
 import type { EventsModel } from "../../src/models/events/events-model.ts";
 import type { Delivery, Member, Subscriber } from "../../src/models/events/groups/group.ts";
@@ -21,9 +21,9 @@ const defaults: SubscribeRequest = {
 export class ModelInbox implements Subscriber {
   readonly deliveries: Delivery[] = [];
   readonly reasons: string[] = [];
-  /** Why deliveries were taken back. */
+  /** The reason given for each revoked delivery. */
   readonly revocations: string[] = [];
-  /** What deliver() answers: false says that the socket is full. */
+  /** The return value of deliver(). Set it to false to simulate a full socket. */
   hasRoom = true;
   readonly #shown: string[] = [];
 
@@ -42,18 +42,18 @@ export class ModelInbox implements Subscriber {
     this.reasons.push(reason);
   }
 
-  /** What came since the last call: "ids@attempt" of each delivery. */
+  /** Returns the deliveries since the last call as a space-separated list of "ids@attempt". */
   take(): string {
     return this.#shown.splice(0).join(" ");
   }
 
-  /** Id of the nth delivery that it was ever handed. */
+  /** Returns the id of the nth delivery since the inbox was created, counting from 0. */
   idOf(nth: number): string {
     return this.deliveries[nth]?.deliveryId ?? `none-${nth}`;
   }
 }
 
-/** Opens a subscription on topic "t" in group "g" and waits for what is there. */
+/** Subscribes to topic "t" in group "g" and waits for the ready events to be delivered. */
 export async function subscribeInbox(
   model: EventsModel,
   request: Partial<SubscribeRequest> = {},

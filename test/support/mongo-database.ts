@@ -1,4 +1,4 @@
-/** A server process with MongoDB's port, and the official driver connected to it. */
+/** Starts a server process with the MongoDB protocol enabled and connects the official driver. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ export class MongoDatabase {
     this.#directory = directory;
   }
 
-  /** Starts one that ends after the test `t`, or without one after the tests of the file. */
+  /** Starts a server that stops after test `t`, or after the whole file if `t` is omitted. */
   static async start(flags: readonly string[] = [], t?: TestContext): Promise<MongoDatabase> {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-mongo-"));
     const given = withLayout(["--mongo-addr", "127.0.0.1:0", ...flags]);
@@ -33,7 +33,7 @@ export class MongoDatabase {
     return this.server.ready.mongo ?? "";
   }
 
-  /** A client that is closed at the end. `login` is "name:password@". */
+  /** Connects a client that is closed with the server. `login` has the form "name:password@". */
   async connect(options: MongoClientOptions = {}, login = ""): Promise<MongoClient> {
     const client = new MongoClient(`mongodb://${login}${this.address}/`, {
       serverSelectionTimeoutMS: 60_000,
@@ -52,7 +52,7 @@ export class MongoDatabase {
 
 let names = 0;
 
-/** A database of its own for a test. */
+/** Returns a database with a unique name, to isolate a test from the others. */
 export function freshDatabase(client: MongoClient): Db {
   return client.db(`test${++names}`);
 }

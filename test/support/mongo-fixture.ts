@@ -1,6 +1,6 @@
 /**
- * A listener for MongoDB's clients over a database in memory, and connections that send what no
- * driver would.
+ * A MongoDB listener on an in-memory database, and raw connections that can send messages which no
+ * driver would produce.
  */
 import { connect } from "node:net";
 import type { Socket } from "node:net";
@@ -19,12 +19,12 @@ const HEADER_BYTES = 16;
 
 type Fields = Readonly<Record<string, BsonValue>>;
 
-/** A document with these fields. */
+/** Builds a BSON document from the given fields. */
 export function bson(fields: Fields): BsonDocument {
   return new Map(Object.entries(fields));
 }
 
-/** OP_MSG with a command, or with any flags and sections. */
+/** Encodes an OP_MSG message from a command or from raw section bytes. */
 export function opMsg(sections: Fields | Buffer, flags = 0): Buffer {
   const body = Buffer.isBuffer(sections)
     ? sections
@@ -60,7 +60,7 @@ export class MongoSocket {
     this.#socket.write(bytes);
   }
 
-  /** The next message; undefined: the server has closed the connection. */
+  /** Returns the next message, or undefined if the server has closed the connection. */
   async message(): Promise<Buffer | undefined> {
     for (;;) {
       const length = this.#received.length < 4 ? Infinity : int32At(this.#received, 0);
@@ -76,7 +76,7 @@ export class MongoSocket {
     }
   }
 
-  /** Sends a command and returns its answer. */
+  /** Sends a command and returns its reply. */
   async ask(command: Fields): Promise<Readonly<Record<string, BsonValue>> | undefined> {
     this.send(opMsg({ ...command, $db: command["$db"] ?? "test" }));
     const message = await this.message();
@@ -118,7 +118,7 @@ export async function mongoFixture(options: Partial<MongoListenOptions> = {}) {
 
 type Plain = Readonly<Record<string, unknown>>;
 
-/** Commands and answers as plain objects, on a database that ends with the test. */
+/** Starts a database for one test and returns a function that runs plain-object commands. */
 export async function mongoCommander(t: TestContext): Promise<(command: Plain) => Promise<Plain>> {
   const fixture = await mongoFixture();
   const socket = fixture.connect();

@@ -1,4 +1,4 @@
-/** A mongod on a directory of its own, to compare with. */
+/** Runs a real mongod in a temporary directory, as the reference for comparisons. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";

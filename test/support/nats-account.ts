@@ -1,10 +1,12 @@
 /**
- * An account of its own on three nats-servers, for a test that neither kills nor freezes them. The
- * test runner starts these servers once for all files that import this one, and names them in
- * TEST_NATS (tools/testing/shared-brokers.ts). Without it, each test starts its own.
+ * Gives a test a private account on a shared three-server NATS cluster. The test must not kill or
+ * pause these servers. The test runner starts them once for all files that import this module and
+ * passes them in TEST_NATS (tools/testing/shared-brokers.ts). If that variable is not set, each
+ * test starts its own cluster.
  *
- * Accounts are declared in the servers' configuration. A test claims one by creating a directory of
- * its name, which only one process can do. None is used twice, so nothing needs to be removed.
+ * Accounts are declared in the server configuration. A test claims an account by creating a
+ * directory with its name, which only one process can do. Accounts are never reused, so they need
+ * no cleanup.
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -22,14 +24,14 @@ export const natsAccounts: readonly NatsUser[] = Array.from({ length: ACCOUNTS_M
 /** The value of TEST_NATS, as JSON. */
 export interface SharedNats {
   readonly addresses: readonly string[];
-  /** Has a directory for each account that is taken. */
+  /** The directory that contains a subdirectory for each claimed account. */
   readonly claims: string;
 }
 
 export interface NatsAccount {
-  /** With user and password. */
+  /** The server addresses, in the form "user:password@host:port". */
   readonly addresses: readonly string[];
-  /** Ends the servers, unless they are shared. */
+  /** Stops the servers unless they are shared. */
   stop(): Promise<void>;
 }
 

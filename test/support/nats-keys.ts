@@ -1,4 +1,4 @@
-/** Keys and JWTs of NATS, as the program nsc makes them. */
+/** Generates NATS keys and JWTs in the same format as the nsc tool. */
 import { nkeys } from "@nats-io/transport-node";
 
 type KeyPair = ReturnType<typeof nkeys.createUser>;
@@ -13,7 +13,7 @@ export function userKey(): NatsKey {
   return { publicKey: pair.getPublicKey(), seed: Buffer.from(pair.getSeed()).toString() };
 }
 
-/** The settings of a server with an operator, and the creds file of a user with JetStream. */
+/** Returns a server configuration in operator mode and the credentials of a JetStream user. */
 export function operatorSetup(): { readonly settings: string; readonly creds: string } {
   const operator = nkeys.createOperator();
   const system = nkeys.createAccount();

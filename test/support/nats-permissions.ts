@@ -9,7 +9,7 @@ export function documentedPermissions(): string {
   return must(/^permissions \{[^`]*^\}/m.exec(page)?.[0], "security.md lists permissions");
 }
 
-/** Settings of a server with these users and their permissions. The password is "secret". */
+/** Returns a server configuration with these users and permissions. Passwords are "secret". */
 export function usersWith(permissions: Readonly<Record<string, string>>): string {
   const users = Object.entries(permissions).map(([user, text]) => {
     return `{ user: "${user}", password: "secret"\n${text}\n}`;
@@ -17,10 +17,10 @@ export function usersWith(permissions: Readonly<Record<string, string>>): string
   return `authorization { users: [\n${users.join("\n")}\n] }\n`;
 }
 
-/** All is allowed but to ask for the limits of the account. */
+/** Permissions that allow everything except querying the account's limits. */
 export const withoutAccountInfo = 'permissions { publish: { deny: "$JS.API.INFO" } }';
 
-/** Settings of a server with one account that has these limits. Its user is "u:p". */
+/** Returns a server configuration with one limited account. The credentials are "u:p". */
 export function accountWith(limits: string, permissions = ""): string {
   const users = `users: [{ user: u, password: p\n${permissions}\n}]`;
   return `accounts { limited: { jetstream: { ${limits} }, ${users} } }`;

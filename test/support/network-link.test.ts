@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { NetworkLink } from "./network-link.ts";
 import { scenarioPause } from "./scenario-pause.ts";
 
-/** A link to a server that sends back what comes. */
+/** Tests NetworkLink against an echo server. */
 async function echo(t: TestContext): Promise<NetworkLink> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
@@ -33,7 +33,7 @@ function client(t: TestContext, link: NetworkLink): Socket {
   return socket;
 }
 
-test("a silent NetworkLink keeps what was sent until it is open", async (t) => {
+test("a silent NetworkLink buffers data until it is reopened", async (t) => {
   const link = await echo(t);
   const socket = client(t, link);
   const received: string[] = [];
@@ -49,7 +49,7 @@ test("a silent NetworkLink keeps what was sent until it is open", async (t) => {
   assert.deepEqual(received, ["a", "b"]);
 });
 
-test("a refused NetworkLink ends connections, old ones and new ones", async (t) => {
+test("a refused NetworkLink closes both existing and new connections", async (t) => {
   const link = await echo(t);
   const socket = client(t, link);
   socket.write("a");

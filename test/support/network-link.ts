@@ -1,9 +1,9 @@
 /**
- * A link between two processes that fails as networks do:
+ * A TCP proxy between two processes that simulates network failures. It has three states:
  *
- *   open      what is sent arrives, each piece after a delay
- *   silent    nothing arrives and no connection ends; what was sent arrives when the link is open
- *   refused   all connections end, and new ones do too
+ *   open      data is forwarded, each chunk after a delay
+ *   silent    connections stay open, but data is held back until the link is open again
+ *   refused   existing and new connections are closed
  */
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
@@ -14,7 +14,7 @@ import { scenarioPause } from "./scenario-pause.ts";
 export type LinkState = "open" | "silent" | "refused";
 
 export class NetworkLink {
-  /** Of each piece that arrives. */
+  /** The delay added to each chunk of data. */
   delayMs = 0;
   readonly #listener = createServer((client) => void this.#relay(client));
   readonly #sockets = new Set<Socket>();
@@ -27,17 +27,17 @@ export class NetworkLink {
     this.#port = port;
   }
 
-  /** A link to a port of 127.0.0.1. */
+  /** Creates a link to a port on 127.0.0.1. */
   static async to(port: number): Promise<NetworkLink> {
     const link = new NetworkLink(port);
     link.#listener.listen(0, "127.0.0.1");
     await once(link.#listener, "listening");
-    // What is left of a test that failed must not hold up its process.
+    // A link left open by a failed test must not keep the process alive.
     link.#listener.unref();
     return link;
   }
 
-  /** Where to connect to. */
+  /** The address that clients connect to. */
   get address(): string {
     return `127.0.0.1:${(this.#listener.address() as AddressInfo).port}`;
   }
@@ -72,7 +72,7 @@ export class NetworkLink {
     this.#pass(server, client);
   }
 
-  /** Passes on what comes from `source`, and its end. */
+  /** Forwards the data and the end of the stream from `source` to `target`. */
   #pass(source: Socket, target: Socket): void {
     const wire = new Transform({
       transform: (piece, _encoding, done) => {
@@ -80,7 +80,7 @@ export class NetworkLink {
       },
     });
     source.pipe(wire).pipe(target);
-    // One that is reset does not end what it was piped to.
+    // pipe() does not end its destination when the source socket is reset.
     source.on("close", () => void this.#arrives().then(() => wire.end()));
   }
 

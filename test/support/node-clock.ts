@@ -1,9 +1,9 @@
 /**
- * The clock of one machine among several that are simulated together: its wall clock is off, its
- * process can be paused, as by a debugger or a busy host, and killed. What the others do goes on.
+ * The clock of one machine in a multi-node simulation. Its wall clock can be skewed, and its
+ * process can be killed or paused (as by a debugger or an overloaded host) while the others run.
  *
- * A paused process does nothing, so what would wake it waits, and comes all at once when it goes
- * on; its clocks have moved meanwhile.
+ * Time keeps advancing during a pause. Callbacks that become due are queued and all run when the
+ * process resumes.
  */
 import { wallTimeMs } from "../../src/base/ids.ts";
 import type { WallTimeMs } from "../../src/base/ids.ts";
@@ -35,7 +35,7 @@ export class NodeClock implements Clock {
     for (const run of this.#held.splice(0)) this.#time.soon(() => this.#run(run));
   }
 
-  /** Nothing of the process happens any more. */
+  /** Drops all pending and future callbacks of the process. */
   kill(): void {
     this.#state = "dead";
     this.#held.length = 0;

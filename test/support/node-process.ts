@@ -1,4 +1,4 @@
-/** A node of a cluster as a process that tests end and start again: it keeps its ports. */
+/** A cluster node in a child process, which tests can stop and restart on the same ports. */
 import { rm } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { must } from "../../src/base/assert.ts";
@@ -9,7 +9,7 @@ import { RespConnection } from "./resp-connection.ts";
 import { endOf, startCommand } from "./server-process.ts";
 import type { ProcessEnd } from "./server-process.ts";
 
-/** When a node got a role (performance.now()). */
+/** A role that a node assumed, with the time from performance.now(). */
 export interface RoleChange {
   readonly role: string;
   readonly at: number;
@@ -18,17 +18,17 @@ export interface RoleChange {
 export interface NodeOptions {
   readonly name: string;
   readonly directory: string;
-  /** Addresses of the servers of the log. */
+  /** The addresses of the NATS servers. */
   readonly servers: readonly string[];
   readonly flags?: readonly string[];
   readonly hasMongo?: boolean;
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** For a node that is expected not to start: it opens its ports before it finds out. */
+/** Port flags for a node that should fail to start. It opens its ports before it fails. */
 export const anyPorts = ["--grpc-addr=:0", "--http-addr=:0", "--resp-addr=:0"];
 
-/** Of a process that was not running. */
+/** The result of stop() when no process is running. */
 const noEnd: ProcessEnd = { code: null, signal: null, stdout: "", stderr: "" };
 
 type Child = ReturnType<typeof startCommand>;
@@ -38,13 +38,13 @@ type Ports = Readonly<Record<PortName, number> & { mongo?: number }>;
 export class NodeProcess {
   readonly name: string;
   readonly ports: Ports;
-  /** What the process that was started last has told. */
+  /** The role changes that the current process has logged. */
   roles: RoleChange[] = [];
   readonly #options: NodeOptions;
-  /** The logs of all its processes. */
+  /** The node's log output, accumulated across restarts. */
   #log = "";
   #process: { readonly child: Child; readonly end: Promise<ProcessEnd> } | undefined;
-  /** Those that were told to end. */
+  /** The processes that were stopped on purpose. */
   readonly #stopped = new WeakSet<Child>();
 
   private constructor(options: NodeOptions, ports: Ports) {
@@ -53,7 +53,7 @@ export class NodeProcess {
     this.ports = ports;
   }
 
-  /** A node whose process is not started yet. */
+  /** Allocates the ports of a node without starting its process. */
   static async plan(options: NodeOptions): Promise<NodeProcess> {
     const grpc = await ownPort();
     const http = await ownPort();
@@ -82,23 +82,23 @@ export class NodeProcess {
     return this.#process?.child.pid ?? 0;
   }
 
-  /** With `hasMongo`. */
+  /** The address of the MongoDB port, which requires the `hasMongo` option. */
   get mongoAddress(): string {
     return `127.0.0.1:${must(this.ports.mongo)}`;
   }
 
-  /** Where it serves, as a server tells that is ready. */
+  /** The listening addresses, in the format of a server's ready line. */
   get ready(): Readonly<Record<PortName, string>> {
     const { grpc, http, resp } = this.ports;
     return { grpc: `127.0.0.1:${grpc}`, http: `127.0.0.1:${http}`, resp: `127.0.0.1:${resp}` };
   }
 
-  /** The address of a path of the HTTP interface. */
+  /** Returns the full URL of an HTTP path. */
   url(path: string): string {
     return `http://127.0.0.1:${this.ports.http}${path}`;
   }
 
-  /** Resolves when it serves clients; rejects with its log if it ends before. */
+  /** Starts the process and waits until it is ready. Rejects with its log if it exits first. */
   async start(): Promise<void> {
     const { name, directory, servers, flags = [], environment = {} } = this.#options;
     const ports = Object.entries(this.ports).map(([port, at]) => `--${port}-addr=127.0.0.1:${at}`);
@@ -128,7 +128,7 @@ export class NodeProcess {
     this.#process?.child.kill(signal);
   }
 
-  /** Sends the signal and waits for the end; harmless if no process runs. */
+  /** Sends the signal and waits for the process to exit. Does nothing if none is running. */
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<ProcessEnd> {
     const stopped = this.#process;
     if (stopped === undefined) return noEnd;
@@ -152,7 +152,7 @@ export class NodeProcess {
     this.roles = [];
   }
 
-  /** The cluster as this node sees it; undefined: it does not answer. */
+  /** Returns this node's view of the cluster, or undefined if the node does not respond. */
   async view(): Promise<ClusterView | undefined> {
     const signal = AbortSignal.timeout(patient.timeoutMs);
     const asked = fetch(this.url("/api/v1/cluster"), { signal });

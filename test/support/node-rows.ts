@@ -1,4 +1,4 @@
-/** What nodes of a cluster have on their disks, to compare them. */
+/** Hashes the data that cluster nodes have on disk, to check that their replicas are identical. */
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { logIndex } from "../../src/base/ids.ts";
@@ -15,8 +15,8 @@ import { openReplica } from "../../src/shard/replica.ts";
 import { patient } from "./cluster-deadlines.ts";
 
 /**
- * A hash of all rows for each data directory, with the rest of the log applied to them. No node may
- * run on them.
+ * Applies the rest of the log to each data directory and returns a hash of its rows. The nodes must
+ * be stopped.
  */
 export async function rowsOfNodes(
   servers: readonly string[],

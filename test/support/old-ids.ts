@@ -1,4 +1,4 @@
-/** For tests of ids that are older than the dedup time: the dedup index must have dropped them. */
+/** Helpers for testing event ids that have expired from the deduplication index. */
 import type { EventsModel } from "../../src/models/events/events-model.ts";
 import type { EngineFixture } from "./engine-fixture.ts";
 
@@ -7,8 +7,8 @@ export function modelOf(db: EngineFixture): EventsModel {
 }
 
 /**
- * Lets time pass as in a busy database, where ids are soon in segments of the index, and retention
- * drops the old segments.
+ * Flushes the recent ids to index segments, as a busy database would, then advances the clock and
+ * lets retention drop the expired segments.
  */
 export async function age(db: EngineFixture, ms: number): Promise<void> {
   const { dedup, reads } = modelOf(db);

@@ -1,4 +1,4 @@
-/** One nats-server without a cluster, for tests of its settings. It ends with the test. */
+/** Runs a standalone nats-server for the duration of a test, to try different configurations. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -12,21 +12,21 @@ export interface OneBroker {
   readonly address: string;
   readonly monitor: string;
   log(): string;
-  /** One that the process outlives: SIGSTOP, SIGCONT. */
+  /** Sends a signal that does not terminate the process, such as SIGSTOP or SIGCONT. */
   signal(signal: NodeJS.Signals): void;
-  /** Replaces the settings that it was started with; resolves when they apply. */
+  /** Replaces the extra settings and resolves when the server has reloaded them. */
   reload(settings: string): Promise<void>;
-  /** `meanwhile` gets the directory of its streams while it is stopped. */
+  /** Restarts the server, calling `meanwhile` with its JetStream directory while it is down. */
   restart(meanwhile: (store: string) => Promise<void>): Promise<void>;
 }
 
 export interface OneBrokerOptions {
   readonly program: string;
-  /** Lines of its configuration. */
+  /** Extra lines for the configuration file. */
   readonly settings?: string;
-  /** What its streams may have together, such as "32MB". */
+  /** The storage limit for all streams combined, such as "32MB". */
   readonly storeMax?: string;
-  /** Default: 127.0.0.1. */
+  /** The address to listen on. The default is 127.0.0.1. */
   readonly host?: string;
 }
 

@@ -1,4 +1,4 @@
-/** An events model with a topic "t" of one partition, and what tests of its consumers do to it. */
+/** Opens an events model with a single-partition topic "t", with shorthands for consumer tests. */
 import type { TestContext } from "node:test";
 import type { TopicSettings } from "../../src/models/events/topics/topic.ts";
 import { quiet } from "./engine-fixture.ts";

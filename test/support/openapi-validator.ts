@@ -1,4 +1,4 @@
-/** Holds the answers of a server to what its OpenAPI document promises. */
+/** Validates the responses of a server against its OpenAPI document. */
 import assert from "node:assert/strict";
 import fastify from "fastify";
 import type { FastifyInstance } from "fastify";
@@ -15,7 +15,7 @@ export interface OpenApiDocument {
   readonly components: { readonly schemas: Readonly<Record<string, object>> };
 }
 
-/** An answer as inject() gives it. */
+/** A response as returned by Fastify's inject(). */
 export interface Answer {
   readonly statusCode: number;
   readonly headers: Readonly<Record<string, unknown>>;
@@ -51,7 +51,7 @@ export class OpenApiValidator {
     );
   }
 
-  /** Asserts that the answer is one of those that the operation may give, in its form. */
+  /** Asserts that the response has a status, content type and body that the operation declares. */
   check(operation: OpenApiOperation, answer: Answer): void {
     const label = `${operation.operationId} ${answer.statusCode}: ${answer.body.slice(0, 500)}`;
     const { responses } = operation;
@@ -63,14 +63,14 @@ export class OpenApiValidator {
     assert.ok(this.#validator(schema)(JSON.parse(answer.body)), label);
   }
 
-  /** The operation that a path such as /api/v1/topics/orders belongs to. */
+  /** Returns the operation that matches a path such as /api/v1/topics/orders. */
   find(method: string, url: string): OpenApiOperation {
     const [asked = ""] = url.split("?", 1);
     const matches = this.operations.filter((each) => {
       const pattern = each.path.replaceAll(/\{\w+\}/g, "[^/]+");
       return each.method.toUpperCase() === method && new RegExp(`^${pattern}$`).test(asked);
     });
-    // A path written out wins over one with a parameter.
+    // A literal path takes precedence over a path with parameters.
     const parameters = ({ path }: { readonly path: string }): number => path.split("{").length;
     const found = matches.toSorted((a, b) => parameters(a) - parameters(b))[0];
     assert.ok(found !== undefined, `${method} ${asked} is not in the document`);
@@ -104,7 +104,7 @@ async function compilerFor(
       },
     },
   });
-  // The validator is made for the first schema of a route.
+  // Fastify only creates its validator when a route has a schema.
   server.get("/", { schema: { querystring: { type: "object" } } }, async () => ({}));
   await server.ready();
   assert.ok(compile !== undefined);

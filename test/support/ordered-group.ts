@@ -1,4 +1,4 @@
-/** Group "g" of topic "t" with strict order. The key of an event is the first letter of its id. */
+/** Sets up group "g" of topic "t" with per-key ordering. The key is the first letter of the id. */
 import type { TestContext } from "node:test";
 import type { GroupLimits } from "../../src/index.ts";
 import { EngineFixture } from "./engine-fixture.ts";
@@ -14,7 +14,7 @@ export async function startOrdered(t: TestContext, limits: GroupLimits = ordered
   return db;
 }
 
-/** One batch; the ids are separated by spaces. */
+/** Publishes one batch of events with the given space-separated ids. */
 export async function publishKeyed(db: EngineFixture, ids: string, at = db.now): Promise<void> {
   const events = ids.split(" ").map((id) => db.event(id, at, { meta: { k: id.charAt(0) } }));
   await db.events.publishBatch(events);
@@ -32,7 +32,7 @@ export async function drain(db: EngineFixture, inbox: Inbox): Promise<string> {
   return ids.join(" ");
 }
 
-/** Makes dead letters of the events in the inbox. */
+/** Fails the events in the inbox twice, which turns them into dead letters. */
 export async function failTwice(db: EngineFixture, inbox: Inbox): Promise<void> {
   await inbox.nackAll("First");
   await db.advance(2000);

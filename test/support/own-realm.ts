@@ -1,6 +1,6 @@
 /**
- * Runs a module, and this package for it, in a realm of their own, as Jest and Vitest's `vmThreads`
- * run tests: Error, Uint8Array and the like are other classes there than those of Node's modules.
+ * Runs a module and this package in a separate JavaScript realm, as Jest and Vitest's `vmThreads`
+ * do. In that realm, classes such as Error and Uint8Array differ from the ones Node's modules use.
  *
  *   node --experimental-vm-modules own-realm.js <source of the module>
  *
@@ -12,7 +12,7 @@ import type { Context, Module } from "node:vm";
 
 const packageUrl = new URL("../../src/index.js", import.meta.url).href;
 
-/** What Node adds to the language; the language's own globals are the realm's. */
+/** The Node globals to copy into the realm, which has its own ECMAScript built-ins. */
 const nodeGlobals = `
   AbortController AbortSignal Buffer Event EventTarget TextDecoder TextEncoder URL
   clearImmediate clearInterval clearTimeout console performance process queueMicrotask
@@ -64,7 +64,7 @@ class Realm {
     });
   }
 
-  /** Node's modules, and packages, stay in the realm that they are from. */
+  /** Loads a built-in module or a dependency in the main realm and re-exports it. */
   async #wrap(specifier: string): Promise<Module> {
     const exported = (await import(specifier)) as Readonly<Record<string, unknown>>;
     const names = Object.keys(exported);

@@ -1,4 +1,4 @@
-/** Calls of connect() on each kind of data of shard 1, in a database with two shards. */
+/** Client calls that access each kind of data on shard 1 of a two-shard database. */
 import assert from "node:assert/strict";
 import type { Redis } from "ioredis";
 import { encodeDocument } from "../../src/bson/write.ts";
@@ -6,12 +6,15 @@ import type { connect } from "../../src/client/connect.ts";
 import { hashedKey, shardOfDocument } from "../../src/models/documents/placement.ts";
 import { runCommand } from "./server-process.ts";
 
-/** It is in each request of these calls. */
+/** A string contained in every request, so that tests can recognize these calls on the wire. */
 export const MARK = "for-the-owner";
 
 type Database = Awaited<ReturnType<typeof connect>>;
 
-/** Creates the data. `args` are the last arguments of `cluster move`. */
+/**
+ * Moves test data to shard 1 and returns a function that makes the calls. `args` is appended to
+ * each `cluster move` command.
+ */
 export async function ownerCalls(
   db: Database,
   { redis, args, env = {} }: { redis: Redis; args: string[]; env?: Record<string, string> },

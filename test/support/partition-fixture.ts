@@ -1,6 +1,6 @@
 /**
- * One partition over a small store: its events are stored, fired and settled by the test's word, so
- * that what stands on its rows (retention, look-up, restart) can be tested without a database.
+ * One partition on a small store. The test stores, fires and settles events explicitly, so that
+ * retention, lookups and restarts can be tested without a database.
  */
 import { keyU48 } from "../../src/base/key.ts";
 import { shardTimeMs } from "../../src/base/ids.ts";
@@ -20,7 +20,7 @@ export class PartitionFixture {
   partition = this.#open();
   readonly #list = new EventList();
 
-  /** Stores a block of events with these due times; they wait in the due index. */
+  /** Stores a block of events with the given due times and adds them to the due index. */
   publish(dues: readonly number[], payloadBytes = 100): void {
     const { partition } = this;
     const first = partition.nextOffset;
@@ -50,7 +50,7 @@ export class PartitionFixture {
     partition.bytes += total;
   }
 
-  /** Moves what is due to the fired log, as one row. */
+  /** Moves the due events to the fired log, as one row. */
   fire(now: number): void {
     const { partition, store } = this;
     const spans: DueSpan[] = [];
@@ -67,7 +67,7 @@ export class PartitionFixture {
     partition.durableSequence = partition.nextSequence;
   }
 
-  /** A group that settled everything before `sequence`. */
+  /** Replaces all groups with one that has settled every event before `sequence`. */
   settle(sequence: number, ephemeral = false): void {
     this.partition.positions.clear();
     const nothing = (): void => {};
@@ -85,7 +85,7 @@ export class PartitionFixture {
     });
   }
 
-  /** The same partition as a restart finds it; groups are gone. */
+  /** Reloads the partition from its rows, as a restart does, but without its groups. */
   restart(): void {
     this.partition = this.#open();
   }
@@ -96,7 +96,7 @@ export class PartitionFixture {
     return rows.map(([key, row]) => new Block(row, blockKeyOffset(key)));
   }
 
-  /** Offsets of the events that are stored. */
+  /** Returns the offsets of the stored events. */
   stored(): readonly number[] {
     return this.blocks().flatMap((block) =>
       Array.from({ length: block.count }, (_, k) => k)
@@ -105,7 +105,7 @@ export class PartitionFixture {
     );
   }
 
-  /** Bytes of the rows of blocks, counted one by one. */
+  /** Returns the total size of the block rows, computed from the rows themselves. */
   countedBytes(): number {
     return this.blocks().reduce((sum, { bytes }) => sum + bytes.length, 0);
   }

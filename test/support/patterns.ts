@@ -1,4 +1,4 @@
-/** Short ways to run regular expressions in tests. */
+/** Helpers for compiling, running and generating regular expressions in tests. */
 import * as fc from "fast-check";
 import { BsonRegex } from "../../src/bson/types.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";
@@ -19,7 +19,7 @@ export function programOf(pattern: string, use: "automaton" | "backtracking"): P
   return compileProgram(parsePattern(pattern, ""), use) as Program;
 }
 
-/** Whether backtracking exceeds its limit: then no backtracking matcher is a reference. */
+/** Reports whether backtracking exceeds its limit, so that it cannot serve as a reference. */
 export function isExplosive(pattern: string, text: string, options = ""): boolean {
   const program = compileProgram(parsePattern(pattern, options), "backtracking") as Program;
   try {
@@ -31,7 +31,7 @@ export function isExplosive(pattern: string, text: string, options = ""): boolea
   }
 }
 
-/** The first match and its groups; undefined: there is none. */
+/** Returns the first match and its groups, or undefined if there is no match. */
 export function firstMatch(pattern: string, text: string, options = "") {
   const compiled = compilePattern(new BsonRegex(pattern, options));
   const subject = subjectOf(text);
@@ -46,8 +46,8 @@ export function firstMatch(pattern: string, text: string, options = "") {
 }
 
 /**
- * Patterns that mean the same in PCRE and in JavaScript, for texts that do not end with a line
- * feed: nothing that may be empty is repeated, and groups are not referred to.
+ * Generates patterns that mean the same in PCRE and JavaScript, provided that the text does not end
+ * with a line feed. They have no backreferences and never repeat a part that can be empty.
  */
 export function commonPatterns(isRegular: boolean): fc.Arbitrary<string> {
   const chars = fc.constantFrom("a", "b", "é", "😀", ".", "\\w", "\\s", "[^a]", "[a-é]", "ab");

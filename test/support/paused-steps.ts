@@ -14,9 +14,9 @@ import type { Steps } from "../../src/mql/steps.ts";
 import { bson } from "./documents-fixture.ts";
 import { testContext } from "./pipeline-cases.ts";
 
-/** Elements of a large value. */
+/** The number of elements in a large test value. */
 export const LENGTH = 40_000;
-/** An abandoned attempt, and one pass that allocates nothing, such as measuring the memory. */
+/** Allows for one abandoned attempt and one non-allocating pass, such as measuring a size. */
 const WORK_MAX = ATTEMPT_WORK + 2 * TURN_WORK + LENGTH;
 
 export function paused<T>(steps: Steps<T>, name: string, workMax = WORK_MAX): readonly T[] {
@@ -36,7 +36,7 @@ export function paused<T>(steps: Steps<T>, name: string, workMax = WORK_MAX): re
   return results;
 }
 
-/** The field n of a pipeline's results. Other collections have the same documents. */
+/** Runs a pipeline and returns field `n` of each result. Lookups also read `documents`. */
 export function pausedResults(
   stages: readonly unknown[],
   documents: readonly MqlDocument[],

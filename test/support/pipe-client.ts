@@ -1,20 +1,20 @@
-/** A RESP client on a connection inside the process: it needs no port and no real time. */
+/** A RESP client on an in-process stream, which needs neither a port nor real time. */
 import { Duplex } from "node:stream";
 import type { RelayedConnection } from "../../src/protocols/open-port.ts";
 import { request } from "./resp-connection.ts";
 import { readReplies } from "./resp-reader.ts";
 import type { Reply } from "./resp-reader.ts";
 
-/** Text as it is, an error behind "-", an array of answers; `closed` if none came. */
+/** A decoded reply. Errors start with "-", and `closed` means that the connection was lost. */
 export type Answer = string | undefined | readonly Answer[];
 export const closed = "-closed";
 
 type Command = string | readonly string[];
 
 export class PipeClient {
-  /** What has answered nothing. */
+  /** The received messages that are not replies to a command. */
   readonly pushes: Answer[] = [];
-  /** The server's end. */
+  /** The server's end of the connection. */
   readonly socket: RelayedConnection;
   isClosed = false;
   #received = "";
@@ -40,23 +40,23 @@ export class PipeClient {
     socket.once("finish", () => socket.destroy()).once("close", () => this.#closed());
   }
 
-  /** Words are split at blanks unless they are given as a list. */
+  /** Sends a command and returns its reply. A command given as a string is split at spaces. */
   call(command: Command): Promise<Answer> {
     return this.pipeline(command).then(([answer]) => answer);
   }
 
-  /** Sends all in one piece. */
+  /** Sends the commands in one write and returns their decoded replies. */
   async pipeline(...commands: readonly Command[]): Promise<Answer[]> {
     const replies = await this.#send(commands);
     return replies.map(([reply]) => (reply === undefined ? closed : answerOf(reply)));
   }
 
-  /** The same, with the replies as they came. */
+  /** Sends the commands in one write and returns their replies without decoding them. */
   async raw(...commands: readonly Command[]): Promise<string[]> {
     return (await this.#send(commands)).map(([, raw]) => raw);
   }
 
-  /** Takes no replies until resume(). */
+  /** Stops reading replies until resume() is called. */
   pause(): void {
     this.#held ??= [];
   }
@@ -69,7 +69,7 @@ export class PipeClient {
 
   close(): void {
     this.socket.destroy();
-    // As on a real socket, a write that waits fails.
+    // Make pending writes fail, as on a real socket.
     this.resume();
   }
 
@@ -103,7 +103,7 @@ export class PipeClient {
   }
 }
 
-/** Of the reply that begins there; -1 if it is not whole yet. */
+/** Returns the end offset of the reply at `start`, or -1 if the reply is incomplete. */
 function endOf(text: string, start: number): number {
   const lineEnd = text.indexOf("\r\n", start);
   if (lineEnd < 0) return -1;

@@ -1,4 +1,4 @@
-/** Tests of pipelines as tables: all columns are extended JSON. */
+/** Runs table-driven tests of aggregation pipelines, written in extended JSON. */
 import assert from "node:assert/strict";
 import { isCronosError } from "../../src/base/errors.ts";
 import { parseExtendedJson, printExtendedValue } from "../../src/bson/extended-json.ts";
@@ -17,23 +17,23 @@ import type { PipelineSources } from "../../src/mql/pipeline/pipeline.ts";
 import { matching } from "../../src/mql/pipeline/stages/match.ts";
 
 /**
- * A pipeline, its documents, and the results: an array, or the code and text of an error, such as
- * "15958 the limit must be positive". The types of numbers count.
+ * A pipeline, its input documents, and either the expected array or an error such as "15958 the
+ * limit must be positive". Numeric types must match exactly.
  */
 export type Case = readonly [pipeline: string, documents: string, result: string];
 
 export interface CaseOptions extends Partial<QueryContext> {
   /** Other collections by name, as arrays of documents. */
   readonly collections?: Readonly<Record<string, string>>;
-  /** The stages need each other, and are not run apart. */
+  /** Skips the stage-by-stage run, for pipelines whose stages depend on each other. */
   readonly isWhole?: boolean;
 }
 
 export const testContext: QueryContext = { now: Date.UTC(2024, 1, 29), random: () => 0.25 };
 
 /**
- * Runs each case on documents in BSON and as values, and also each stage as a pipeline of its own,
- * so that nothing is moved or joined.
+ * Runs each case on encoded and on decoded documents. It also runs each stage as a separate
+ * pipeline, so that the optimizer cannot reorder or merge stages.
  */
 export function checkCases(
   cases: readonly Case[],
@@ -81,7 +81,7 @@ export function runApart(
   }, documents);
 }
 
-/** Documents between which time passes. */
+/** Yields the documents with a pause before each one. */
 function* inTurns(documents: Iterable<MqlDocument>): Steps<MqlDocument> {
   for (const document of documents) {
     yield undefined;

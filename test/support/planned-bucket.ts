@@ -1,4 +1,4 @@
-/** A bucket with indexes and documents, and what the planner makes of filters on it. */
+/** A bucket with indexes and documents, for testing how the planner executes filters. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
@@ -39,7 +39,7 @@ export async function plannedBucket(
       const found = await allOf(cursor(requestOf(...query)));
       return found.map((each) => (each as Plain)["_id"]);
     },
-    /** The documents that a query returns, and the documents and keys that it reads. */
+    /** Counts the documents that a query returns, and the documents and keys that it examines. */
     async cost(...query: Parameters<typeof requestOf>) {
       const result = await documents.explain(session.context, {
         ...requestOf(...query),

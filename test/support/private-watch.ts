@@ -1,4 +1,4 @@
-/** What a private subscription gets, and the id with which the next one goes on. */
+/** Records the deliveries of a subscription without a group, and the id for resuming it. */
 import type {
   EncodedDelivery,
   EncodedSubscribeOptions,
@@ -9,7 +9,7 @@ const placesOf = ({ events }: EncodedDelivery): string => {
   return events.map(({ partition, offset }) => `${partition}/${offset}`).join();
 };
 
-/** A private subscription whose client gets `count` deliveries: what it got, and its last id. */
+/** Subscribes without a group, and returns the first `count` deliveries and their resume id. */
 export async function watch(
   db: EngineFixture,
   options: Partial<EncodedSubscribeOptions> = {},

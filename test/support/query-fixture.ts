@@ -1,4 +1,4 @@
-/** Queries on a shard in memory: write lines, run statements, see the answer as JSON. */
+/** An in-memory shard for InfluxQL tests, which write line protocol and compare JSON results. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { defaultEngineSettings, queryLimits } from "../../src/engine/common/settings.ts";
@@ -29,11 +29,11 @@ export interface QueryFixture extends TestShard {
   readonly users: Users;
   readonly queries: QueryService;
   readonly write: (lines: string) => Promise<void>;
-  /** Results as JSON, without the frame around them when there is one without an error. */
+  /** Runs a query and returns its JSON response without the outer "results" wrapper. */
   readonly ask: (text: string, request?: Partial<QueryRequest>) => Promise<string>;
 }
 
-/** With a database "db" that these lines were written to. */
+/** Opens a fixture with a database "db" and writes `lines` to it. */
 export async function openQueryFixture(
   lines = "",
   select: SelectExecutor = executeSelect,
@@ -75,7 +75,7 @@ export async function openQueryFixture(
   return { ...parts, models, writes, queries, access, users, write, ask };
 }
 
-/** A test for each statement: run in this order, they return this. */
+/** Defines a test that runs the statements in order and checks the result of each. */
 export function testAnswers(
   what: string,
   lines: string,

@@ -1,4 +1,4 @@
-/** Random commands on collections, alone and in scripts, whose replies need no random draws. */
+/** Generates random collection commands and scripts whose replies are deterministic. */
 import type { RandomWords } from "./random-redis-commands.ts";
 
 const long = "k".repeat(1_000);
@@ -26,7 +26,7 @@ const forms = `
   .trim()
   .split(/[;\n]\s*/);
 
-/** Each command is in ARGV behind its length. */
+/** A script that runs the commands in ARGV, each of which is preceded by its word count. */
 const runAll = `
   local replies, at = {}, 1
   while at <= #ARGV do
@@ -47,7 +47,7 @@ export function randomCollectionCommand(words: RandomWords): readonly string[] {
     });
 }
 
-/** It declares a few keys, which need not be those that it uses. */
+/** Returns an EVAL of random commands. The declared keys may differ from the keys it uses. */
 export function randomScript(words: RandomWords, draw: () => readonly string[]): readonly string[] {
   const keys = words.times(0, 2, () => [`l${words.below(4)}`]);
   const commands = words.times(1, 8, () => {

@@ -1,13 +1,13 @@
 /**
- * Random Lua programs and library calls. They avoid what Lua leaves open: the order of pairs(), the
- * length of a table with holes, and addresses.
+ * Generates random Lua programs and library calls. They avoid unspecified behaviour: the order of
+ * pairs(), the length of a table with holes, and addresses.
  */
 import type { Random } from "../../src/ports/random.ts";
 
 const words = (text: string): readonly string[] => text.trim().split(/\s+/);
 const r = String.raw;
 
-/** A name in capitals between angle brackets is replaced by one of its forms. The first ends. */
+/** Each <NAME> expands to one of its alternatives. The first alternative ends the recursion. */
 const grammar: Readonly<Record<string, readonly string[]>> = {
   VAR: words("a b c"),
   ATOM: words("a b c a b c 1 2 3 7 0.5 '2' t.x t[1] m n <ODD>"),
@@ -123,7 +123,7 @@ export function randomLibraryCall(random: Random): string {
   return `${callStart}\nreturn ${expand(random, "<CALL>")}`;
 }
 
-/** Converts between replies and Lua values. */
+/** Returns a script that exercises the conversion between RESP replies and Lua values. */
 export function randomConversion(random: Random): string {
   return expand(random, "redis.setresp(<VERSION>)\nreturn <RESULT>");
 }

@@ -1,13 +1,13 @@
-/** Random commands on the ordered maps of several namespaces, good ones and bad ones. */
+/** Generates random valid and invalid commands on the ordered maps of several namespaces. */
 import type { RandomWords } from "./random-redis-commands.ts";
 import { mapNamespaces } from "./sharded-maps.ts";
 
-/** Rows have no more than this of a key. */
+/** A key prefix that fills the space available in a row key. */
 const long = "k".repeat(1_800);
 const selectors = ["first_greater_than", "last_less_than", "last_less_or_equal", "none"];
 const mutations = ["ADD", "BIT_XOR", "BYTE_MAX", "APPEND_IF_FITS", "COMPARE_AND_CLEAR", "none"];
 
-/** One command as words of latin1. */
+/** Returns one command as an array of latin1 strings. */
 export function randomMapCommand(from: RandomWords): readonly string[] {
   const key = (): string => (from.below(8) === 0 ? long + from.below(3) : from.key());
   const range = (): string[] => [from.of(["*", key(), key()]), from.of(["*", key(), key()])];

@@ -1,4 +1,7 @@
-/** Random places and geo conditions, from millimetres to continents, and at the seams of cells. */
+/**
+ * Generates random geometries and geospatial conditions at scales from millimetres to continents,
+ * including at the boundaries of index cells.
+ */
 import type { Random } from "../../src/ports/random.ts";
 
 type Pair = readonly [number, number];
@@ -15,7 +18,7 @@ const sizes = [1e-7, 1e-4, 0.01, 1, 25];
 export class RandomPlaces {
   readonly #random: Pick<Random, "next">;
   readonly #center: Pair;
-  /** In degrees. */
+  /** The extent of the generated shapes, in degrees. */
   readonly size: number;
 
   constructor(random: Pick<Random, "next">, size?: number) {
@@ -38,7 +41,7 @@ export class RandomPlaces {
     return { type: "Point", coordinates: this.pair() };
   }
 
-  /** Its corners go around a point, so it rarely crosses itself. */
+  /** Returns a ring whose vertices circle a point, so that it rarely intersects itself. */
   ring(): readonly Pair[] {
     const [x, y] = this.pair();
     const count = this.pick([3, 4, 7]);
@@ -66,7 +69,7 @@ export class RandomPlaces {
     ])();
   }
 
-  /** For a field with a 2dsphere index. */
+  /** Returns a condition for a field with a 2dsphere index. */
   sphereCondition(): object {
     return this.pick<() => object>([
       () => ({ $geoWithin: { $geometry: this.polygon() } }),
@@ -77,7 +80,7 @@ export class RandomPlaces {
     ])();
   }
 
-  /** For a field with a 2d index. */
+  /** Returns a condition for a field with a 2d index. */
   planeCondition(): object {
     return this.pick<() => object>([
       () => ({ $geoWithin: { $box: [this.pair(), this.pair()] } }),

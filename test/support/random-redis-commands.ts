@@ -1,6 +1,6 @@
 /**
- * Random commands of Redis over strings, hashes, bits, keys and transactions: all options, wrong
- * arguments, wrong numbers of them, odd integers and floats, bytes that are no text.
+ * Generates random Redis commands for strings, hashes, bits, keys and transactions. They cover all
+ * options, invalid arguments, wrong argument counts, edge-case numbers and binary data.
  */
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
 
@@ -36,7 +36,7 @@ const integers = [
   "0x10",
   "1e3",
 ];
-/** None of them is soon, or so late that we would keep an earlier time. */
+/** Edge-case expiry times, except those that expire during the test or would be clamped. */
 const oddTimes = integers.filter((text) => !/^ ?\+?0?\d{1,3} ?$|^922/.test(text));
 const floats = [
   "1.5",
@@ -92,7 +92,7 @@ const junk = ["", "junk", "NX", "XX", "EX", "-1", "0", "*", "GET", "LIMIT", "1.5
 const fields = ["f", "g", "h", "", "f\x00", "1", "long".repeat(20)];
 const types = ["i8", "u8", "i16", "u63", "i64", "u64", "i1", "u1", "i0", "x8", "u", "i5", "u4"];
 
-/** Draws words of one kind. */
+/** Generates random command arguments of various kinds. */
 export class RandomWords {
   readonly #random: SeededRandom;
   #times = 0;
@@ -109,7 +109,7 @@ export class RandomWords {
     return choices[this.below(choices.length)] as T;
   }
 
-  /** `make` that often, up to `max` times and at least `min` times. */
+  /** Calls `make` between `min` and `max` times and concatenates the results. */
   times(min: number, max: number, make: () => readonly string[]): string[] {
     const count = min + this.below(max - min + 1);
     return Array.from({ length: count }, make).flat();
@@ -121,21 +121,23 @@ export class RandomWords {
   integer = (): string => {
     return this.below(3) > 0 ? String(this.below(40) - 10) : this.of(integers);
   };
-  /** How many to draw: never billions, which redis-server would gather in gigabytes. */
+  /** Returns a count, avoiding values that would make redis-server allocate gigabytes. */
   count = (): string => {
     const count = this.integer();
     return count === "-2147483649" ? "-50" : count;
   };
   float = (): string => this.of(this.below(2) === 0 ? floats : integers);
   value = (): string => this.of([this.of(texts), this.integer(), this.float()]);
-  /** An offset: none that would make a string of many megabytes. */
+  /** Returns an offset, avoiding values that would create a string of many megabytes. */
   place = (): string => this.of([String(this.below(200)), "4294967296", "-1", "x", ""]);
-  /** Some of the words, each or none. */
+  /** Returns a random subset of the given argument groups. */
   some = (...words: readonly (readonly string[])[]): string[] => {
     return words.filter(() => this.below(3) === 0).flat();
   };
-  /** A time that has passed long ago or comes long after the test. */
-  /** Times after now or 1970; the same one twice would be compared by the millisecond. */
+  /**
+   * Returns an expiry time that is long past or long after the test. Relative times never repeat,
+   * because comparing two equal ones would depend on the exact millisecond.
+   */
   seconds = (): string => this.of([this.#later(1_000), "4102444800", "0", "-5", this.of(oddTimes)]);
   ms = (): string => this.of([this.#later(1_000_000), "4102444800000", "0", this.of(oddTimes)]);
 
@@ -169,7 +171,7 @@ const fieldOperation: Make = (from) => {
   ]);
 };
 
-/** What follows the name of each command. */
+/** The argument generator for each command. */
 const makers: Readonly<Record<string, Make>> = {
   GET: (from) => [from.key()],
   SET: (from) => [
@@ -261,7 +263,7 @@ const scanOptions: Make = (from) => {
 
 const names = Object.keys(makers);
 
-/** One command as words of latin1. */
+/** Returns one command as an array of latin1 strings. */
 export function randomRedisCommand(from: RandomWords): readonly string[] {
   const name = from.of(names);
   const args = [...(makers[name]?.(from) ?? [])];

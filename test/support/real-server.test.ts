@@ -1,4 +1,4 @@
-/** What happens to a test whose server is or is not installed. */
+/** Tests how external programs are found, and what happens to a test when one is missing. */
 import assert from "node:assert/strict";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +7,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { findServer, requireServer } from "./real-server.ts";
 
-/** Runs `body` with other values of the variables, as a test of the integration tier. */
+/** Runs `body` with the given environment variables, as if in the integration tier. */
 function withEnvironment(values: Readonly<Record<string, string>>, body: () => void): void {
   const { PATH, CI, TEST_SUITE } = process.env;
   const before = { PATH, CI, TEST_SUITE };
@@ -22,7 +22,7 @@ function withEnvironment(values: Readonly<Record<string, string>>, body: () => v
   }
 }
 
-test("findServer() finds an executable on the PATH and passes by what is none", (t) => {
+test("findServer() finds an executable on the PATH and ignores other files", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "real-server-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const program = join(folder, "redis-server");
@@ -34,7 +34,7 @@ test("findServer() finds an executable on the PATH and passes by what is none", 
   });
 });
 
-test("requireServer() skips with a line, but fails in CI", (t) => {
+test("requireServer() skips the test with a message, but fails in CI", (t) => {
   const name = "no-such-server" as "nats-server";
   const lines: (string | undefined)[] = [];
   const context = { skip: (line?: string) => lines.push(line) } as unknown as TestContext;

@@ -1,8 +1,7 @@
 /**
- * Real servers that some tests run against, and clients: nats-server, redis-server, influx, … All
- * but mongod are in Debian. They are optional on a developer's machine: tests that need a missing
- * one are skipped with a line that says so. With CI=true a missing server is a failure, so that
- * nothing is skipped unseen.
+ * Locates the external servers and clients that some tests need, such as nats-server and influx.
+ * Debian packages all of them except mongod. On a developer's machine, a test that needs a missing
+ * program is skipped with a message. With CI=true it fails, so that no skip goes unnoticed.
  */
 import { spawnSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
@@ -27,12 +26,12 @@ export type ServerName =
 /** Debian puts servers into sbin, which the PATH of an ordinary user does not always have. */
 const moreFolders = ["/usr/sbin", "/usr/local/sbin"];
 
-/** The path of the server's program, or undefined if it is not installed. */
+/** Returns the path of the server's executable, or undefined if it is not installed. */
 export function findServer(name: ServerName): string | undefined {
   return programs(name)[0];
 }
 
-/** All programs of this name: tools/install-current adds a newer one beside the system's. */
+/** Returns every executable with this name. tools/install-current may add a newer version. */
 export function programs(name: string, environment = process.env): string[] {
   if (environment["TEST_SUITE"] === "quick") {
     throw new Error(`A quick test must not need ${name}: move it in tools/testing/tiers.ts`);
@@ -45,14 +44,14 @@ export function programs(name: string, environment = process.env): string[] {
 }
 
 /**
- * The path of the server's program. When it is missing, the test is skipped (undefined is returned
- * and the caller returns); with CI=true it fails instead.
+ * Returns the path of the server's executable. If it is missing, marks the test as skipped and
+ * returns undefined, or throws if CI=true.
  */
 export function requireServer(t: TestContext, name: ServerName): string | undefined {
   return required(t, findServer(name), missingServer(name));
 }
 
-/** A Python that has this package, in the same way. */
+/** Returns a Python interpreter that has the package. Skips or throws like requireServer(). */
 export function requirePython(t: TestContext, name: "redis" | "influxdb"): string | undefined {
   const python = programs("python3").find((path) => {
     return spawnSync(path, ["-c", `import ${name}`]).status === 0;

@@ -1,4 +1,4 @@
-/** A provider of OpenTelemetry for one test, which keeps the spans in memory. */
+/** An OpenTelemetry provider that records the spans of one test in memory. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { context, SpanStatusCode, trace } from "@opentelemetry/api";
@@ -12,7 +12,7 @@ import type { ReadableSpan } from "@opentelemetry/sdk-trace";
 import { inSpan } from "../../src/ports/tracing.ts";
 import { until } from "./until.ts";
 
-/** The example of W3C Trace Context. */
+/** The example trace context from the W3C Trace Context specification. */
 export const caller = {
   traceId: "4bf92f3577b34da6a3ce929d0e0e4736",
   spanId: "00f067aa0ba902b7",
@@ -23,7 +23,7 @@ export const caller = {
 export class RecordedSpans {
   readonly #exporter = new InMemorySpanExporter();
 
-  /** Until the end of the test. */
+  /** Installs the provider globally until the test ends. */
   constructor(t: TestContext) {
     const spanProcessors = [new SimpleSpanProcessor({ exporter: this.#exporter })];
     assert.ok(context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable()));
@@ -34,17 +34,17 @@ export class RecordedSpans {
     });
   }
 
-  /** Those that have ended, in that order. */
+  /** All finished spans, in the order in which they ended. */
   get all(): readonly ReadableSpan[] {
     return this.#exporter.getFinishedSpans();
   }
 
-  /** Waits until so many spans of this name have ended, and returns the last of them. */
+  /** Waits until `count` spans with this name have ended, and returns the last of them. */
   ended(name: string, count = 1): Promise<ReadableSpan> {
     return until(() => this.all.filter((span) => span.name === name)[count - 1]);
   }
 
-  /** Runs `work` in a span of the application, and returns that. */
+  /** Runs `work` inside an application span and returns that span. */
   async around(name: string, work: () => unknown): Promise<ReadableSpan> {
     await inSpan(name, {}, work);
     return this.all.findLast((span) => span.name === name) ?? assert.fail(`No span ${name}`);
@@ -55,13 +55,13 @@ export class RecordedSpans {
     return this.all.filter((span) => span.parentSpanContext?.spanId === spanId);
   }
 
-  /** "a(b(c), d)" */
+  /** Formats the names of a span and its descendants, as in "a(b(c), d)". */
   tree(root: ReadableSpan): string {
     const below = this.children(root).map((child) => this.tree(child));
     return below.length === 0 ? root.name : `${root.name}(${below.join(", ")})`;
   }
 
-  /** All that a collector would get of them but ids and times. */
+  /** The names, attributes, statuses and events of all spans, as JSON. */
   get text(): string {
     return JSON.stringify(
       this.all.map((span) => {
@@ -76,7 +76,7 @@ export function traceparentOf(span: ReadableSpan): string {
   return `00-${traceId}-${spanId}-01`;
 }
 
-/** Its `error.type` if it has the status of an error. */
+/** Returns the `error.type` attribute of a span that has an error status. */
 export function failureOf({ status, attributes }: ReadableSpan): unknown {
   return status.code === SpanStatusCode.ERROR ? attributes["error.type"] : undefined;
 }

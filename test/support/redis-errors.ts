@@ -1,12 +1,12 @@
-/** Errors that a server answered to a client. */
+/** Classifies the error replies that a Redis client receives. */
 
 export function isReplyError(error: unknown): error is Error {
   return error instanceof Error && error.name === "ReplyError";
 }
 
 /**
- * Whether a client must expect the error while nodes change or a disk is full. What it asked for
- * may have been done.
+ * Reports whether the error is expected during a failover or while a disk is full. The command may
+ * still have been executed.
  */
 export function isExcusable({ message }: Error): boolean {
   return /^(TRYAGAIN|MISCONF|BUSY) /.test(message);

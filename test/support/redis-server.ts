@@ -1,4 +1,4 @@
-/** A redis-server of its own, without persistence, to compare with. */
+/** Runs a real redis-server without persistence, as the reference for comparisons. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { TestContext } from "node:test";
@@ -7,8 +7,8 @@ import { RespConnection } from "./resp-connection.ts";
 import { until } from "./until.ts";
 
 /**
- * Its port; undefined when it is not installed and the test is skipped. Stopped with the test. It
- * loads the dump.rdb of `folder`.
+ * Starts a server for the duration of the test and returns its port. It loads dump.rdb from
+ * `folder`. Skips the test and returns undefined if redis-server is not installed.
  */
 export async function startRedisServer(
   t: TestContext,
@@ -20,11 +20,11 @@ export async function startRedisServer(
   const port = await freePort();
   const options = ["--port", String(port), "--save", "", "--appendonly", "no", ...flags];
   if (folder !== undefined) options.push("--dir", folder);
-  // Far more than a comparison needs: what goes wrong must not take the machine's memory.
+  // The generous memory limit only keeps a runaway test from exhausting the machine.
   const server = spawn(program, [...options, "--maxmemory", "1gb"], { stdio: "ignore" });
   const exited = once(server, "exit");
   const stop = (): void => void server.kill("SIGKILL");
-  // A test that is broken off runs no hooks: without this the server would outlive it.
+  // An aborted test runs no hooks, so without this handler the server would outlive it.
   const breakOff = (): void => {
     stop();
     process.exit(1);
@@ -41,7 +41,7 @@ export async function startRedisServer(
   return port;
 }
 
-/** Whether it listens and has loaded its keys. */
+/** Reports whether the server is listening and has loaded its keys. */
 async function isReady(port: number): Promise<boolean> {
   const connection = await RespConnection.open(port).catch(() => undefined);
   if (connection === undefined) return false;

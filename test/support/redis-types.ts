@@ -1,4 +1,4 @@
-/** Keys of all six types, and their contents in a form that is equal on CronosDB and on Redis. */
+/** Writes keys of all six types, and reads them in a form that is equal on CronosDB and Redis. */
 import assert from "node:assert/strict";
 import { RespError } from "../../src/cli/reply-reader.ts";
 import type { RespCommand, RespLink } from "../../src/cli/transfer/resp-link.ts";
@@ -6,7 +6,7 @@ import type { RespCommand, RespLink } from "../../src/cli/transfer/resp-link.ts"
 const binary = Buffer.from([0, 255, 13, 10]);
 const keys = ["string", "hll", "hash", "list", "set", "integers", "zset", "stream", "empty"];
 
-/** Nine keys in the selected database; the large ones have about `size` elements. */
+/** Writes nine keys to the selected database. The large ones have about `size` elements. */
 export async function writeAllTypes(link: RespLink, size: number): Promise<void> {
   const numbers = Array.from({ length: size }, (_, at) => at + 1);
   const odd = ["", binary, "long".repeat(600)];
@@ -55,7 +55,7 @@ export async function readAllTypes(link: RespLink): Promise<unknown> {
       ...keys.map((key) => ["PEXPIRETIME", key]),
     ]),
     (await list<Buffer>("SMEMBERS", "set")).toSorted(Buffer.compare),
-    // Without the figures of the radix tree, and with idle times in hours.
+    // Omit the radix tree statistics, and round idle times to hours.
     (await list("XINFO", "STREAM", "stream")).toSpliced(2, 4),
     (await list("XINFO", "STREAM", "empty")).toSpliced(2, 4),
     (await list<unknown[]>("XINFO", "CONSUMERS", "stream", "g")).map((each) => each.slice(0, 4)),

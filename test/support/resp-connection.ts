@@ -1,16 +1,16 @@
-/** A connection to a RESP server for tests: compares what comes with the bytes that should. */
+/** A raw RESP connection for tests, which compares replies with the expected bytes. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
 import { RealClock } from "../../src/ports/real-clock.ts";
 
-/** Only ends a test that has failed. */
+/** This timeout is generous because it only serves to end a test that has already failed. */
 const replyTimeoutMs = 120_000;
 const clock = new RealClock();
 
 export class RespConnection {
-  /** Resolves when the connection is over. */
+  /** Resolves when the connection has closed. */
   readonly closed: Promise<void>;
   readonly #socket: Socket;
   #received = "";
@@ -40,12 +40,12 @@ export class RespConnection {
     return new RespConnection(socket);
   }
 
-  /** What has come and was not expected yet. */
+  /** The received data that has not been consumed yet. */
   get received(): string {
     return this.#received;
   }
 
-  /** Sends bytes as they are. */
+  /** Sends raw bytes. */
   send(bytes: string | Buffer): void {
     this.#socket.write(typeof bytes === "string" ? Buffer.from(bytes, "latin1") : bytes);
   }
@@ -55,14 +55,14 @@ export class RespConnection {
     this.send(commands.map((each) => request(each)).join(""));
   }
 
-  /** Waits for exactly these bytes: the next replies. */
+  /** Asserts that the next bytes to arrive equal `reply`, and consumes them. */
   async expect(reply: string): Promise<void> {
     await this.#receive(() => this.#received.length >= reply.length);
     assert.equal(this.#received.slice(0, reply.length), reply);
     this.#received = this.#received.slice(reply.length);
   }
 
-  /** Waits for the next line, and takes it without its end. */
+  /** Consumes the next line and returns it without the CRLF. */
   async line(): Promise<string> {
     await this.#receive(() => this.#received.includes("\r\n"));
     const end = this.#received.indexOf("\r\n");
@@ -83,14 +83,14 @@ export class RespConnection {
     await this.expect(reply);
   }
 
-  /** Waits for so many bytes, whatever they are. */
+  /** Waits for the given number of bytes and discards them. */
   async skip(bytes: number): Promise<void> {
     await this.#receive(() => this.#received.length >= bytes);
     assert.ok(this.#received.length >= bytes, `Only ${this.#received.length} bytes came`);
     this.#received = this.#received.slice(bytes);
   }
 
-  /** Waits until what came matches; takes it all. */
+  /** Waits until the received data matches `pattern`, then consumes and returns all of it. */
   async match(pattern: RegExp): Promise<string> {
     await this.#receive(() => pattern.test(this.#received));
     assert.match(this.#received, pattern);
@@ -99,14 +99,14 @@ export class RespConnection {
     return received;
   }
 
-  /** Waits until the other end closed; nothing more must have come. */
+  /** Asserts that the server closes the connection without sending more data. */
   async expectEnd(): Promise<void> {
     await this.#receive(() => this.#ended);
     assert.ok(this.#ended, "The server should have closed the connection");
     assert.equal(this.#received, "");
   }
 
-  /** Says that nothing more is sent. */
+  /** Closes the sending side of the connection. */
   end(): void {
     this.#socket.end();
   }
@@ -123,7 +123,7 @@ export class RespConnection {
     this.#socket.destroy();
   }
 
-  /** Waits for events of the socket: polling would delay each of thousands of replies. */
+  /** Waits for `done` on socket events. Polling would delay each of thousands of replies. */
   async #receive(done: () => boolean): Promise<void> {
     if (done() || this.#ended) return;
     await new Promise<void>((resolve) => {
@@ -138,7 +138,7 @@ export class RespConnection {
   }
 }
 
-/** A request as an array of bulk strings. */
+/** Encodes a command as an array of bulk strings. */
 export function request(command: string | readonly string[]): string {
   const words = typeof command === "string" ? command.split(" ") : command;
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;

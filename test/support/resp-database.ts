@@ -1,6 +1,4 @@
-/**
- * A database in memory behind a RESP listener with every command, and connections to it.
- */
+/** Serves an in-memory database over RESP with the full command table, and connects clients. */
 import { connect } from "node:net";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { Clock } from "../../src/ports/clock.ts";
@@ -17,7 +15,7 @@ export async function respDatabase(clock: Clock = new RealClock()) {
   return { log, ...(await serveResp(engine, clock, routing)) };
 }
 
-/** The same for any engine, which close() closes. */
+/** Serves the given engine over RESP. The returned close() also closes the engine. */
 export async function serveResp(engine: Engine, clock: Clock, routing?: RespRouting) {
   const listener = await listenResp({
     host: "127.0.0.1",
@@ -44,7 +42,7 @@ export async function serveResp(engine: Engine, clock: Clock, routing?: RespRout
       clients.push(client);
       return client;
     },
-    /** A client that parses its replies. */
+    /** Connects a client that parses its replies. */
     pipe(): PipeClient {
       const client = new PipeClient(listener.port);
       const socket = connect(listener.port, "127.0.0.1").on("error", () => client.close());
@@ -55,7 +53,7 @@ export async function serveResp(engine: Engine, clock: Clock, routing?: RespRout
       clients.push(client);
       return client;
     },
-    /** Ends the listener while clients are connected. */
+    /** Closes the listener without disconnecting the clients first. */
     stop: () => listener.close(),
     async close(): Promise<void> {
       for (const client of clients) client.close();

@@ -1,6 +1,6 @@
 /**
- * A RESP server over a database in memory whose log can be held back and made to fail, with a few
- * commands for tests beside the given ones.
+ * A RESP server on an in-memory database whose log can be delayed or made to fail. It has the
+ * connection and server commands, and a few commands that exist only for tests.
  */
 import { test } from "node:test";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -22,7 +22,7 @@ import { untilEqual } from "./until.ts";
 
 const shape = { group: "server", since: "0", summary: "For tests" } as const;
 
-/** put KEY VALUE, later KEY VALUE, fetch KEY, repeat COUNT, block, crash. */
+/** Defines the commands PUT key value, LATER key value, FETCH key, REPEAT count, BLOCK, CRASH. */
 function testCommands(blocked: (() => void)[]): readonly CommandSpec[] {
   return [
     {
@@ -115,9 +115,9 @@ export async function respFixture({ documentForm = "bson" as "bson" | "json" } =
     log,
     faults,
     server: listener.server,
-    /** Waits until so many commands have run, whether or not their replies were sent. */
+    /** Waits until `count` commands have run, whether or not their replies were sent. */
     ran: (count: number) => untilEqual(() => listener.server.clients.counts.commands, count),
-    /** Lets the oldest BLOCK go on. */
+    /** Releases the oldest BLOCK command. */
     unblock: () => blocked.shift()?.(),
     connect: () => RespConnection.open(listener.port),
     async close() {
@@ -131,7 +131,7 @@ export async function respFixture({ documentForm = "bson" as "bson" | "json" } =
 
 export type RespFixture = Awaited<ReturnType<typeof respFixture>>;
 
-/** A test with a server and one client of it. */
+/** Defines a test that receives a new server and a connected client. */
 export function respScenario(
   name: string,
   run: (fixture: RespFixture, client: RespConnection) => Promise<void>,

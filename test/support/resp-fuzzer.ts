@@ -1,6 +1,6 @@
 /**
- * Random and mutated requests against all commands, without a socket: nothing may crash or hang,
- * every reply is well formed, and memory stays bounded.
+ * Fuzzes all commands with random and mutated requests, without a socket. Nothing may crash or
+ * hang, every reply must be well formed, and memory must stay bounded.
  */
 import { open } from "../../src/engine/open/open.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -14,12 +14,12 @@ import { ListeningServer } from "../../src/protocols/resp/resp-server.ts";
 import { request } from "./resp-connection.ts";
 import { readReplies } from "./resp-reader.ts";
 
-/** Inputs between two new databases: what they store does not grow without end. */
+/** The database is replaced after this many inputs, to bound its size. */
 const INPUTS_PER_DATABASE = 20_000;
-/** Inputs after which the event loop gets a turn. */
+/** The fuzzer yields to the event loop after this many inputs. */
 const INPUTS_PER_TURN = 200;
 
-/** Bytes that mean something to a parser. */
+/** The bytes that have a special meaning in RESP. */
 const special = "\r\n$*-0123456789\"'";
 
 const words = [
@@ -60,7 +60,7 @@ const words = [
   "a\r\nb",
 ];
 
-/** Runs `inputs` inputs; throws when one of them breaks a rule, with the bytes that did. */
+/** Runs the given number of random inputs. On failure, the error includes the input's bytes. */
 export async function fuzzResp(seed: number, inputs: number): Promise<void> {
   const random = new SeededRandom(seed);
   const pick = (count: number): number => Math.floor(random.next() * count);
@@ -112,7 +112,7 @@ function makeCommand(pick: Pick): string {
   return pick(6) === 0 ? `${[name, ...args].join(" ")}\r\n` : request([name, ...args]);
 }
 
-/** Changes, removes, doubles or cuts some bytes. */
+/** Inserts, replaces, removes or duplicates some bytes, or truncates the input. */
 function mutate(bytes: Buffer, pick: Pick): Buffer {
   let result = bytes;
   for (let times = 1 + pick(4); times > 0; times--) {
@@ -132,7 +132,7 @@ function mutate(bytes: Buffer, pick: Pick): Buffer {
   return result;
 }
 
-/** Feeds the bytes in pieces to a client of its own, and checks what it answers. */
+/** Feeds the bytes to a new connection in random chunks and checks that the replies parse. */
 function feed(server: ListeningServer, bytes: Buffer, pick: Pick): void {
   const pushed: Buffer[] = [];
   let isOpen = true;
@@ -166,7 +166,7 @@ function feed(server: ListeningServer, bytes: Buffer, pick: Pick): void {
       while (isOpen && parser.next()) {
         const { name, args } = parser;
         const done = dispatch(client, { name, args, spec: server.table.find(name) }, reply);
-        // A command that waits: its connection would do nothing more.
+        // The command is blocked, so a real connection would not run any further commands.
         if (done !== undefined) isOpen = false;
       }
     }

@@ -1,4 +1,4 @@
-/** Reads replies out of bytes, strictly: what is not whole and well formed throws. */
+/** A strict RESP reply parser that throws on incomplete or malformed input. */
 
 export type Reply =
   | { readonly type: "simple" | "error" | "bulk" | "verbatim" | "number"; readonly text: string }
@@ -16,14 +16,14 @@ const lineTypes: Readonly<Record<string, RegExp>> = {
 const lineNames = { "+": "simple", "-": "error" } as const;
 const aggregates = { "*": "array", "~": "set", ">": "push", "%": "map" } as const;
 
-/** All replies in a latin1 string. */
+/** Parses all replies in a latin1 string. */
 export function readReplies(bytes: string): readonly Reply[] {
   const replies: Reply[] = [];
   eachReply(bytes, (reply) => replies.push(reply));
   return replies;
 }
 
-/** All replies in a latin1 string, as they are there. */
+/** Splits a latin1 string into the raw text of each reply. */
 export function splitReplies(bytes: string): readonly string[] {
   const parts: string[] = [];
   eachReply(bytes, (_reply, part) => parts.push(part));

@@ -1,6 +1,6 @@
 /**
- * The least shard that a model can be tested on: rows in a map, one operation after the other, a
- * tip that is durable when the test says so, and a kill that takes it back to what was durable.
+ * A minimal shard for testing models. Rows live in a map, and operations run serially. The tip (the
+ * newest state) becomes durable when the test says so, and kill() discards everything else.
  */
 import { assert } from "../../src/base/assert.ts";
 import { CronosError } from "../../src/base/errors.ts";
@@ -115,12 +115,12 @@ export class RowShard {
     return new RowView(this.#tip);
   }
 
-  /** Whether an operation waits to be durable. */
+  /** Whether any operation is waiting to become durable. */
   get isBusy(): boolean {
     return this.#waiting.length > 0;
   }
 
-  /** The rows that a kill leaves. */
+  /** The rows that would survive a kill. */
   get durable(): ReadView {
     return new RowView(this.#durable);
   }
@@ -155,7 +155,7 @@ export class RowShard {
     }
   }
 
-  /** Loses what is not durable. */
+  /** Discards all writes that are not durable and rejects their operations. */
   kill(): void {
     this.#tip = this.#durable;
     const error = new CronosError("UNAVAILABLE", "Shard was killed");

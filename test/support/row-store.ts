@@ -1,6 +1,6 @@
 /**
- * A small store for tests of models: operations over rows in memory, a tip and a durable state, and
- * the tip's roll-back. Written for clearness; range() looks at every row.
+ * A small in-memory store for testing models. Its tip (the newest state) can be rolled back to the
+ * durable state. It favours clarity over speed: range() scans every row.
  */
 import { shardTimeMs } from "../../src/base/ids.ts";
 import type { Key } from "../../src/base/key.ts";
@@ -13,7 +13,7 @@ export class RowStore implements ReadView {
   #durable = new Map<Key, Uint8Array>();
   #durableHooks: (() => void)[] = [];
 
-  /** Bytes of the rows in the tip. */
+  /** The total size of the values in the tip. */
   get bytes(): number {
     return [...this.#tip.values()].reduce((total, row) => total + row.length, 0);
   }
@@ -29,7 +29,7 @@ export class RowStore implements ReadView {
     return rows.slice(0, options.limit);
   }
 
-  /** Runs an operation; a throw undoes it. */
+  /** Runs an operation, and rolls it back if it throws. */
   readonly run = <T>(operation: (tx: Transaction) => T): T => {
     const before = new Map(this.#tip);
     const applied: (() => void)[] = [];
@@ -47,13 +47,13 @@ export class RowStore implements ReadView {
     }
   };
 
-  /** Every operation until now becomes durable. */
+  /** Makes all operations so far durable. */
   sync(): void {
     this.#durable = new Map(this.#tip);
     for (const hook of this.#durableHooks.splice(0)) hook();
   }
 
-  /** What is not durable is lost. */
+  /** Discards all writes that are not durable. */
   rollBack(): void {
     this.#tip = new Map(this.#durable);
     this.#durableHooks = [];

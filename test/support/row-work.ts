@@ -1,4 +1,4 @@
-/** Counts the work of an operation on keys in calls to its transaction. */
+/** Measures the cost of a key operation by counting its reads and writes on the transaction. */
 import type { KeyContext } from "../../src/models/keys/keys.ts";
 import type { Transaction } from "../../src/shard/transaction.ts";
 import type { KeysFixture } from "./keys-fixture.ts";
@@ -18,7 +18,7 @@ export function rowWork(db: KeysFixture, operation: (tx: Transaction, at: KeyCon
   return work;
 }
 
-/** The rows of all collections, without their headers. */
+/** Counts the element rows of all collections, excluding their header rows. */
 export function countElementRows(db: KeysFixture): number {
   const { elements, elementsEnd } = db.context().space;
   return [...db.shard.tip.range(elements, elementsEnd)].length;

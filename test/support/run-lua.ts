@@ -9,7 +9,7 @@ import type { Results } from "../../src/lua/runtime/values.ts";
 
 const globals = createGlobals({});
 
-/** By default no time passes, and no garbage is collected. */
+/** Runs a script. With the default gauges, no time passes and no memory is ever freed. */
 export function lua(source: string, options: Partial<Limits & Gauges> = {}): Results {
   const limits = { steps: 1e8, memoryBytes: 1e8, depth: 200, timeMs: 1_000, ...options };
   const gauges = { monotonicMs: () => 0, heapBytes: () => meter.allocatedBytes, ...options };

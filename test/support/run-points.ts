@@ -1,4 +1,4 @@
-/** Runs a function over points: what it gives, in order. */
+/** Feeds points to an InfluxQL function and collects the points that it emits. */
 import type { FieldValue, PointFunction } from "../../src/influxql/functions/point-function.ts";
 import { finishWork } from "../../src/influxql/select/plan/pacer.ts";
 

@@ -1,9 +1,9 @@
 /**
- * The only sleep of tests. It is for a duration that is itself part of the scenario: a random
- * moment for kill -9, the pace of a load generator, a slow handler, the contract of the real clock.
+ * The only sleep function that tests may use. It is for durations that are part of the scenario,
+ * such as a random delay before kill -9, the pace of a load generator or a slow handler.
  *
- * A test must pass however late the pause ends, and whatever other code has not done by then. To
- * wait for something, use until.ts.
+ * A test must pass however late the pause ends, and must not assume that other work has finished by
+ * then. To wait for a condition, use until.ts.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 

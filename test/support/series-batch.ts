@@ -1,4 +1,4 @@
-/** Points as tests write them down, as a batch; and what a scan gives, as points again. */
+/** Converts readable test points to write batches, and scan results back to points. */
 import type { Column } from "../../src/models/series/columns/column.ts";
 import { fieldType } from "../../src/models/series/columns/field-type.ts";
 import type { FieldType } from "../../src/models/series/columns/field-type.ts";
@@ -6,15 +6,15 @@ import type { PointBatch } from "../../src/models/series/columns/series-scan.ts"
 import { timeAt } from "../../src/models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../src/models/series/lines/write-batch.ts";
 
-/** A number is a float, a bigint an integer. */
+/** A field value. A number is stored as a float, and a bigint as an integer. */
 export type TestValue = number | bigint | string | boolean;
 
 export interface TestPoint {
   readonly seriesId: number;
-  /** The series' id if not given. */
+  /** The measurement id, which defaults to the series id. */
   readonly measurementId?: number;
   readonly time: bigint;
-  /** By field id. */
+  /** The field values, keyed by field id. */
   readonly fields: Readonly<Record<number, TestValue>>;
 }
 
@@ -63,7 +63,7 @@ export function typeOfValue(value: TestValue): FieldType {
   return typeof value === "bigint" ? fieldType.integer : fieldType.float;
 }
 
-/** The points of batches, in their order. */
+/** Returns the points of the given batches, in order. */
 export function pointsOf(
   batches: Iterable<PointBatch>,
   fieldIds: readonly number[],

@@ -1,4 +1,4 @@
-/** A database in memory for InfluxQL, with its clock and its warnings. */
+/** An in-memory database for InfluxQL tests, with a simulated clock and recorded warnings. */
 import { open } from "../../src/engine/open/open.ts";
 import type { MemoryDatabase } from "../../src/engine/open/open.ts";
 import { localAsker } from "../../src/engine/series/results/query-asker.ts";
@@ -11,15 +11,15 @@ export interface SeriesEngine {
   readonly engine: MemoryDatabase;
   readonly warnings: readonly string[];
   /**
-   * Results as JSON, without the frame around a single one; times in ns. `user`: in whose name what
-   * is defined goes on.
+   * Runs a query as `user` and returns the JSON response without the outer "results" wrapper. Times
+   * are in nanoseconds.
    */
   ask(text: string, user?: string): Promise<string>;
-  /** Points "cpu,host=a v=1 30": the time in seconds from the start, a full hour. */
+  /** Writes points such as "cpu,host=a v=1 30". Times are seconds since the start, a full hour. */
   write(...points: readonly string[]): Promise<void>;
-  /** Lets time pass, and what it brings about be done. */
+  /** Advances the clock and waits for the work that this triggers. */
   pass(ms: number): Promise<void>;
-  /** ns since 1970 of so many seconds from the start. */
+  /** Converts seconds since the start of the test to Unix nanoseconds. */
   at(seconds: number): string;
 }
 
@@ -63,7 +63,7 @@ export async function openSeriesEngine(sendPoints?: SendPoints): Promise<SeriesE
   };
 }
 
-/** "time host value" of the rows of a measurement, times in seconds. */
+/** Returns the rows of a measurement as "time host value", with times in seconds. */
 export async function rowsOf({ ask, at }: SeriesEngine, name: string): Promise<string[]> {
   const json = await ask(`SELECT * FROM ${name}`);
   const values = /"values":(\[\[.*\]\])/.exec(json)?.[1] ?? "[]";

@@ -1,4 +1,4 @@
-/** The models of time series on a shard in memory: database "db", measurement "cpu", two hosts. */
+/** The time-series models on an in-memory shard, with two series of "cpu" in database "db". */
 import assert from "node:assert/strict";
 import type { SeriesModels } from "../../src/engine/series/state/series-models.ts";
 import { openSeriesModels } from "../../src/engine/series/state/series-models.ts";
@@ -16,7 +16,7 @@ export interface SeriesFixture {
   readonly a: SeriesPlace;
   readonly b: SeriesPlace;
   write(place: SeriesPlace, time: bigint): Promise<void>;
-  /** What is stored now. */
+  /** Returns a snapshot of the stored data. */
   data(): StoredSelectData;
 }
 

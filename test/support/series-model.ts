@@ -1,4 +1,4 @@
-/** The storage of points as a map of times: what random tests compare the real one with. */
+/** A simple reference model of point storage, which randomized tests compare with the real one. */
 import type { TestPoint, TestValue } from "./series-batch.ts";
 
 type Fields = Record<number, TestValue>;
@@ -15,8 +15,8 @@ export class SeriesModel {
   }
 
   /**
-   * Deletes points from `from` to `to`, both included; of these series or all. Returns how many
-   * there were.
+   * Deletes the points from `from` to `to` inclusive, in the given series or in all series. Returns
+   * the number of deleted points.
    */
   delete(range: {
     readonly from: bigint;
@@ -36,7 +36,7 @@ export class SeriesModel {
     return deleted;
   }
 
-  /** Points in a range, with these fields. */
+  /** Returns the given fields of the points in a time range. */
   scan(
     seriesId: number,
     range: { readonly from: bigint; readonly to: bigint; readonly descending?: boolean },

@@ -1,9 +1,9 @@
-/** What random tests write: points of few series and times, so that much happens at the same. */
+/** Generates points for randomized tests. Few series and times are used, so they often collide. */
 import fc from "fast-check";
 import type { TestPoint, TestValue } from "./series-batch.ts";
 
 const HOUR = 3_600_000_000_000n;
-/** Field ids; each has one type. */
+/** The ids of the generated fields. Each field has a fixed type. */
 export const testFieldIds = [1, 2, 3, 4, 700] as const;
 
 const floats: fc.Arbitrary<TestValue> = fc.oneof(
@@ -29,7 +29,7 @@ export const valuesOfFields: Readonly<Record<number, fc.Arbitrary<TestValue>>> =
   700: fc.integer({ min: 0, max: 3 }).map(BigInt),
 };
 
-/** Around 1970 and the ends of windows of 24 and 168 hours, often the same. */
+/** Generates often-repeated times near 1970 and near the edges of 24- and 168-hour windows. */
 export const testTimes: fc.Arbitrary<bigint> = fc.oneof(
   fc.integer({ min: -30, max: 30 }).map((each) => BigInt(each) * 10_000_000_000n),
   fc.integer({ min: -400, max: 400 }).map((each) => BigInt(each) * HOUR),

@@ -1,4 +1,4 @@
-/** Server processes that are the nodes of one cluster, with their nats-servers. */
+/** Runs a real cluster for tests, with one server process per node on top of NATS. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,12 +11,12 @@ import { until } from "./until.ts";
 const LOG_CHARACTERS_MAX = 4_000;
 
 export interface ClusterOptions {
-  /** Default: 3. */
+  /** The number of nodes. The default is 3. */
   readonly count?: number;
-  /** For all nodes. */
+  /** The command-line flags shared by all nodes. */
   readonly flags?: readonly string[];
   readonly hasMongo?: boolean;
-  /** What is different for one of them. Its flags come after those for all. */
+  /** Returns overrides for one node. Its flags are appended to the shared flags. */
   readonly optionsOf?: (name: string) => Promise<Partial<NodeOptions>>;
 }
 
@@ -31,7 +31,7 @@ export class ServerCluster<Nats extends NatsAccount = NatsCluster> {
     this.nodes = nodes;
   }
 
-  /** Resolves when all nodes serve clients. */
+  /** Starts the nodes and resolves when all of them are ready. */
   static async start<Nats extends NatsAccount>(
     nats: Nats,
     options: ClusterOptions = {},
@@ -61,14 +61,14 @@ export class ServerCluster<Nats extends NatsAccount = NatsCluster> {
     return this.until(() => this.nodes.find((node) => node !== not && node.role === "leading"));
   }
 
-  /** All others that run. */
+  /** Returns all running nodes except the leader. */
   followers(leader: NodeProcess): readonly NodeProcess[] {
     return this.nodes.filter((node) => node !== leader && node.isRunning);
   }
 
   /**
-   * Waits until all nodes know the leader and one another, and have what the leader had when it
-   * was asked. Resolves with the leader.
+   * Waits until all nodes know the leader and each other, and have caught up to the leader's log
+   * position at the first check. Returns the leader.
    */
   settled(): Promise<NodeProcess> {
     let wanted: number | undefined;
@@ -89,12 +89,12 @@ export class ServerCluster<Nats extends NatsAccount = NatsCluster> {
     });
   }
 
-  /** As until(); a failure shows the logs of the nodes. */
+  /** Polls like until(), and includes the logs of the nodes in a timeout error. */
   until<T>(probe: Parameters<typeof until<T>>[0]): Promise<T> {
     return until(probe, { explain: () => this.logs });
   }
 
-  /** The end of what each node has logged. */
+  /** The tail of each node's log. */
   get logs(): string {
     const logs = this.nodes.map(({ name, isRunning, role = "following", log }) => {
       return `== ${name}: ${isRunning ? role : "not running"}\n${log.slice(-LOG_CHARACTERS_MAX)}`;
@@ -102,7 +102,7 @@ export class ServerCluster<Nats extends NatsAccount = NatsCluster> {
     return logs.join("\n");
   }
 
-  /** Ends all processes, those of NATS too unless they are shared, and removes what they stored. */
+  /** Kills the nodes, stops the NATS servers unless they are shared, and deletes the data. */
   async close(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.stop("SIGKILL")));
     await this.nats.stop();

@@ -1,6 +1,6 @@
 /**
- * A CronosDB server as a process of its own, for tests that stop, kill and restart it. Listens on
- * free ports; its log is kept for the message of a failing test.
+ * Runs a CronosDB server in a child process, for tests that stop, kill and restart it. The server
+ * listens on free ports, and its log is captured for failure messages.
  */
 import { spawn } from "node:child_process";
 import type { ChildProcessByStdio } from "node:child_process";
@@ -12,7 +12,7 @@ import type { ReadyLine } from "../../src/server/server.ts";
 
 const ownProgram = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
 
-/** How a process ended; `stderr` is its log. */
+/** The exit status and output of a process. The server writes its log to `stderr`. */
 export interface ProcessEnd {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
@@ -20,13 +20,13 @@ export interface ProcessEnd {
   readonly stderr: string;
 }
 
-/** What is started, and by what. */
+/** Options for launching the `cronosdb` program. */
 export interface ProgramOptions {
-  /** The command of another version. */
+  /** The script to run instead of the current build, such as an older version. */
   readonly program?: string;
   /** A command and arguments that start the server as their child. */
   readonly launcher?: readonly string[];
-  /** Beside the variables of this process. */
+  /** Environment variables to add to those of this process. */
   readonly environment?: Readonly<Record<string, string>>;
 }
 
@@ -47,7 +47,7 @@ export class ServerProcess {
     this.#end = end;
   }
 
-  /** Starts a server and waits until it is ready; rejects with its log when it is not. */
+  /** Starts a server and waits until it is ready. Rejects with its log if it exits first. */
   static async start(
     dataDir: string,
     flags: readonly string[] = [],
@@ -72,7 +72,7 @@ export class ServerProcess {
     return Number(this.ready.resp?.split(":").at(-1));
   }
 
-  /** With several: the newest process of each, as the log names it. */
+  /** The latest process of each shard of a sharded server, parsed from the log. */
   get shards(): readonly { readonly pid: number; readonly port: number }[] {
     const shards: { pid: number; port: number }[] = [];
     const ready = /"shard":(\d+),"process":(\d+),"port":(\d+)/g;
@@ -82,12 +82,12 @@ export class ServerProcess {
     return shards;
   }
 
-  /** The address of a path of the HTTP interface. */
+  /** Returns the full URL of an HTTP path. */
   url(path: string): string {
     return `http://${this.ready.http ?? ""}${path}`;
   }
 
-  /** Resolves when a message with this text is in the server's log from now on, or at all. */
+  /** Resolves when the server logs `text`. With "ever", earlier output also counts. */
   logged(text: string, when: "later" | "ever" = "later"): Promise<void> {
     let seen = when === "ever" ? this.#log() : "";
     if (seen.includes(text)) return Promise.resolve();
@@ -103,14 +103,14 @@ export class ServerProcess {
     this.#child.kill(signal);
   }
 
-  /** Sends the signal and waits for the end. */
+  /** Sends the signal and waits for the process to exit. */
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<ProcessEnd> {
     this.signal(signal);
     return this.#end;
   }
 }
 
-/** Runs `cronosdb` with these arguments to its end. */
+/** Runs `cronosdb` with these arguments and waits for it to exit. */
 export function runCommand(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
@@ -130,7 +130,7 @@ export function startCommand(
   });
 }
 
-/** Collects what a process writes until its end. */
+/** Waits for a process to exit and returns its status and output. */
 export async function endOf(
   child: ChildProcessByStdio<null, Readable, Readable>,
 ): Promise<ProcessEnd> {

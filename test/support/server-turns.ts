@@ -1,6 +1,6 @@
 /**
- * Server processes that take turns on one data directory, each with its own port: to their clients
- * they are a cluster, of which one node answers.
+ * Runs servers one at a time on the same data directory, each on different ports. To clients this
+ * looks like a cluster in which only one node responds.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -26,7 +26,7 @@ export class ServerTurns {
     this.#ports = ports;
   }
 
-  /** The first of `count` servers runs. All ends with the test. */
+  /** Allocates ports for `count` servers and starts the first. Cleans up when the test ends. */
   static async start(t: TestContext, count: number): Promise<ServerTurns> {
     const directory = mkdtempSync(join(tmpdir(), "cronosdb-turns-"));
     const ports: Ports[] = [];
@@ -40,7 +40,7 @@ export class ServerTurns {
     return turns;
   }
 
-  /** The gRPC addresses of all. */
+  /** The gRPC addresses of all servers. */
   get addresses(): string[] {
     return this.#ports.map(({ grpc }) => `127.0.0.1:${grpc}`);
   }
@@ -49,19 +49,19 @@ export class ServerTurns {
     return this.#ports.map(({ resp }) => `127.0.0.1:${resp}`);
   }
 
-  /** The gRPC address of the one that runs. */
+  /** The gRPC address of the running server. */
   get address(): string {
     return must(this.#server?.ready.grpc ?? undefined, "No server runs");
   }
 
-  /** Ends the one that runs; nobody answers from then on. */
+  /** Stops the running server without starting the next. */
   async end(signal: NodeJS.Signals): Promise<void> {
     const server = this.#server;
     this.#server = undefined;
     await server?.stop(signal);
   }
 
-  /** Starts the next one. */
+  /** Starts the next server. */
   async begin(): Promise<void> {
     const { grpc, resp } = must(this.#ports[this.#turn++ % this.#ports.length]);
     const flags = ["--grpc-addr", `127.0.0.1:${grpc}`, "--resp-addr", `127.0.0.1:${resp}`];

@@ -1,4 +1,4 @@
-/** Waiting for a real cluster with several shards. */
+/** Helpers that wait for a real sharded cluster to reach a steady state. */
 import { isCronosError } from "../../src/base/errors.ts";
 import { readShards } from "../../src/cli/cluster/remote-shards.ts";
 import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
@@ -6,12 +6,12 @@ import type { NodeProcess } from "./node-process.ts";
 import { scenarioPause } from "./scenario-pause.ts";
 import { until } from "./until.ts";
 
-/** A status costs work on every shard, which would compete with a measured load. */
+/** The polling interval. Status requests load every shard, which would disturb measurements. */
 const STATUS_PAUSE_MS = 400;
 
 export const twoShards: readonly string[] = ["--processes", "2", "--shard-ports", "0"];
 
-/** Waits until nothing moves, and each shard has a leader and so many followers. */
+/** Waits until no move is running and each shard has a leader and `followers` followers. */
 export function settledShards(
   node: Pick<NodeProcess, "url"> & { readonly log?: string },
   followers: number,
@@ -19,7 +19,7 @@ export function settledShards(
   let last: unknown;
   const probe = async (): Promise<ShardsStatus | false> => {
     const status = await readShards(node.url("")).catch((error: unknown) => {
-      // While the meta shard has no leader.
+      // The status is unavailable while the meta shard has no leader.
       if (!isCronosError(error, "UNAVAILABLE")) throw error;
       last = error.message;
     });
@@ -33,7 +33,7 @@ export function settledShards(
   return until(probe, { explain: () => `${JSON.stringify(last)}\n${node.log ?? ""}` });
 }
 
-/** Waits until nothing moves, and all shards have their replicas, on all of these nodes only. */
+/** Waits until no move is running and all shards are fully replicated on exactly these nodes. */
 export function settledReplicas(nodes: readonly NodeProcess[]): Promise<ShardsStatus> {
   const names = nodes.map(({ name }) => name).sort();
   let last: ShardsStatus | undefined;

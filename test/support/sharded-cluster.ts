@@ -1,6 +1,6 @@
 /**
- * A cluster of several shards on simulated time: each node has a process for each replica, with
- * the parts that a server gives it. Processes can be killed, paused and cut off.
+ * A sharded cluster in simulated time. Each node has a simulated process per replica, assembled
+ * from the same components as in a server. Processes can be killed, paused and isolated.
  */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
@@ -41,7 +41,7 @@ export const REPLACE_AFTER_MS = 8_000;
 const ordinary = { ...noFaults, delayMsMax: 4 };
 const cutOff = { ...noFaults, lostMessage: 1, noAnswerToRead: 1 };
 
-/** What the nodes of one shard share. */
+/** The streams and the network that all replicas of one shard share. */
 interface ShardParts {
   readonly log: SimulatedStream;
   readonly leases: SimulatedStream;
@@ -58,9 +58,9 @@ export interface ClusterShape {
   readonly shards?: number;
   readonly seed?: number;
   readonly nodes?: number;
-  /** Default: all nodes. */
+  /** The number of replicas per shard. By default every node has one. */
   readonly replicas?: number;
-  /** The nodes are in these zones in turn. */
+  /** The zones, which are assigned to the nodes round-robin. */
   readonly zones?: readonly string[];
 }
 
@@ -68,7 +68,7 @@ export class Replica {
   readonly shard: number;
   readonly name: string;
   clock: NodeClock;
-  /** While its process runs. */
+  /** The cluster node, or undefined while the process is not running. */
   node: ClusterNode | undefined;
   process: ReplicaProcess | undefined;
   serving: Serving | undefined;
@@ -126,7 +126,7 @@ export class Replica {
     this.process = new ReplicaProcess({ ...about, node, peers, clock, random });
   }
 
-  /** As the supervisor does it. Enough other disks must have the whole shard by then. */
+  /** Deletes this replica as the supervisor would. Records a fault if too few copies remain. */
   #remove(): void {
     const { faults, counts } = this.#world;
     const others = this.#world.replicas.filter((each) => {
@@ -144,7 +144,7 @@ export class Replica {
     this.#place = undefined;
   }
 
-  /** From the servers and from all other processes. */
+  /** Isolates the process from NATS and from all other processes, or reconnects it. */
   set isCutOff(isCutOff: boolean) {
     const { parts, everybody } = this.#world;
     const change = isCutOff ? "add" : "delete";
@@ -161,12 +161,12 @@ export class Replica {
     openMemoryTree(this.#storage);
   }
 
-  /** From the servers of log and lease. The other processes still reach it. */
+  /** Sets whether the process can reach NATS. Its links to other processes are not affected. */
   set hasServers(hasServers: boolean) {
     for (const connection of this.#connections) connection.faults = hasServers ? ordinary : cutOff;
   }
 
-  /** It is closed unless this process serves. */
+  /** Connects a client, which is closed immediately if this process is not serving. */
   connect(): PipeClient {
     const client = new PipeClient(PORT);
     if (this.serving === undefined) client.close();
@@ -233,7 +233,7 @@ export class ShardedCluster {
   readonly faults: unknown[] = [];
   readonly replicaWarnings: string[] = [];
   readonly counts = { copies: 0, removals: 0 };
-  /** n1, n2 and so on. */
+  /** The node names: n1, n2 and so on. */
   readonly names: readonly string[];
   readonly #zones: readonly string[];
 
@@ -252,7 +252,7 @@ export class ShardedCluster {
     });
   }
 
-  /** All shards have slots, and the nodes their shares. It ends with the test. */
+  /** Starts a cluster for one test and waits until slots and replicas are distributed. */
   static async start(t: TestContext, shape: ClusterShape = {}): Promise<ShardedCluster> {
     const all = new ShardedCluster(shape);
     t.after(() => {
@@ -288,12 +288,12 @@ export class ShardedCluster {
     return this.#zones[this.names.indexOf(node) % this.#zones.length];
   }
 
-  /** The replicas that a node has on its disk. */
+  /** Returns the replicas that a node has on its disk. */
   storedOn(node: string): Replica[] {
     return this.replicas.filter(({ name, hasDirectory }) => name === node && hasDirectory);
   }
 
-  /** The nodes that run a shard. */
+  /** Returns the names of the nodes that are running a replica of the shard. */
   nodesOf(shard: number): string[] {
     return this.replicas.flatMap((each) => (each.shard === shard && each.node ? each.name : []));
   }
@@ -302,7 +302,7 @@ export class ShardedCluster {
     return this.parts.length;
   }
 
-  /** The process that serves a shard, and holds its lease. */
+  /** Returns the replica that serves the shard and holds its lease. */
   leaderOf(shard: number): Replica | undefined {
     return this.replicas.find((each) => {
       return each.shard === shard && each.serving && each.node?.answers && !each.clock.isPaused;
@@ -313,7 +313,7 @@ export class ShardedCluster {
     return firstShards(this.doors).map((shard) => this.leaderOf(shard)?.name);
   }
 
-  /** To any process of the shard that takes clients, be it one that does not lead any more. */
+  /** Connects to a random replica that accepts clients, which may be a deposed leader. */
   connect(shard: number): PipeClient {
     const own = this.replicas.filter((each) => each.shard === shard && each.serving !== undefined);
     return (own[this.random.below(own.length || 1)] ?? must(this.replicas[shard])).connect();
@@ -324,13 +324,13 @@ export class ShardedCluster {
     return must(this.leaderOf(META)?.serving?.control);
   }
 
-  /** Resolves when it is done. */
+  /** Applies a change to the cluster and waits until it is complete. */
   async change(change: Parameters<ShardControl["change"]>[0]): Promise<void> {
     await this.until((await this.control()).change(change));
     await this.settled();
   }
 
-  /** Waits until all shards are up, and nothing moves. */
+  /** Waits until all shards are up and no move is running. */
   async settled(): Promise<void> {
     for (const end = this.time.monotonic() + PATIENCE_MS; ; await this.time.advance(500)) {
       const status = await this.until((await this.control()).status());

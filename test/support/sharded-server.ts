@@ -1,4 +1,4 @@
-/** Servers of several processes on one directory, which end with their test. */
+/** Starts multi-process servers on one data directory, and kills them when the test ends. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ export function shardedServers(t: TestContext, options: ProgramOptions = {}) {
       servers.push(server);
       return server;
     },
-    /** Resolves with what sends a command and resolves with its reply, as text. */
+    /** Connects and returns a function that sends a command and returns its reply as text. */
     async connect(server: ServerProcess): Promise<(...words: string[]) => Promise<string>> {
       const link = await RespLink.open({ host: "127.0.0.1", port: server.respPort });
       links.push(link);

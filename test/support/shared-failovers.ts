@@ -1,19 +1,19 @@
 /**
- * Failovers that several tests go through together, because starting a server costs more than what
- * each test does. The tests run concurrently. The next failover happens when every test that is
- * still running has asked for it, so each test decides in which state it meets the failover.
+ * Lets concurrent tests share failovers, because starting a server costs more than each test does.
+ * A failover starts once every running test has requested it, so each test controls the state that
+ * it is in at that moment.
  */
 import assert from "node:assert/strict";
 import type { ServerTurns } from "./server-turns.ts";
 
 export interface FailoverSteps<T> {
-  /** Runs when all tests have asked; the server ends when it has resolved. */
+  /** Runs after all tests have requested the failover, just before the server is stopped. */
   readonly before?: () => Promise<unknown>;
-  /** Is called when no server runs. The failover resolves with its result. */
+  /** Runs while no server is up. Its result becomes the result of the failover. */
   readonly meanwhile?: () => Promise<T>;
 }
 
-/** Resolves when the next server is ready. */
+/** Requests a failover and resolves when the next server is ready. */
 export type Failover = <T = undefined>(steps?: FailoverSteps<T>) => Promise<T | undefined>;
 
 interface Request {
@@ -28,17 +28,17 @@ export class SharedFailovers {
   readonly #requests: Request[] = [];
   #running = 0;
 
-  /** `signals`: how the servers are ended, in order. */
+  /** `signals` lists the signal that stops the server in each successive failover. */
   constructor(turns: ServerTurns, signals: readonly NodeJS.Signals[]) {
     this.#turns = turns;
     this.#signals = [...signals];
   }
 
-  /** Tests that take part must begin in the same turn of the event loop. */
+  /** Runs a participating test. All tests must join in the same tick of the event loop. */
   async join(run: (failover: Failover) => Promise<void>): Promise<void> {
     this.#running++;
     try {
-      // So that the others have joined before this one asks for a failover.
+      // Let the other tests join before this one requests a failover.
       await new Promise(setImmediate);
       await run((steps = {}) => this.#request(steps));
     } finally {

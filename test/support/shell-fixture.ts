@@ -1,4 +1,4 @@
-/** A server in this process, and `cronosdb` as its client. */
+/** Runs a server and the `cronosdb` command-line client in this process. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { ShellMachine } from "./shell-machine.ts";
@@ -7,7 +7,7 @@ import { wholeServer } from "./whole-server.ts";
 
 export async function shellFixture(t: TestContext, flags: Record<string, string> = {}) {
   const server = await wholeServer(t, flags);
-  // Completion gives up after a time, which a slow machine may need.
+  // Disable the timeout of tab completion, which a slow machine could exceed.
   t.mock.method(AbortSignal, "timeout", () => new AbortController().signal);
   const machine = (options: MachineOptions = {}): ShellMachine => {
     return new ShellMachine({ ...options, env: { CRONOS_URL: server.http, ...options.env } });
@@ -16,11 +16,11 @@ export async function shellFixture(t: TestContext, flags: Record<string, string>
     const status = await on.run(...args);
     return { status, stdout: on.written.stdout, stderr: on.written.stderr };
   };
-  /** A subcommand in a pipe; a text is split at its blanks. */
+  /** Runs a subcommand with piped output. Arguments given as a string are split at spaces. */
   const cronosdb = (args: string | readonly string[], options?: MachineOptions) => {
     return ended(machine(options), typeof args === "string" ? args.split(" ") : args);
   };
-  /** What it writes; it must not fail. */
+  /** Runs a subcommand, asserts that it succeeds, and returns its standard output. */
   const output = async (args: string | readonly string[]): Promise<string> => {
     const { status, stdout, stderr } = await cronosdb(args);
     assert.equal(status, 0, stderr);
@@ -51,7 +51,7 @@ export async function shellFixture(t: TestContext, flags: Record<string, string>
       on.stdin.end(text);
       return ended(on, ["shell", ...args]);
     },
-    /** The shell at its first prompt, with times in UTC. */
+    /** Starts the interactive shell with times in UTC, and waits for the first prompt. */
     async prompt(
       { env = {}, size = { columns: 200, rows: 50 } }: MachineOptions = {},
       ...args: string[]
@@ -62,7 +62,7 @@ export async function shellFixture(t: TestContext, flags: Record<string, string>
       await terminal.shown(/> $/);
       return Object.assign(terminal, { status });
     },
-    /** An event for each error, by its id, dead in the group mailer. */
+    /** Creates dead letters in the group "mailer". `errors` maps each event id to its error. */
     async bury(topic: string, errors: Readonly<Record<string, string>>): Promise<void> {
       await api("PUT", `topics/${topic}`, { maxAttempts: 1 });
       for (const [id, error] of Object.entries(errors)) {

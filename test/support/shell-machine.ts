@@ -1,4 +1,6 @@
-/** `cronosdb` in this process, with pipes or with a terminal that a test types on. */
+/**
+ * Runs `cronosdb` in this process, with either pipes or a fake terminal for its input and output.
+ */
 import { EventEmitter } from "node:events";
 import { PassThrough, Writable } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
@@ -7,7 +9,7 @@ import type { Machine } from "../../src/cli/shell/machine.ts";
 
 export interface MachineOptions {
   readonly env?: Readonly<Record<string, string>>;
-  /** Makes it a terminal. */
+  /** The terminal size. If it is set, the streams act as a terminal instead of pipes. */
   readonly size?: { readonly columns: number; readonly rows: number };
 }
 
@@ -16,10 +18,10 @@ export class ShellMachine extends EventEmitter implements Machine {
   readonly stdout;
   readonly stderr;
   readonly env;
-  /** What was written to each stream, and to both. */
+  /** The output of each stream, and of both interleaved. */
   readonly written = { stdout: "", stderr: "", all: "" };
   isRaw = false;
-  /** How much of the text for people has been looked at. */
+  /** The number of characters of `text` that the test has consumed. */
   #seen = 0;
 
   constructor({ env = {}, size }: MachineOptions = {}) {
@@ -28,7 +30,7 @@ export class ShellMachine extends EventEmitter implements Machine {
     const output = (name: "stdout" | "stderr"): Writable => {
       const write = (part: Buffer, _encoding: string, done: () => void): void => {
         this.written[name] += String(part);
-        // Whether there is progress to show depends on the speed of the machine.
+        // Leave out progress lines, because they only appear on a slow machine.
         const isProgress = name === "stderr" && String(part).startsWith("\r");
         if (!isProgress) this.written.all += String(part);
         this.emit("written");
@@ -43,12 +45,12 @@ export class ShellMachine extends EventEmitter implements Machine {
     this.env = env;
   }
 
-  /** Without colours and movements of the cursor. */
+  /** The output without colours and cursor movements. */
   get text(): string {
     return stripVTControlCharacters(this.written.all).replaceAll("\r", "");
   }
 
-  /** Resolves with the exit status. */
+  /** Runs the program and returns its exit status. */
   async run(...args: readonly string[]): Promise<number> {
     let status = 0;
     const program = programOf("0.0.0", { machine: this, exit: (given) => (status = given) });
@@ -56,7 +58,7 @@ export class ShellMachine extends EventEmitter implements Machine {
     return status;
   }
 
-  /** Resolves with the new text up to the end of the match, once that is there. */
+  /** Waits for new output that matches `pattern`, and returns it up to the end of the match. */
   async shown(pattern: RegExp): Promise<string> {
     for (;;) {
       const text = this.text.slice(this.#seen);
@@ -71,13 +73,13 @@ export class ShellMachine extends EventEmitter implements Machine {
     }
   }
 
-  /** Types keys, and waits for what they bring. */
+  /** Types keys and waits for output that matches `until`. */
   type(keys: string, until: RegExp): Promise<string> {
     this.stdin.write(keys);
     return this.shown(until);
   }
 
-  /** Types a line; resolves with what is shown between it and the next prompt. */
+  /** Types a line and returns the output before the next prompt. */
   async enter(line: string): Promise<string> {
     const text = await this.type(`${line}\r`, /\n[^\n]*> $/);
     return text.split("\n").slice(1, -1).join("\n");

@@ -1,7 +1,7 @@
 /**
- * A whole database on simulated parts: a clock that moves only through advance(), a disk that fails
- * on request, with runs on it, and a base tree that outlives the process for all other rows.
- * restart() is what the next process finds after a kill or a power loss.
+ * A complete database with a simulated clock and a disk that can inject faults. The log and the run
+ * files are on that disk, and all other rows are in an in-memory base tree that survives the
+ * process. Call die() and then open() to recover from a kill or a power loss.
  */
 import type { Engine } from "../../src/engine/engine.ts";
 import { withRuns } from "../../src/engine/open/open-file-tree.ts";
@@ -30,7 +30,7 @@ export class SimulatedNode {
     this.settings = settings;
   }
 
-  /** Opens the database; take away what holds an earlier one with die() first. */
+  /** Opens the database. If it is already open, call die() first. */
   open(): Promise<Engine> {
     const { clock, disk, random, storage, settings } = this;
     const warn = (message: string) => this.warnings.push(message);
@@ -43,23 +43,23 @@ export class SimulatedNode {
   /** Ends the running process; its timers never fire again. The machine is down for `downMs`. */
   die(death: Death, downMs = 0): void {
     this.disk = death === "kill" ? this.disk.kill() : this.disk.crash();
-    // Takes the base tree away from the dead process, as the disk's successor does with files.
+    // Reopening the tree invalidates the dead process's handle, as the disk does for its files.
     openMemoryTree(this.storage);
     this.storage.faults = {};
     this.clock = new SimulatedClock(this.clock.now() + downMs);
   }
 
-  /** The power went by itself: powerOffAfter() of the disk. */
+  /** Whether the disk has lost power, as scheduled with its powerOffAfter(). */
   get isPoweredOff(): boolean {
     return this.disk.isStopped;
   }
 
-  /** Resolves when all requests so far are done, as far as that needs no time to pass. */
+  /** Completes all pending work that does not need time to pass. */
   settle(): Promise<void> {
     return this.clock.advance(0);
   }
 
-  /** Files of the log, oldest first. */
+  /** Returns the paths of the log files, oldest first. */
   async logFiles(): Promise<string[]> {
     const names = await this.disk.list("data/records");
     return names.filter((name) => name !== "end").map((name) => `data/records/${name}`);

@@ -1,15 +1,15 @@
-/** Nodes that talk in memory, on simulated time, as far as the network between them is whole. */
+/** An in-memory network between cluster nodes, with simulated delays and partitions. */
 import { CronosError } from "../../src/base/errors.ts";
 import type { Peers } from "../../src/cluster/peers.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import type { Random } from "../../src/ports/random.ts";
 
 const delayMsMax = 30;
-/** Longer than a node takes to be ready to lead. */
+/** The request timeout, which exceeds the time that a node needs to become ready to lead. */
 const answerMsMax = 2_500;
 
 interface Node {
-  /** Its own: what arrives wakes its process, if that runs. */
+  /** The node's clock. Messages arrive through its timers, so they wait while it is paused. */
   readonly clock: Clock;
   readonly news: ((news: Buffer) => void)[];
   answer: ((question: Buffer) => Promise<Uint8Array>) | undefined;
@@ -26,19 +26,19 @@ export class SimulatedNetwork {
   readonly #random: Random;
   readonly #messageMs: number;
   readonly #nodes = new Map<string, Node>();
-  /** Nodes that nobody reaches. */
+  /** The nodes that can neither send nor receive. */
   readonly cutOff = new Set<string>();
-  /** Nodes whose messages are lost, and nodes that receive none. The other direction works. */
+  /** The nodes with a one-way partition, which drops their outgoing or incoming messages. */
   readonly cannotSend = new Set<string>();
   readonly cannotReceive = new Set<string>();
 
-  /** `messageMs`: how long what is sent to one node takes. */
+  /** `messageMs` is the latency of a point-to-point message. */
   constructor(random: Random, messageMs = delayMsMax) {
     this.#random = random;
     this.#messageMs = messageMs;
   }
 
-  /** A node's way to the others, until it is closed or the same name connects again. */
+  /** Connects a node. The connection works until it is closed or the same name connects again. */
   connect(name: string, clock: Clock): Peers {
     const node: Node = { clock, news: [], answer: undefined, messages: [] };
     this.#nodes.set(name, node);
@@ -61,7 +61,7 @@ export class SimulatedNetwork {
       send: (other, message) => {
         if (!sends()) return;
         const copy = Buffer.from(message);
-        // In order, as over one connection.
+        // A fixed delay keeps messages in order, as on a single connection.
         this.#deliver(other, () => {
           for (const hear of this.#nodes.get(other)?.messages ?? []) hear(copy);
         });

@@ -1,6 +1,6 @@
 /**
- * Makes a process on Linux look like one on macOS or Windows: it gets the name of that system, and
- * calls fail that do not work there. Loaded with `--import`; see simulatedPlatform().
+ * Makes a Linux process behave as on macOS or Windows: it changes process.platform and fails the
+ * calls that do not work on that system. It is loaded with `--import`; see simulatedPlatform().
  */
 import { once } from "node:events";
 import fs from "node:fs";
@@ -11,7 +11,7 @@ type Call = (this: unknown, ...args: unknown[]) => unknown;
 
 const platform = new URL(import.meta.url).searchParams.get("name");
 
-/** The environment of such a process. Its children inherit it. */
+/** Returns environment variables that simulate the platform in a process and its children. */
 export function simulatedPlatform(name: "darwin" | "win32"): Record<string, string> {
   return { NODE_OPTIONS: `--import=${import.meta.url}?name=${name}` };
 }
@@ -37,7 +37,7 @@ function checkOpen([path, flags]: unknown[]): void {
   if (platform === "win32" && isDirectory) refuse("EPERM", path);
 }
 
-/** Named pipes become abstract sockets. */
+/** Validates a socket path for the platform, and maps named pipes to abstract sockets. */
 function socketPath(path: string): string {
   const isPipe = path.startsWith("\\\\.\\pipe\\");
   const isUnixPath = Buffer.byteLength(path) < 104 && !/^(?:\/proc|\0)/.test(path);
@@ -52,7 +52,7 @@ function checkSocket(args: unknown[]): void {
   else if (typeof path === "string") args[0] = { ...(first as object), path: socketPath(path) };
 }
 
-/** Node calls this on Windows for a socket that another process sends; Linux's build lacks it. */
+/** Stubs a Windows-only method that Node calls on sockets received from another process. */
 async function addWindowsSocketMethod(): Promise<void> {
   const server = net.createServer();
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -62,7 +62,7 @@ async function addWindowsSocketMethod(): Promise<void> {
 }
 
 if (platform !== null) {
-  // Both forms of the package load the native build for the real system first.
+  // Load LMDB's native build, as CommonJS and as an ES module, before the platform changes.
   createRequire(import.meta.url)("lmdb");
   await import("lmdb");
   await addWindowsSocketMethod();

@@ -1,6 +1,6 @@
 /**
- * A schedule runner on a shard of rows, with a clock that the test sets. Runs are published into
- * rows of the same operation, so that a kill takes back both or neither.
+ * A ScheduleRunner on a RowShard, with a clock that the test sets. Each run is stored as a row in
+ * the transaction that updates the schedule, so a kill rolls back both or neither.
  */
 import { RowShard } from "./row-shard.ts";
 import { wallTimeMs } from "../../src/base/ids.ts";
@@ -20,16 +20,16 @@ interface Sleeper {
   wake(now: number): void;
 }
 
-/** Sorts behind every row of the events model. */
+/** The key prefix of published runs, which sorts after every row of the events model. */
 const publishedPrefix = "published ";
 
 export class SimulatedSchedules {
   readonly topicId = 1;
   readonly start = Date.parse("2025-06-01T12:00:00Z");
   readonly errors: unknown[] = [];
-  /** What every publish throws, if anything. */
+  /** If set, every publish throws this error. */
   failure: Error | undefined;
-  /** Durable runs that were reported, and runs that had been published before. */
+  /** The number of runs reported as durable. `repeated` counts duplicate publishes of a run. */
   runs = 0;
   repeated = 0;
   runner!: ScheduleRunner;
@@ -43,7 +43,7 @@ export class SimulatedSchedules {
     this.restart();
   }
 
-  /** Wall clock; set it, then ring(). */
+  /** The wall-clock time. After setting it, call ring(). */
   get now(): number {
     return this.#now;
   }
@@ -53,7 +53,7 @@ export class SimulatedSchedules {
     this.#now = now;
   }
 
-  /** Everything that was not durable is gone, and so is what the process knew. */
+  /** Simulates a crash, which loses the in-memory state and all writes that are not durable. */
   kill(): void {
     this.#shard.kill();
     this.runner.close();
@@ -105,20 +105,20 @@ export class SimulatedSchedules {
     return readSchedule(this.#shard.durable, scheduleKey(this.topicId, name));
   }
 
-  /** Ids of the published runs, in the order of their names and instants. */
+  /** Returns the ids of the published runs, sorted by schedule name and time. */
   published(state: "durable" | "tip" = "durable"): string[] {
     const rows = this.#shard[state].range(publishedPrefix, undefined);
     return [...rows].map(([key]) => key.slice(publishedPrefix.length));
   }
 
-  /** Wakes what is due now; its operations run but are not durable. */
+  /** Fires the timers that are due. Their operations run but do not become durable. */
   ring(): void {
     if (this.#isSetBack) for (const watch of this.#watches) watch();
     this.#isSetBack = false;
     this.#wheel.expire(this.now, (sleeper) => sleeper.wake(this.now));
   }
 
-  /** Moves the clock and lets everything that is due happen and be durable. */
+  /** Advances the clock, runs all due schedules and makes their writes durable. */
   async advance(ms: number): Promise<void> {
     this.now += ms;
     await this.settle();

@@ -1,6 +1,6 @@
 /**
- * A database of several shards on simulated parts. Each process has its disk and its clock, and can
- * be killed, paused and cut off; clients are connected without ports.
+ * A simulated sharded database. Each shard's process has its own disk and clock, and can be killed,
+ * paused and isolated. Clients connect without real ports.
  */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
@@ -32,24 +32,24 @@ import type { Disk } from "../../src/ports/disk.ts";
 import type { Routing } from "../../src/protocols/resp/routing/routing.ts";
 
 const SHARED_PORT = 5484;
-/** Simulated time after which until() takes something to hang. */
+/** The simulated time after which until() reports a hang. */
 const PATIENCE_MS = 120_000;
 
 export interface ShardsPlan {
-  /** Processes. */
+  /** The number of shard processes. */
   readonly count: number;
-  /** Shards that have slots at first. Default: all. */
+  /** The number of shards that initially own slots. By default all shards do. */
   readonly spread?: number;
-  /** Default: "on". */
+  /** The mode of the load balancer. The default is "on". */
   readonly balancer?: BalancerMode;
   readonly seed?: number;
-  /** Of the network. With 0 no time has to pass for an answer. */
+  /** The maximum network delay. If it is 0, replies arrive without advancing the clock. */
   readonly delayMsMax?: number;
   readonly settings?: Partial<EngineSettings>;
   readonly sendPoints?: SendPoints;
 }
 
-/** What outlives a process. */
+/** The state of a shard that survives a restart of its process. */
 export interface Storage {
   disk: SimulatedDisk;
   readonly tree: MemoryTreeStorage;
@@ -84,7 +84,7 @@ export class SimulatedShards {
     this.storages = Array.from({ length: plan.count }, () => this.newStorage());
   }
 
-  /** It ends with the test, which fails if a command has met a fault. */
+  /** Starts the shards for one test. The test fails if any shard reports an internal fault. */
   static async start(t: TestContext, plan: ShardsPlan): Promise<SimulatedShards> {
     const all = new SimulatedShards(plan);
     t.after(() => {
@@ -104,7 +104,7 @@ export class SimulatedShards {
     return { disk: new SimulatedDisk(this.random), tree: new MemoryTreeStorage() };
   }
 
-  /** What a shard has now, if all of that is still in its log. */
+  /** Copies a shard's log to new storage. The copy is complete unless the log was trimmed. */
   async copyOf(shard: number): Promise<Storage> {
     const { disk } = must(this.storages[shard]);
     const copy = this.newStorage();
@@ -121,7 +121,7 @@ export class SimulatedShards {
     return copy;
   }
 
-  /** The disks of all shards as one, with the directories that a server has. */
+  /** Presents the disks of all shards as a single disk with a server's directory layout. */
   asOneDisk(): Disk {
     const placeOf = (path: string): readonly [SimulatedDisk, string] => {
       const [, shard = "0", rest = ""] = /^data(?:\/shards\/(\d+))?(.*)$/.exec(path) ?? [];
@@ -135,7 +135,7 @@ export class SimulatedShards {
       (_: object, method: keyof Disk) =>
       (path: string, ...rest: unknown[]): unknown => {
         if (path === "data/shards") return Promise.resolve(method === "list" ? further : true);
-        // A simulated disk renames no directories, so the log is restored in its place.
+        // A simulated disk cannot rename directories, so the log is restored in place.
         if (method === "rename" && path.endsWith("/restoring")) return Promise.resolve();
         const [disk, own] = placeOf(path);
         const others = method === "rename" ? [placeOf(String(rest[0]))[1]] : rest;
@@ -152,7 +152,7 @@ export class SimulatedShards {
     return must(this.lives[shard]?.shards);
   }
 
-  /** Starts a process; resolves when it serves, and never if it is killed before. */
+  /** Starts a shard's process and resolves when it is ready. Never resolves if it is killed. */
   async open(own: number): Promise<void> {
     const clock = new NodeClock(this.time);
     const life: Life = { clock, host: this.#network.host(), ports: new Map(), clients: [] };
@@ -190,7 +190,7 @@ export class SimulatedShards {
     life.clock.kill();
     life.host.die();
     storage.disk = death === "kill" ? storage.disk.kill() : storage.disk.crash();
-    // Takes the tree away from the dead process.
+    // Reopening the tree invalidates the dead process's handle.
     openMemoryTree(storage.tree);
     for (const client of life.clients) client.close();
   }
@@ -205,7 +205,7 @@ export class SimulatedShards {
     return this.until(this.shards(0).spreadOver(count));
   }
 
-  /** A client of the port that all share, or of the shard's own. It is closed if nobody listens. */
+  /** Connects to the shared port or the shard's own. The client is closed if the shard is down. */
   connect(shard: number, port: "shared" | "own" = "shared"): PipeClient {
     const number = port === "shared" ? SHARED_PORT : SHARED_PORT + 1 + shard;
     const client = new PipeClient(number);
@@ -217,7 +217,7 @@ export class SimulatedShards {
     return client;
   }
 
-  /** The so-manyth key with this beginning that a shard owns. */
+  /** Returns the nth key with the given prefix that hashes to the shard. */
   keyOn(shard: number, prefix = "k", nth = 0): string {
     const { map } = this.shards(0).routes;
     for (let number = 0, left = nth; ; number++) {
@@ -226,20 +226,20 @@ export class SimulatedShards {
     }
   }
 
-  /** One key of each shard. */
+  /** Returns one key for each shard. */
   keys(prefix = "k"): [string, string, string, ...string[]] {
     const { shards } = this.shards(0).routes.map;
     return shards.map((shard) => this.keyOn(shard, prefix)) as [string, string, string];
   }
 
-  /** How many keys each shard stores. */
+  /** Returns the number of keys on each shard. */
   keyCounts(): number[] {
     return [...this.storages.keys()].map((shard) => {
       return countAllKeys(this.engine(shard).shardParts.shard.tip);
     });
   }
 
-  /** Lets time pass until it has settled. */
+  /** Advances simulated time until the promise settles. */
   async until<T>(promise: Promise<T>, stepMs = 5): Promise<T> {
     let isSettled = false;
     const note = (): void => void (isSettled = true);
@@ -251,12 +251,12 @@ export class SimulatedShards {
     return promise;
   }
 
-  /** Lets all happen that needs no time. */
+  /** Completes all pending work that does not need time to pass. */
   async settle(): Promise<void> {
     for (let turns = 0; turns < 12; turns++) await this.time.advance(0);
   }
 
-  /** Whether it is still not settled when all has happened that needs no time. */
+  /** Reports whether the promise is still pending after settle(). */
   async waits(promise: Promise<unknown>): Promise<boolean> {
     const waiting = Symbol("waiting");
     const settled = promise.catch(() => {});

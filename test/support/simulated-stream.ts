@@ -1,11 +1,10 @@
 /**
- * A JetStream stream in memory, on simulated time, behind a network that does its worst: messages
- * are lost, arrive long after their sender gave up on them and in another order than they were
- * sent; acknowledgements are lost; reads and states come from a server that is behind, or not at
- * all.
+ * An in-memory JetStream stream in simulated time, behind an unreliable network. Messages can be
+ * lost, reordered or delivered long after their sender timed out. Acknowledgements can be lost, and
+ * reads can fail or be served by a lagging server.
  *
- * What it never does is what JetStream never does: change a message, give a sequence twice, or
- * store a message whose condition does not hold at that moment. Only loseAfter() breaks this.
+ * Like JetStream, it never changes a message, reuses a sequence number, or stores a message whose
+ * expected sequence does not match. Only loseAfter() breaks these guarantees.
  */
 import { must } from "../../src/base/assert.ts";
 import { CronosError } from "../../src/base/errors.ts";
@@ -21,15 +20,15 @@ import type { Random } from "../../src/ports/random.ts";
 import type { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 
 export interface StreamFaults {
-  /** Chances from 0 to 1. */
+  /** The probability of losing a message. Like the following faults, it ranges from 0 to 1. */
   readonly lostMessage: number;
   readonly lostAnswer: number;
   readonly noRoom: number;
   readonly noAnswerToRead: number;
   readonly staleRead: number;
-  /** A feed that has something new gives nothing any more, without an error. */
+  /** The probability that a feed with new messages silently stops delivering. */
   readonly stalledFeed: number;
-  /** A message takes up to this long; requests are given up after `requestMs`. */
+  /** The maximum delay of a message. Requests time out after `requestMs`. */
   readonly delayMsMax: number;
 }
 
@@ -44,11 +43,11 @@ export const noFaults: StreamFaults = {
 };
 
 const requestMs = 300;
-/** How often a feed looks for messages, how long it waits for some, and how many it gives. */
+/** The polling interval, the maximum wait and the maximum batch size of a feed. */
 const feedLookMs = 20;
 const feedMs = 1_000;
 const feedCountMax = 64;
-/** How many changes a server may be behind. */
+/** The maximum number of changes by which a server can lag. */
 const behindMax = 40;
 
 interface Bounds {
@@ -56,13 +55,13 @@ interface Bounds {
   readonly lastSequence: number;
 }
 
-/** The servers: what is stored. */
+/** The server side of the stream, which holds the stored messages. */
 export class SimulatedStream {
   readonly messages = new Map<number, StreamMessage>();
-  /** How it was after each of the latest changes; a server that is behind shows one of them. */
+  /** The sequence bounds after each recent change. A lagging server reports an older entry. */
   readonly #bounds: Bounds[] = [{ firstSequence: 1, lastSequence: 0 }];
 
-  /** Whether the servers have no room for so many bytes. */
+  /** Decides whether a message of this size is rejected for lack of space. */
   isFull: (bytes: number) => boolean = () => false;
   onStored: (message: StreamMessage) => void = () => {};
 
@@ -84,12 +83,12 @@ export class SimulatedStream {
     return must(this.#bounds.at(-1 - changes) ?? this.#bounds[0]);
   }
 
-  /** A connection of its own for each writer; its faults may be changed at any time. */
+  /** Opens a connection for one writer. Its faults can be changed at any time. */
   connect(options: ConnectionOptions): SimulatedStreamConnection {
     return new SimulatedStreamConnection(this, options);
   }
 
-  /** Stores the message if the sequence before it is the newest. */
+  /** Stores the message if its sequence directly follows the last stored sequence. */
   apply(sequence: number, fence: number, data: Uint8Array): PublishOutcome {
     if (sequence !== this.lastSequence + 1) return { kind: "out of turn" };
     if (this.isFull(data.length)) {
@@ -108,7 +107,7 @@ export class SimulatedStream {
     this.#change({ firstSequence: Math.max(firstSequence, sequence), lastSequence });
   }
 
-  /** A power cut of servers that do not sync: the messages after `sequence` are gone. */
+  /** Drops the messages after `sequence`, as a power loss does on servers that do not fsync. */
   loseAfter(sequence: number): void {
     const { firstSequence, lastSequence } = this;
     for (let at = sequence + 1; at <= lastSequence; at++) this.messages.delete(at);
@@ -128,13 +127,13 @@ export interface ConnectionOptions {
   readonly faults: StreamFaults;
 }
 
-/** The stream as one writer sees it. */
+/** One writer's connection to the stream, which injects the faults. */
 export class SimulatedStreamConnection implements ShardStream {
   readonly name = "simulated";
   readonly dataBytesMax = 2 * 1024 * 1024;
   faults: StreamFaults;
   isGone = false;
-  /** The sequences that messages were sent for. */
+  /** The sequence number of each publish attempt. */
   readonly sent: number[] = [];
   readonly #stream: SimulatedStream;
   readonly #clock: Clock;
@@ -152,7 +151,7 @@ export class SimulatedStreamConnection implements ShardStream {
   }
 
   publish(sequence: number, fence: number, data: Uint8Array): Promise<PublishOutcome> {
-    // A copy: what is on its way does not change any more.
+    // Copy the data, because a message in flight must not change with the caller's buffer.
     const sent = Buffer.from(data);
     this.sent.push(sequence);
     return new Promise((resolve) => {
@@ -179,7 +178,7 @@ export class SimulatedStreamConnection implements ShardStream {
     return message === undefined ? null : { ...message, data: Buffer.from(message.data) };
   }
 
-  /** From one server, which may be behind, and further at times; messages get lost on the way. */
+  /** Opens a feed that lags by a varying amount and can lose messages. */
   follow(from: number): MessageFeed {
     let next = from;
     const state = { isClosed: false, isStalled: false };
@@ -247,7 +246,7 @@ export class SimulatedStreamConnection implements ShardStream {
 const stepMs = 20;
 const stepsMax = 20_000;
 
-/** Moves simulated time until `work` has settled; what it resolves to, or throws. */
+/** Advances simulated time until `work` settles, and returns its result. */
 export async function untilSettled<T>(clock: SimulatedClock, work: Promise<T>): Promise<T> {
   const state = { isSettled: false };
   const settle = (): void => {

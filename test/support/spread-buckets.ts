@@ -1,4 +1,4 @@
-/** Simulated shards that take MongoDB's commands in every process, as plain objects. */
+/** Simulated shards on which any process accepts MongoDB commands, written as plain objects. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -49,7 +49,7 @@ export class BucketShards {
     return new BucketShards(await SimulatedShards.start(t, { count: 3, ...plan }), isolation);
   }
 
-  /** With the bucket "b" of numbered() documents, divided by a key. */
+  /** Starts shards with a bucket "b" of numbered() documents, divided by `key`. */
   static async divided(t: TestContext, count: number, key = "_id"): Promise<BucketShards> {
     const db = await BucketShards.start(t);
     if (count > 0) await db.run({ insert: "b", documents: numbered(count) });
@@ -57,7 +57,7 @@ export class BucketShards {
     return db;
   }
 
-  /** Lets no time pass. It never resolves if its process is killed. */
+  /** Sends a command without advancing the clock. Never resolves if the process is killed. */
   async send(command: Plain, process = 0): Promise<Plain> {
     const server = this.all.lives.map((life) => life?.relayLink && this.#serverOf(life))[process];
     if (server === undefined) return { code: mongoCodes.HostUnreachable };
@@ -73,7 +73,7 @@ export class BucketShards {
     return this.all.until(this.send(command, process), 1);
   }
 
-  /** The same for a command that must succeed. */
+  /** Sends a command, advances the clock until the reply arrives, and asserts success. */
   async run(command: Plain, process = 0): Promise<Plain> {
     const answer = await this.ask(command, process);
     assert.deepEqual(answer["errmsg"] ?? answer["writeErrors"], undefined);
@@ -93,7 +93,7 @@ export class BucketShards {
     return this.run({ shardCollection: `global.${bucket}`, key: { [key]: 1 }, $db: "admin" });
   }
 
-  /** To a shard, or divided by a field. Lets no time pass. */
+  /** Moves a bucket to a shard, or divides it by a field, without advancing the clock. */
   async beginMove(name: string, to: number | string): Promise<void> {
     const placer = must(this.all.shards(0).documents.placer);
     const bucket = { namespaceId: globalId, name };
@@ -105,7 +105,7 @@ export class BucketShards {
     return this.all.until(this.beginMove(bucket, to));
   }
 
-  /** A MongoDB transaction, which begins with its first command. */
+  /** Returns a MongoDB transaction that begins with its first command. */
   transaction(session: number) {
     const inside = { ...retryable(session, 1), autocommit: false };
     let start: Plain = { startTransaction: true };
@@ -120,7 +120,7 @@ export class BucketShards {
     };
   }
 
-  /** How many rows of documents, or of another kind, each shard has. */
+  /** Counts the rows of one kind on each shard. By default it counts documents. */
   stored(head = documentsHead(0)): number[] {
     const { start, end } = rangeOf(head.slice(0, 2));
     return this.all.storages.map((_, shard) => {
@@ -128,7 +128,7 @@ export class BucketShards {
     });
   }
 
-  /** How many records each shard appends to its log during the work. */
+  /** Counts the records that each shard appends to its log while `work` runs. */
   async recordsOf(work: () => Promise<unknown>): Promise<number[]> {
     const shards = this.all.storages.map((_, shard) => this.all.engine(shard).shardParts.shard);
     const before = shards.map(({ lastIndex }) => lastIndex);
@@ -136,7 +136,7 @@ export class BucketShards {
     return shards.map(({ lastIndex }, at) => lastIndex - must(before[at]));
   }
 
-  /** Nothing that a shard writes becomes durable until the result is called. */
+  /** Keeps a shard's writes from becoming durable until the returned function is called. */
   holdSyncs(shard: number): () => void {
     const spread = must(this.all.engine(shard).shardParts.shard.spread);
     const { copying } = spread;
@@ -180,7 +180,7 @@ export async function plantDuplicates(
   }
 }
 
-/** A value of the shard key "k" that belongs on this one of three shards. */
+/** Returns a value of the shard key "k" that hashes to the given shard out of three. */
 export function keyOn(shard: number): number {
   const layout = { shards: [0, 1, 2], key: documentOf({ k: 1 }) };
   let k = 0;
@@ -201,17 +201,17 @@ export function cursorIdOf(answer: Plain): bigint {
   return (answer["cursor"] as PlainCursor).id;
 }
 
-/** The code of a command's error, or of its first failed statement. */
+/** Returns the error code of a command, or of its first failed statement. */
 export function errorCodeOf(answer: Plain): unknown {
   return answer["code"] ?? (answer["writeErrors"] as Plain[] | undefined)?.[0]?.["code"];
 }
 
-/** An update command for the bucket "b". */
+/** Builds an update command for the bucket "b". */
 export function updateOf(q: Plain, u: unknown, options: Plain = {}): Plain {
   return { update: "b", updates: [{ q, u, ...options }] };
 }
 
-/** The fields of a retryable write. */
+/** Returns the session fields that make a write retryable. */
 export function retryable(session: number, number: number): Plain {
   return { lsid: { id: new Binary(4, Buffer.alloc(16, session)) }, txnNumber: BigInt(number) };
 }

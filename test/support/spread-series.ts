@@ -1,4 +1,4 @@
-/** The database "db" of time series on simulated shards. Times are seconds. */
+/** A time-series database "db" on simulated shards. All times are in seconds. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import type { Engine } from "../../src/engine/engine.ts";
@@ -9,16 +9,16 @@ import type { WriteReport } from "../../src/models/series/lines/write-report.ts"
 import { SimulatedShards } from "./simulated-shards.ts";
 import type { ShardsPlan } from "./simulated-shards.ts";
 
-/** When a simulated clock begins. */
+/** The time at which a simulated clock starts. */
 export const START = Date.UTC(2030, 0, 1) / 1_000;
 export const hosts = Array.from({ length: 12 }, (_, n) => `h${String(n).padStart(2, "0")}`);
 
-/** A point of each host. */
+/** Returns line protocol with one point for each host. */
 export function ofHosts(fields: string, second: number, name = "m"): string {
   return hosts.map((host) => `${name},host=${host} ${fields} ${second}`).join("\n");
 }
 
-/** The same points, often enough that another process may read them. */
+/** Repeats the lines until the body is large enough to be parsed by another process. */
 export function large(lines: string): string {
   return `${lines}\n`.repeat(Math.ceil(DIRECT_BYTES_MIN / lines.length));
 }
@@ -40,7 +40,7 @@ export class SpreadSeries {
     return this.all.engine(0);
   }
 
-  /** A line for each row, with the tags of its series first, and for each error. */
+  /** Runs a query and returns a line per row or error. Rows start with their series' tags. */
   async query(text: string): Promise<string[]> {
     const place = { database: "db", policy: "", isReadOnly: false, chunkRows: 1_000 };
     const lines: string[] = [];
@@ -62,13 +62,13 @@ export class SpreadSeries {
     return lines;
   }
 
-  /** As a request of HTTP does. */
+  /** Writes lines with the options of an HTTP write, without advancing the clock. */
   post(lines: string, precision = "s"): Promise<WriteReport> {
     const request = { database: "db", precision, isStrict: true, isUnordered: true };
     return this.engine.seriesWrites.write({ ...request, lines: Buffer.from(lines) });
   }
 
-  /** These two let time pass until they are answered. */
+  /** Runs a query and advances the clock until it completes. */
   ask(text: string): Promise<string[]> {
     return this.all.until(this.query(text));
   }
@@ -77,7 +77,7 @@ export class SpreadSeries {
     return this.all.until(this.post(lines, precision));
   }
 
-  /** Writes a body until it bypasses the outbox, a few times at most. Returns whether it does. */
+  /** Repeats a write up to four times until it bypasses the outbox. Returns whether it did. */
   async warmUp(lines: string): Promise<boolean> {
     for (let tries = 0; tries < 4; tries++) if (!(await this.usesOutbox(lines))) return true;
     return false;
@@ -95,7 +95,7 @@ export class SpreadSeries {
     return isUsed;
   }
 
-  /** How many points each shard stores, in the index or not. */
+  /** Counts the points on each shard, including those of series that are not in the index. */
   async stored(): Promise<number[]> {
     const { seriesModels } = this.engine;
     await this.all.until(seriesModels.points.seal());
@@ -128,7 +128,7 @@ export function sum(numbers: readonly number[]): number {
   return numbers.reduce((all, each) => all + each, 0);
 }
 
-/** Runs the same on one shard and on three, which must give the same. Returns that. */
+/** Asserts that `run` has the same result on one shard as on three, and returns the result. */
 export async function asWithOne<T>(
   t: TestContext,
   run: (series: SpreadSeries) => Promise<T>,

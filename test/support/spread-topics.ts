@@ -1,4 +1,4 @@
-/** Simulated shards, seen from the events of their meta shard. */
+/** Helpers for testing topics on simulated shards through the events API of the meta shard. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -15,7 +15,7 @@ import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
 import type { ShardsPlan } from "./simulated-shards.ts";
 
-/** A subscriber that notes what it is told. */
+/** A subscriber that records its deliveries and notifications. */
 export class Inbox implements EncodedSubscriber {
   readonly deliveries: EncodedDelivery[] = [];
   readonly told: string[] = [];
@@ -54,7 +54,7 @@ export class TopicShards {
     return this.all.engine(0).events;
   }
 
-  /** Lets time pass until it has settled. */
+  /** Advances simulated time until the promise settles. */
   done<T>(promise: Promise<T>): Promise<T> {
     return this.all.until(promise, 1);
   }
@@ -71,7 +71,7 @@ export class TopicShards {
     return this.model(0).catalog.get(topic).away ?? 0;
   }
 
-  /** Events with the ids `<topic>-<n>`, due at once unless `in` says otherwise. */
+  /** Publishes events with the ids `<topic>-<n>`. They are due immediately unless `in` is set. */
   publish(topic: string, count: number, { from = 0, bytes = 1, ...more } = {} as Publishing) {
     const events = Array.from({ length: count }, (_, n) => {
       return { topic, id: `${topic}-${from + n}`, payload: "x".repeat(bytes), ...more };
@@ -79,7 +79,7 @@ export class TopicShards {
     return this.done(this.events.publishBatch(events));
   }
 
-  /** Creates it with one partition, on that shard. */
+  /** Creates a single-partition topic on the given shard. */
   async create(topic: string, shard: number): Promise<void> {
     await this.done(this.events.configureTopic(topic, { partitions: 1 }));
     await this.move(topic, shard);
@@ -90,7 +90,7 @@ export class TopicShards {
     assert.equal(await this.moved(), undefined);
   }
 
-  /** Creates it if need be, and gives each partition to its shard. */
+  /** Creates the topic if necessary and moves partition i to shard `homes[i]`. */
   async divide(topic: string, homes: readonly number[]): Promise<void> {
     await this.done(this.events.configureTopic(topic, { partitions: homes.length }));
     for (const shard of new Set(homes)) {
@@ -104,12 +104,12 @@ export class TopicShards {
     return homesOf(this.model(0).catalog.get(topic));
   }
 
-  /** As the clients of that process have them. */
+  /** Returns the events API that clients of the shard's process use. */
   eventsAt(shard: number): ScopedEvents {
     return this.all.engine(shard).events;
   }
 
-  /** Resolves with why the last move has failed, if so. */
+  /** Waits for the current move to finish, and returns its error message if it failed. */
   async moved(): Promise<string | undefined> {
     const placer = must(this.all.shards(0).topics.placer);
     for (let ms = 0; placer.isMoving; ms++) {
@@ -127,7 +127,7 @@ export class TopicShards {
     return { inbox, subscription };
   }
 
-  /** A transaction of the library on events. It does not let time pass. */
+  /** Runs event operations in a transaction, without advancing the clock. */
   async transact(run: (events: RemoteTransactionEvents) => Promise<unknown>): Promise<void> {
     const conversation = this.all.engine(0).converse();
     try {
@@ -143,7 +143,7 @@ export class TopicShards {
     return this.all.until(sleep(this.all.time, ms));
   }
 
-  /** How many rows of the events of topics each shard has. */
+  /** Returns the number of event blocks on each shard. */
   blockCounts(): number[] {
     return [...this.all.storages.keys()].map((shard) => {
       return [...this.all.engine(shard).shardParts.shard.tip.range("E\x03", "E\x04")].length;

@@ -1,4 +1,4 @@
-/** Makes indexes look as if a version with another folding had written them. */
+/** Makes indexes look as if they were built by a version with different collation folding rules. */
 import { asBuffer } from "../../src/base/as-buffer.ts";
 import { readDocument } from "../../src/bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
@@ -7,7 +7,7 @@ import type { Session } from "../../src/engine/sessions/session.ts";
 import { bucketsOf, entriesHead, HEAD_BYTES, rangeOf } from "../../src/models/documents/rows.ts";
 import type { Transaction } from "../../src/shard/transaction.ts";
 
-/** `changes` are set in the stored definition of each index with a collation. */
+/** Makes every index with a collation stale, and applies `changes` to its stored definition. */
 export async function makeIndexesStale(
   session: Session,
   changes: Readonly<Record<string, BsonValue>> = {},
@@ -29,7 +29,7 @@ export async function makeIndexesStale(
   await session.settled();
 }
 
-/** No key of a text finds them afterwards. */
+/** Alters the keys of an index's entries so that string lookups no longer find them. */
 function spoilEntries(tx: Transaction, indexId: number): void {
   const { start, end } = rangeOf(entriesHead(indexId));
   for (const [row, value] of Array.from(tx.range(start, end))) {

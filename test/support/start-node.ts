@@ -1,4 +1,4 @@
-/** A node of a cluster with a client, for as long as a test runs. */
+/** Runs a cluster node with a connected client for the duration of a test. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ export interface StartedNode {
   readonly client: RespConnection;
 }
 
-/** Resolves when it has the role. Its directory is new, and is removed with it. */
+/** Starts a node in a temporary directory and waits until it has the given role. */
 export async function startNode(
   t: TestContext,
   flags: readonly string[],
@@ -30,7 +30,7 @@ export async function startNode(
     await rm(directory, { recursive: true, force: true, maxRetries: 5 });
   });
   const server = await starting;
-  // It is ready as a follower already, and its takeover closes the connections.
+  // The node is ready while still a follower, but becoming the leader closes its connections.
   if (role === "leading") await server.logged("Node is leading", "ever");
   const client = await RespConnection.open(server.respPort);
   t.after(() => client.close());

@@ -1,4 +1,4 @@
-/** The directory of a stopped node with two shards, and their logs, on simulated parts. */
+/** Simulates the data directory of a stopped two-shard node, and the logs of both shards. */
 import { must } from "../../src/base/assert.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import { nodeFile } from "../../src/cluster/node-file.ts";
@@ -24,7 +24,7 @@ export class StoppedNode {
   readonly #streams = [new SimulatedStream(), new SimulatedStream()];
   readonly #trees = [new MemoryTreeStorage(), new MemoryTreeStorage()];
 
-  /** It was killed before anything was in its stores. */
+  /** Creates a node that was killed before it flushed anything to its stores. */
   static async make(): Promise<StoppedNode> {
     const node = new StoppedNode();
     const { clock, random, disk } = node;
@@ -44,7 +44,7 @@ export class StoppedNode {
     return { disk, clock, random, openStore, memtableBytesMax: 10_000, info: say, warn: say };
   }
 
-  /** The newest record in each store. */
+  /** The index of the last applied record in each store. */
   get applied(): number[] {
     return [0, 1].map((shard) => this.store(shard).appliedIndex);
   }
@@ -63,12 +63,12 @@ export class StoppedNode {
     return nodeFile(this.disk, shardDirectory("data", shard));
   }
 
-  /** The leader of a shard writes a record at each of these times. */
+  /** Appends a record with each of the given times, as the shard's leader would. */
   async write(shard: number, ...times: number[]): Promise<void> {
     for (const time of times) await this.until(this.append(shard, time));
   }
 
-  /** The same for one, while something else moves the clock. */
+  /** Appends one record. The caller must advance the clock. */
   append(shard: number, time: number): Promise<unknown> {
     const log = must(this.logs[shard]);
     return log.append({ index: logIndex(log.head + 1), time, epoch: epoch(1), chunks: [] });

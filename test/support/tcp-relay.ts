@@ -1,6 +1,6 @@
 /**
- * A relay between clients and a server that can vanish as a network does: nothing passes any more,
- * without an error at either end. Or the server moves, and new connections wait for it.
+ * A TCP proxy between clients and a server. It can silently drop all traffic, as a failed network
+ * does, or hold new connections until the server has moved to another address.
  */
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
@@ -33,22 +33,22 @@ export class TcpRelay {
     return relay;
   }
 
-  /** Where clients connect to. */
+  /** The address that clients connect to. */
   get address(): string {
     return `127.0.0.1:${this.#port}`;
   }
 
-  /** Clients that connect from now on are relayed there, once that is known. */
+  /** Sends new connections to `target`. They wait until the promise resolves. */
   moveTo(target: Promise<string>): void {
     this.#target = target;
   }
 
-  /** Clients that connect from now on are refused. */
+  /** Refuses new connections. */
   refuse(): void {
     this.#listener.close();
   }
 
-  /** From now on what comes is taken and goes nowhere; no connection is closed. */
+  /** Starts discarding all data, without closing any connection. */
   vanish(): void {
     this.#hasVanished = true;
     for (const socket of this.#sockets) {
@@ -58,14 +58,14 @@ export class TcpRelay {
   }
 
   /**
-   * `isCut` is called each time something passes, and decides whether its connection ends there: a
-   * request still gets through, an answer does not. New connections are relayed again.
+   * Closes a connection when `isCut` returns true for a chunk of its data. A matching request is
+   * still forwarded, but a matching response is not. New connections work as usual.
    */
   cutWhen(isCut: (passing: Buffer) => boolean): void {
     this.#isCut = isCut;
   }
 
-  /** The client gets this word with "X" as its first letter, so it does not recognize it. */
+  /** Replaces the first letter of `word` with "X" in responses, so that the client ignores it. */
   hide(word: string): void {
     this.#hidden = word;
   }

@@ -1,6 +1,6 @@
 /**
- * A shard on parts that tests can hold, fail and inspect: a log and a base tree in memory, a
- * simulated clock. What outlives the shard is in the parts, so it can be opened again.
+ * A shard with an in-memory log and base tree and a simulated clock, which tests can delay, fail
+ * and inspect. These parts outlive the shard, so it can be reopened on them.
  */
 import { isCronosError } from "../../src/base/errors.ts";
 import type { ErrorCode } from "../../src/base/errors.ts";
@@ -20,7 +20,7 @@ export interface TestShard {
   readonly shard: Shard;
 }
 
-/** Opens a shard; `parts` may be those of one that was closed or given up. */
+/** Opens a shard. Pass the `parts` of a closed or abandoned shard to recover its data. */
 export async function openTestShard(
   options: Partial<ShardOptions> = {},
   parts: Partial<Omit<TestShard, "shard">> = {},
@@ -39,7 +39,7 @@ export async function openTestShard(
   return { log, storage, clock, shard };
 }
 
-/** A shard with these rows, each of them "0". */
+/** Opens a shard in which each of the given keys has the value "0". */
 export async function openWithRows(...keys: Key[]): Promise<TestShard> {
   const parts = await openTestShard();
   await parts.shard.execute((tx) => {
@@ -48,12 +48,12 @@ export async function openWithRows(...keys: Key[]): Promise<TestShard> {
   return parts;
 }
 
-/** Lets the event loop do what it has at hand. */
+/** Yields to the event loop for one tick. */
 export function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Rows as "key=value key=value". */
+/** Formats all rows as "key=value key=value". */
 export function rowsOf(view: ReadView): string {
   return Array.from(view.range("", undefined), ([key, value]) => `${key}=${text(value)}`).join(" ");
 }
@@ -62,12 +62,12 @@ export function bytes(content: string): Uint8Array {
   return Buffer.from(content);
 }
 
-/** A value as text; "none" for a row that is not there. */
+/** Returns a value as text, or "none" for a missing row. */
 export function text(value: Uint8Array | undefined): string {
   return value === undefined ? "none" : Buffer.from(value).toString();
 }
 
-/** For assert.throws() and assert.rejects(). */
+/** Returns a predicate for assert.throws() or assert.rejects() that matches an error code. */
 export function hasCode(code: ErrorCode): (error: unknown) => boolean {
   return (error) => isCronosError(error, code);
 }

@@ -1,6 +1,6 @@
 /**
- * A simulated clock on which every look takes some time, so that work which is done in slices has
- * many of them.
+ * A simulated clock whose monotonic time advances on every read, so that time-sliced work is split
+ * into many slices.
  */
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 

@@ -1,4 +1,4 @@
-/** Query memory that spills early, to a disk that is in memory too. */
+/** A query memory budget that spills early, to fake spill files that are kept in memory. */
 import type { SharedMemory, SpillFile } from "../../src/mql/query-context.ts";
 
 export function tinyMemory(afterBytes: number) {

@@ -6,20 +6,20 @@
 /** Whether this is a long run. */
 export const isTorture = process.env["TORTURE"] === "1";
 
-/** All randomness of a test run derives from it. */
+/** The seed from which all randomness of a test run is derived. */
 export const testSeed = Number(process.env["TEST_SEED"] ?? 1);
 
-/** How many rounds (or operations, or seconds) to run: `small` usually, `long` in torture. */
+/** Returns the number of rounds to run: `long` in a torture run, otherwise `small`. */
 export function rounds(small: number, long: number): number {
   return isTorture ? long : small;
 }
 
-/** Consecutive seeds, from the run's seed on: so TEST_SEED=n runs seed n first. */
+/** Returns consecutive seeds starting at the run's seed, so TEST_SEED=n runs seed n first. */
 export function seeds(small: number, long = small): number[] {
   return Array.from({ length: rounds(small, long) }, (_, n) => testSeed + n);
 }
 
-/** Runs `run`, and says how to replay it when it fails. */
+/** Calls `run` and adds the seed to the message of any error, so that it can be replayed. */
 export async function replayable<T>(seed: number, run: () => Promise<T>): Promise<T> {
   try {
     return await run();

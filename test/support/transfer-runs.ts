@@ -1,4 +1,4 @@
-/** Imports and exports in tests: what they tell, and how they go on after an interruption. */
+/** Helpers for testing the summaries of imports and exports, and resuming after an interruption. */
 import assert from "node:assert/strict";
 import type { Checkpoint } from "../../src/cli/transfer/checkpoint.ts";
 import { TransferTally } from "../../src/cli/transfer/transfer-tally.ts";
@@ -15,7 +15,7 @@ export async function summaryOf(run: Run, checkpoint?: Checkpoint): Promise<stri
   return tally.summary();
 }
 
-/** Breaks a run off when it reaches its `count`th mark, and resumes it. Gives what each sent. */
+/** Interrupts a run at checkpoint `count` and resumes it. Returns the item count of each part. */
 export async function interruptedAndResumed(run: Run, count = 1): Promise<[number, number]> {
   const marks = new Map<string, string>();
   let left = count;

@@ -11,7 +11,7 @@ test("until() resolves with the first truthy value, or rejects with an error", a
   );
 });
 
-test("a wait that fails shows the condition, the explanation and the difference", async () => {
+test("a timeout reports the condition, the explanation and the difference", async () => {
   const options = { timeoutMs: 1, explain: () => "the log" };
   const isReady = false;
   await assert.rejects(
@@ -27,7 +27,7 @@ test("a wait that fails shows the condition, the explanation and the difference"
   assert.equal(count, 3);
 });
 
-test("until() with everyTurn sees a state that lasts one turn", async () => {
+test("until() can poll on every tick to observe a state that lasts only one tick", async () => {
   let turns = 0;
   const count = (): void => void (++turns < 100 && setImmediate(count));
   setImmediate(count);

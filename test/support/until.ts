@@ -7,38 +7,38 @@ import assert from "node:assert/strict";
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 
-/** Only ends a test that has failed, so it is far beyond what an overloaded machine needs. */
+/** The default timeout. It only ends failed tests, so it far exceeds what a slow machine needs. */
 const WAIT_MS_MAX = 120_000;
 const PAUSE_MS_MAX = 100;
 
 type Falsy = false | 0 | "" | null | undefined;
 
 export interface UntilOptions {
-  /** What a failure should also show, such as the log of a server. */
+  /** Returns extra context for the timeout error, such as the log of a server. */
   readonly explain?: () => string | Promise<string>;
   readonly timeoutMs?: number;
   /**
-   * Probes after each turn of the event loop, without pauses. Only for work of this process: a
-   * state that lasts a few turns, or a probe that moves a simulated clock in small steps.
+   * Polls on every tick of the event loop instead of sleeping. Use it only for in-process work,
+   * such as a state that lasts a few ticks or a probe that advances a simulated clock.
    */
   readonly everyTurn?: boolean;
 }
 
-/** Calls `probe` until it returns a truthy value, and resolves with that. An error ends it. */
+/** Polls `probe` until it returns a truthy value, and returns that. Rejects if `probe` throws. */
 export async function until<T>(
   probe: () => T | Falsy | Promise<T | Falsy>,
   { explain = () => "", timeoutMs = WAIT_MS_MAX, everyTurn = false }: UntilOptions = {},
 ): Promise<T> {
   const startMs = performance.now();
   for (;;) {
-    // Read before the probe, so that a process that was stalled looks once more.
+    // Read the time first, so that a stalled process polls once more before it times out.
     const waitedMs = performance.now() - startMs;
     const value = await probe();
     if (value) return value;
     if (waitedMs > timeoutMs) {
       assert.fail(`Still false after ${timeoutMs} ms: ${String(probe)}\n${await explain()}`);
     }
-    // Short waits end promptly, and long ones take little processor time.
+    // Back off, so that short waits end promptly and long waits use little processor time.
     await (everyTurn ? turn() : sleep(Math.min(1 + waitedMs / 10, PAUSE_MS_MAX)));
   }
 }

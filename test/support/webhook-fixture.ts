@@ -14,7 +14,7 @@ export const url = "https://a.example/hook/7?token=x";
 
 export class Receiver implements Outbound {
   readonly posts: Post[] = [];
-  /** For the next posts; then 204. */
+  /** The responses to the next posts. Once they are used up, posts get status 204. */
   readonly answers: (Partial<PostAnswer> | Error | "none")[] = [];
   host = "a.example";
 
@@ -30,7 +30,7 @@ export class Receiver implements Outbound {
     return new Promise((_, reject) => post.signal.addEventListener("abort", reject));
   }
 
-  /** "id/attempt" of what has come since the last call. */
+  /** Returns "id/attempt" for each post received since the last call. */
   take(): string[] {
     const bodies = this.posts.splice(0).map(({ body }) => JSON.parse(body.toString()));
     return bodies.map(({ id, attempt }) => `${id}/${attempt}`);

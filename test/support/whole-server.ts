@@ -1,4 +1,4 @@
-/** A server in this process, over a database in memory, with every listener but UDP's. */
+/** An in-process server on an in-memory database, with every listener except UDP. */
 import type { TestContext } from "node:test";
 import type { Clock } from "../../src/ports/clock.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -11,7 +11,7 @@ import { memoryEngine } from "./memory-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
 import { until } from "./until.ts";
 
-/** `flags` may be changed later, for a reload. */
+/** Starts a server for one test. The test can modify `flags` later and trigger a reload. */
 export async function wholeServer(
   t: TestContext,
   flags: Readonly<Record<string, string>> = {},
@@ -37,7 +37,7 @@ export async function wholeServer(
     for (const connection of connections) connection.close();
     let isStopped = false;
     const stopping = server.stop().finally(() => (isStopped = true));
-    // A server waits some seconds for clients that do not leave.
+    // Shutdown waits a few seconds for lingering clients, so simulated time has to advance.
     if (clock instanceof SimulatedClock) {
       await until(() => clock.advance(1_000).then(() => isStopped));
     }
@@ -50,23 +50,23 @@ export async function wholeServer(
   };
   return {
     logged,
-    /** Of the database; it can be made to fail. */
+    /** The database's log, which the test can make fail. */
     log: opened.log,
     grpc: String(grpc),
     http: `http://${http}`,
     resp: String(resp),
-    /** With the flag mongo-addr. */
+    /** The MongoDB address, which is only valid if the mongo-addr flag is set. */
     mongo: String(mongo),
-    /** Connects to the port for data. */
+    /** Connects to the regular RESP port. */
     connect: () => open(resp),
-    /** Connects to the port for operators. */
+    /** Connects to the admin port. */
     administer: () => open(admin),
   };
 }
 
 export type WholeServer = Awaited<ReturnType<typeof wholeServer>>;
 
-/** The fields of each client in CLIENT LIST, requested over `admin`. */
+/** Runs CLIENT LIST on `admin` and returns the fields of each client. */
 export async function listed(
   admin: RespConnection,
   filter = "",

@@ -1,4 +1,4 @@
-/** Series in memory, written as lines: what the tests of queries read from. */
+/** An in-memory data source for query tests, which is filled with line protocol. */
 import type { Column } from "../../../src/models/series/columns/column.ts";
 import type { FieldType } from "../../../src/models/series/columns/field-type.ts";
 import { fieldType } from "../../../src/models/series/columns/field-type.ts";
@@ -22,7 +22,7 @@ import { QueryError } from "../../../src/influxql/select/compile/query-error.ts"
 interface MemorySeries {
   readonly id: number;
   readonly tags: Tags;
-  /** By time: values by field id. */
+  /** Maps each timestamp to its values, keyed by field id. */
   readonly points: Map<bigint, Map<number, FieldValue>>;
 }
 
@@ -33,7 +33,7 @@ interface MemoryMeasurement extends MeasurementInfo {
 }
 
 const WINDOW_HOURS = 168;
-/** Points of a batch; few, so that small tests have several. */
+/** The number of points per batch. It is low so that even small tests span several batches. */
 const BATCH_POINTS = 5;
 
 export class MemoryData implements SelectData {
@@ -41,7 +41,7 @@ export class MemoryData implements SelectData {
   readonly #measurements = new Map<string, MemoryMeasurement>();
   readonly #series = new Map<number, MemorySeries>();
 
-  /** Makes a retention policy; the first of a database is its default. */
+  /** Creates a retention policy. The first policy of a database becomes its default. */
   addPolicy(database: string, policy: string): void {
     const id = this.#policies.size + 1;
     this.#policies.set(`${database}.${policy}`, id);

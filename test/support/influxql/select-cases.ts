@@ -1,6 +1,7 @@
 /**
- * Queries and what they give: one line per series, with its tags and columns, then its rows; "-" is
- * null, times are seconds. Their data is selectLines(). InfluxDB answers the same.
+ * Queries on the data of selectLines(), each followed by the result that InfluxDB returns. Each
+ * series has a header line with its tags and columns, and then its rows. "-" is null, and times are
+ * in seconds.
  */
 export const selectCases: readonly (readonly string[])[] = [
   [
@@ -455,7 +456,7 @@ export const selectCases: readonly (readonly string[])[] = [
   ["select mean(u) from cpu where host = 'a' and time > 0 or time < 5s"],
 ];
 
-/** Three hosts over ten minutes with gaps, and small measurements for the odd cases. */
+/** Returns ten minutes of points with gaps for three hosts, and a few points for edge cases. */
 export function selectLines(): string[] {
   const lines: string[] = [];
   for (let i = 0; i < 40; i++) {

@@ -1,4 +1,4 @@
-/** What tests of queries share: a context, and results as lines that can be compared. */
+/** Helpers for SELECT tests, which run a query and format its result as comparable lines. */
 import assert from "node:assert/strict";
 import { executeSelect } from "../../../src/influxql/execute-select.ts";
 import { unlimitedMemory } from "../../../src/influxql/held-memory.ts";
@@ -14,7 +14,7 @@ export const testLimits: SelectLimits = {
   chunkRows: 1000,
 };
 
-/** A query in the database "db" of `data`, late in 2023. */
+/** Returns a context for querying database "db" of `data`, with the time fixed in late 2023. */
 export function contextOf(data: SelectData): SelectContext {
   return {
     data,
@@ -31,7 +31,7 @@ export function contextOf(data: SelectData): SelectContext {
   };
 }
 
-/** The result as lines: one for each series, with its tags and columns, one for each row. */
+/** Runs a query and returns a header line for each series, followed by a line for each row. */
 export async function runQuery(text: string, context: SelectContext): Promise<string[]> {
   const lines: string[] = [];
   for (const statement of parseQuery(text)) {

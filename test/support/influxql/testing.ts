@@ -1,10 +1,10 @@
-/** What tests of the parser share. */
+/** Helpers that define table-driven tests of the InfluxQL parser. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../src/influxql/parse.ts";
 import { printStatement } from "../../../src/influxql/print-statement.ts";
 
-/** Each text is its own canonical form: read and written back it is the same. */
+/** Tests that parsing and printing each statement reproduces its text. */
 export function testCanonical(what: string, texts: readonly string[]): void {
   for (const text of texts) {
     test(`${what} reads and writes ${text}`, () => {
@@ -13,7 +13,7 @@ export function testCanonical(what: string, texts: readonly string[]): void {
   }
 }
 
-/** Each text is refused with this message, given without its prefix. */
+/** Tests that each statement fails to parse. The messages are given without their prefix. */
 export function testRefused(what: string, cases: readonly (readonly [string, string])[]): void {
   for (const [text, reason] of cases) {
     test(`${what} refuses ${text}`, () => {
