@@ -471,7 +471,7 @@ export class EventsModel implements DerivedState {
       if (this.catalog.byId(topic.id) !== topic) return;
       for (const group of Array.from(this.groups.of(topic).values())) {
         const isOld = group.createdAt < tx.now - RETURN_MS / 2;
-        if (group.ephemeral && isOld && group.members.size === 0) this.groups.remove(tx, group);
+        if (group.ephemeral && isOld && !group.isInUse) this.groups.remove(tx, group);
       }
     });
     // If this fails, the next startup removes the groups.

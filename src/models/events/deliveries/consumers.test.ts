@@ -159,3 +159,50 @@ test("subscribe() generates random names that cannot be derived from each other"
     }
   }
 });
+
+test("a provisional topic stays if its last member leaves while another is joining", async (t) => {
+  for (const group of ["g", "other", undefined]) {
+    const { model, consumers } = await opened(t);
+    const old = await subscribeInbox(model);
+    const [{ member }] = await Promise.all([
+      subscribeInbox(model, { group }),
+      consumers.leave(old.member, gone),
+    ]);
+    assert.equal(model.catalog.find("t"), member.group.topic);
+    await consumers.leave(member, gone);
+    assert.equal(model.catalog.find("t"), undefined);
+  }
+});
+
+test("an ephemeral group stays if its member leaves while it is resubscribing", async (t) => {
+  const { model, consumers, publish } = await opened(t);
+  await publish("a");
+  const request = { group: undefined, from: "latest", privateGroup: { name: "p", id: 7 } } as const;
+  const old = await subscribeInbox(model, request);
+  const [{ member, inbox }] = await Promise.all([
+    subscribeInbox(model, request),
+    consumers.leave(old.member, gone),
+  ]);
+  await publish("b");
+  assert.equal(inbox.take(), "b@1");
+  await consumers.leave(member, gone);
+  assert.deepEqual([...model.allGroups()], []);
+});
+
+test("subscribe() fails with UNAVAILABLE if its topic moves away meanwhile", async (t) => {
+  const { model, publish } = await opened(t);
+  await publish("a");
+  const joining = subscribeInbox(model);
+  model.closeTopic(model.catalog.get("t"), 1);
+  await assert.rejects(joining, hasCode("UNAVAILABLE"));
+});
+
+test("removeGroup() ends both the members and the subscriptions that are joining", async (t) => {
+  const { model, consumers } = await opened(t);
+  const { member, inbox } = await subscribeInbox(model);
+  await Promise.all([
+    assert.rejects(subscribeInbox(model), { code: "NOT_FOUND", message: "Group g was deleted" }),
+    consumers.removeGroup(member.group),
+  ]);
+  assert.deepEqual(inbox.reasons, ["Group g was deleted"]);
+});

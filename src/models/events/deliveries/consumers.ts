@@ -33,6 +33,7 @@ import type { RecallParts } from "./recall.ts";
 import { comeBack } from "./returning-member.ts";
 import type { Outcome, Settler } from "./settler.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
+import { movedAway } from "../topics/topic.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /** The default credits of a private subscription, which does not share its events with others. */
@@ -141,8 +142,26 @@ export class Consumers {
     // Skip the write if possible, so that a polling client does not wait each time for other
     // clients' writes to become durable.
     const known = request.isBrief === true ? this.#completeGroup(request.topic, name) : undefined;
-    const group = known ?? (await shard.execute((tx) => this.#ensureGroup(tx, request, name)));
-    return this.#join(group, { ...request, id }, subscriber);
+    if (known !== undefined) return this.#join(known, { ...request, id }, subscriber);
+    let reserved: Group | undefined;
+    try {
+      const group = await shard.execute((tx) => {
+        const ensured = this.#ensureGroup(tx, request, name);
+        // Otherwise a member that leaves during the wait could remove the group as unused.
+        tx.onApplied(() => {
+          reserved = ensured;
+          reserved.joining++;
+        });
+        return ensured;
+      });
+      return this.#join(group, { ...request, id }, subscriber);
+    } finally {
+      if (reserved !== undefined) {
+        reserved.joining--;
+        // If joining failed, do the cleanup that the reservation may have prevented.
+        if (!reserved.isInUse) void this.#removeIfUnused(reserved);
+      }
+    }
   }
 
   /** Ends a subscription. */
@@ -151,6 +170,11 @@ export class Consumers {
     if (group.members.get(member.id) !== member) return;
     this.#settler.flush();
     this.#remove(member, ending);
+    await this.#removeIfUnused(group);
+  }
+
+  /** Removes an ephemeral group and a provisional topic, unless a subscription still uses them. */
+  async #removeIfUnused(group: Group): Promise<void> {
     if (group.ephemeral) this.#left.add(group);
     else if (group.topic.awaited !== "forget") return;
     // If the shard accepts no writes now, the next consumer that leaves tries again.
@@ -339,7 +363,7 @@ export class Consumers {
 
   /** Removes the ephemeral groups whose subscription has ended. */
   removeLeft(tx: Transaction): void {
-    const left = [...this.#left];
+    const left = [...this.#left].filter(({ isInUse }) => !isInUse);
     for (const group of left) if (this.#isThere(group)) this.#options.groups.remove(tx, group);
     tx.onApplied(() => {
       for (const group of left) this.#left.delete(group);
@@ -351,7 +375,7 @@ export class Consumers {
     for (const topic of topics) {
       if (topic.awaited !== "forget" || catalog.find(topic.ref) !== topic) continue;
       const all = Array.from(groups.of(topic).values());
-      if (all.every(({ members }) => members.size === 0)) catalog.remove(tx, topic.ref);
+      if (!all.some(({ isInUse }) => isInUse)) catalog.remove(tx, topic.ref);
     }
   }
 
@@ -599,6 +623,9 @@ export class Consumers {
 
   #checkThere(group: Group): void {
     if (this.#isThere(group)) return;
+    // A move replaces the objects of a topic and its groups, but deletes nothing.
+    const topic = this.#options.catalog.byId(group.topic.id);
+    if (topic !== undefined && topic !== group.topic) throw movedAway(topic.name);
     throw new CronosError("NOT_FOUND", `Group ${group.name} was deleted`);
   }
 }

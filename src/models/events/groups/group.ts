@@ -344,6 +344,8 @@ export class Group {
    */
   positionChanges = 0;
   readonly members = new Map<string, Member>();
+  /** The number of subscriptions that wait for the group to be durable before they join it. */
+  joining = 0;
   /** Members that can receive events; each delivery moves its member to the end. */
   readonly available = new Set<Member>();
   /**
@@ -393,6 +395,11 @@ export class Group {
     this.limits = row.limits ?? {};
     this.postponedKeys = new PostponedKeys(topic.id, row.id);
     this.isIndexed = row.indexed ?? false;
+  }
+
+  /** Whether the group has or is about to get a member, and so must not be cleaned up. */
+  get isInUse(): boolean {
+    return this.members.size > 0 || this.joining > 0;
   }
 
   get isLimited(): boolean {
