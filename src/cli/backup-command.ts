@@ -1,4 +1,4 @@
-/** `cronosdb backup`: copies a database, also while it is written to. */
+/** Defines `cronosdb backup`, which copies a database even while it is being written to. */
 import { Command } from "commander";
 import { exitCodes } from "../server/exit-codes.ts";
 import type { FileBackup } from "./backup/make-backup.ts";

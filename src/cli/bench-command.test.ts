@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { benchProfiles } from "./bench/bench-options.ts";
 import { benchCommand, overridesOf } from "./bench-command.ts";
 
-/** What the command would run with. */
+/** Returns the options that the command would run with. */
 function parse(args: readonly string[]): Readonly<Record<string, unknown>> {
   const command = benchCommand().action(() => {});
   command.configureOutput({ writeErr: () => {} });
@@ -19,7 +19,7 @@ test("benchCommand() overrides options of the workload, with units", () => {
   assert.deepEqual(parse([]), {});
 });
 
-test("benchCommand() refuses workloads and values that make no sense", () => {
+test("benchCommand() rejects unknown workloads and invalid values", () => {
   const cases = [["fast"], ["--rate", "many"], ["--delay", "soon"], ["--batches", "5"]];
   for (const args of cases) assert.throws(() => parse(args), { exitCode: 1 }, args.join(" "));
 });

@@ -1,4 +1,4 @@
-/** `cronosdb bench`: the load generator (bench/) against a running server. */
+/** Defines `cronosdb bench`, which runs the load generator in bench/ against a running server. */
 import { Command, InvalidArgumentError, Option } from "commander";
 import { tmpdir } from "node:os";
 import { CronosError, toCronosError } from "../base/errors.ts";
@@ -18,7 +18,7 @@ const MOVED_BYTES = 64 * 2 ** 20;
 
 const profiles = Object.keys(benchProfiles) as BenchProfile[];
 
-/** Overrides of a workload, by the name of the option they replace. */
+/** The flags that override a workload's defaults, keyed by the option that each flag replaces. */
 const overrides = {
   publishers: numberOption("--publishers <number>", "Concurrent publishing loops or streams"),
   connections: numberOption("--connections <number>", "Connections that the publishers share"),
@@ -55,7 +55,7 @@ interface ShardsFlags {
   readonly only?: readonly Measurement[];
   readonly warmUp?: number;
   readonly moveSize?: number;
-  /** These two are flags of `bench`. */
+  /** `duration` and `json` are inherited from the parent command, `bench`. */
   readonly duration?: number;
   readonly json?: boolean;
 }
@@ -83,7 +83,7 @@ function shardsCommand(): Command {
 
 async function benchShards(flags: ShardsFlags): Promise<number> {
   const { compareShards, shownComparison } = await import("./bench/compare-shards.ts");
-  // So the servers and their data are removed.
+  // Calling process.exit() runs the exit handlers, which stop the servers and remove their data.
   const exit = (): never => process.exit(exitCodes.fault);
   process.on("SIGINT", exit).on("SIGTERM", exit);
   try {
@@ -128,7 +128,7 @@ function movedBytesOf(text: string): number {
   throw new InvalidArgumentError("Use a size, as in 64MB or 1GB.");
 }
 
-/** The exit status: 0 when nothing was lost, early, doubled or refused. */
+/** Runs the workload. Returns exit status 0 if no event was lost, early, duplicated or rejected. */
 async function bench(options: BenchOptions, isJson: boolean): Promise<number> {
   const { runBench } = await import("./bench/run-bench.ts");
   try {
@@ -143,7 +143,7 @@ async function bench(options: BenchOptions, isJson: boolean): Promise<number> {
   }
 }
 
-/** Flags as the options they replace. */
+/** Converts the parsed flags to overrides of the workload's options. */
 export function overridesOf(given: Readonly<Record<string, unknown>>): Partial<BenchOptions> {
   const { address, keepTopic } = given;
   const numbers = Object.entries(overrides).flatMap(([name, each]) => {

@@ -35,10 +35,11 @@ export async function checkReadiness(
     throw new CronosError("UNAVAILABLE", `${server} cannot be reached: ${reason.trim()}${advice}`);
   };
   let response = await responseTo(http.get(request)).catch(failed(""));
-  // That is how --tls-only refuses plain text.
+  // A server with --tls-only rejects plain HTTP with a 4xx status, so retry with TLS.
   if (response.status >= 400 && response.status < 500) {
     const identity = { cert: cert && readFileSync(cert), key: key && readFileSync(key) };
-    // The certificate is for the server's public name, and the request contains no secret.
+    // Skip verification: the certificate is for the server's public name, and the request contains
+    // no secret.
     const secure = https.get({ ...request, ...identity, rejectUnauthorized: false });
     const advice = "; with --tls-ca, pass --client-cert and --client-key";
     response = await responseTo(secure).catch(failed(advice));
@@ -49,7 +50,7 @@ export async function checkReadiness(
 
 async function responseTo(request: http.ClientRequest): Promise<{ status: number; body: string }> {
   const [response] = (await once(request, "response")) as [http.IncomingMessage];
-  // Later errors also end the response.
+  // Later request errors can be ignored here, because they also end the response stream.
   request.on("error", () => {});
   let body = "";
   for await (const chunk of response.setEncoding("utf8")) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runCommand } from "../../test/support/server-process.ts";
 
-test("cronosdb cluster tells mistakes in one line", async () => {
+test("cronosdb cluster reports errors in one line", async () => {
   const cases = [
     [["cluster", "status", "http://127.0.0.1:1"], 1, /^cronosdb: No answer from http:.*\n$/],
     [["cluster", "transfer", "a b"], 1, /^cronosdb: URL must be as http:.*\n$/],

@@ -1,4 +1,4 @@
-/** `cronosdb cluster`: what an operator does with the nodes of a cluster, and with shards. */
+/** Defines `cronosdb cluster`, whose subcommands manage the nodes and shards of a cluster. */
 import { Command, InvalidArgumentError, Option } from "commander";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { RealClock } from "../ports/real-clock.ts";
@@ -168,7 +168,7 @@ function rebuildCommand(): Command {
     .description("Rebuild the cluster from one node's data after the NATS servers lost the log")
     .option("--yes", "Delete the rest of the log and accept the loss of newer records")
     .exitOverride();
-  // All flags are accepted, so that those of the node's `serve` can be copied.
+  // Accept every setting, so that users can copy the flags of the node's `serve` command.
   const sourcesOf = addSettingFlags(command, settingNames);
   for (const option of command.options) {
     option.hideHelp(!/^(?:yes|config|data-dir|node-id|cluster)/.test(option.name()));
@@ -183,7 +183,7 @@ function rebuildCommand(): Command {
   );
 }
 
-/** A command that calls a running node. */
+/** Creates a subcommand that takes the URL of a running node. */
 function remoteCommand(name: string): Command {
   return new Command(name)
     .argument("[url]", "HTTP URL of any node")

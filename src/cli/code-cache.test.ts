@@ -33,7 +33,7 @@ function installed(t: TestContext) {
     install,
     path,
     file: () => join(directory, must(readdirSync(directory)[0])),
-    /** Returns the script's answer, and whether it came from the cache. */
+    /** Returns the script's result, and whether its code came from the cache. */
     start(variant = "serve") {
       const script = loadScript(path, { directory, variant });
       const answer = (script.exports as { answer(): string }).answer();

@@ -34,14 +34,17 @@ import { crc32 } from "node:zlib";
 import { orUndefined } from "../base/or-undefined.ts";
 
 const CHECKSUM_BYTES = 4;
-/** Each installed copy and Node version has its own files, of a few megabytes each. */
+/**
+ * The maximum number of cache files. Each installation and Node version has its own, of a few
+ * megabytes each.
+ */
 const FILES_MAX = 16;
 const WRITABLE_BY_OTHERS = 0o022;
 
 export interface CacheOptions {
-  /** Undefined: no cache. */
+  /** The cache directory, or undefined to disable caching. */
   readonly directory: string | undefined;
-  /** Keeps the caches of different uses of one script apart. */
+  /** A name that separates the caches for different uses of the same script. */
   readonly variant: string;
 }
 
@@ -52,7 +55,7 @@ export interface LoadedScript {
   saveCache(): void;
 }
 
-/** Undefined if caching is turned off. */
+/** Returns the cache directory, or undefined if caching is disabled. */
 export function cacheDirectory(environment: NodeJS.ProcessEnv): string | undefined {
   const { NODE_DISABLE_COMPILE_CACHE: isOff, XDG_CACHE_HOME: chosen = "", HOME = "" } = environment;
   if (isOff !== undefined) return undefined;
@@ -65,10 +68,10 @@ export function cacheDirectory(environment: NodeJS.ProcessEnv): string | undefin
   return join(tmpdir(), `cronosdb-cache-${process.geteuid?.() ?? "user"}`);
 }
 
-/** The script at `path` must be ASCII. */
+/** Runs the script at `path`, which must be ASCII, and returns its exports. */
 export function loadScript(path: string, { directory, variant }: CacheOptions): LoadedScript {
   const require = createRequire(path);
-  // Node applies source maps only to what it loads itself.
+  // Node applies source maps only to modules that it loads itself.
   if (directory === undefined || process.sourceMapsEnabled) {
     return { exports: require(path), isFromCache: false, saveCache: () => {} };
   }
@@ -81,7 +84,8 @@ export function loadScript(path: string, { directory, variant }: CacheOptions): 
   run(module, module.exports, require);
   const isFromCache = script.cachedDataRejected === false;
   const save = (): void => {
-    // The shards of a server are ready before their supervisor, and have run more of the code.
+    // Keep a cache that was written in the meantime. A server's shard processes are ready before
+    // their supervisor, and have compiled more of the code.
     if (cachedData === undefined && orUndefined(() => file.read()) !== undefined) return;
     file.write(() => script.createCachedData());
   };
@@ -99,13 +103,13 @@ class CacheFile {
   constructor(directory: string, script: string, variant: string) {
     const { size, mtimeMs, ctimeMs } = statSync(script);
     this.#stamp = sha256([size, mtimeMs, ctimeMs]);
-    // Options of Node change V8's flags, for which a cache is made.
+    // Node options change V8's flags, and a cache is valid for only one set of flags.
     const options = [process.execArgv, process.env["NODE_OPTIONS"]];
     const name = sha256([script, process.version, process.arch, options]).toString("hex", 0, 12);
     this.#path = join(directory, `${variant}-${name}`);
   }
 
-  /** V8's data, if it is intact and for this version of the script. */
+  /** Returns V8's cached data if it is intact and matches this version of the script. */
   read(): Buffer | undefined {
     const bytes = isPrivateDirectory(dirname(this.#path)) && readPrivateFile(this.#path);
     if (!bytes) return undefined;
@@ -132,7 +136,10 @@ class CacheFile {
   }
 }
 
-/** Windows has no user ids; there a profile's folders are private by default. */
+/**
+ * Returns true if only the current user can write to the file. Windows has no user ids, but its
+ * profile folders are private by default.
+ */
 function isPrivate({ uid, mode }: Stats): boolean {
   const user = process.geteuid?.();
   return user === undefined || (uid === user && (mode & WRITABLE_BY_OTHERS) === 0);
@@ -143,7 +150,10 @@ function isPrivateDirectory(path: string): boolean {
   return stats.isDirectory() && isPrivate(stats);
 }
 
-/** Checks the open file, since a directory above it may have been replaced meanwhile. */
+/**
+ * Reads a file if it is private. The check uses the open descriptor, because a parent directory may
+ * have been replaced since it was checked.
+ */
 function readPrivateFile(path: string): Buffer | undefined {
   const descriptor = openSync(path, "r");
   try {

@@ -7,7 +7,7 @@ function refuse(): never {
   throw new InvalidArgumentError("It cannot be so.");
 }
 
-/** What the program prints about a wrong command line. */
+/** Returns the error that the program prints for an invalid command line. */
 function toldOf(args: readonly string[]): string {
   let told = "";
   const write = { writeErr: (text: string) => void (told += text) };
@@ -38,7 +38,7 @@ const cases = [
 ] as const;
 
 for (const [line, expected] of cases) {
-  test(`a wrong command line is told in one line: ${line}`, () => {
+  test(`an invalid command line is reported in one line: ${line}`, () => {
     assert.equal(toldOf(line.split(" ")), `cronosdb: ${expected}\n`);
   });
 }

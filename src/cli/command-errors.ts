@@ -1,10 +1,13 @@
-/** Errors in a command line, in the form of all other errors: one line that names what is wrong. */
+/**
+ * Rewrites Commander's usage errors in the style of all other errors: one line that names the
+ * problem.
+ */
 import type { Command } from "commander";
 import { safeLine } from "./shell/safe-text.ts";
 
-/** Messages of the parser, and their replacements. */
+/** Patterns for Commander's error messages, with their replacements. */
 const texts: readonly (readonly [RegExp, string])[] = [
-  // Without the value: it may be a password.
+  // The flag's value is omitted because it may be a password.
   [/^unknown option '([^=']+)[^]*'/, "Unknown flag $1"],
   [/^unknown command '(.+?)'/, "Unknown command $1"],
   [/^option '(--\S+)[^']*' argument missing/, "Flag $1 needs a value"],
@@ -17,10 +20,10 @@ const texts: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** "error: ", the message, and maybe a suggestion. */
+/** Matches the "error: " prefix, the message and an optional suggestion. */
 const parts = /^(?:error: )?([^]*?)\s*(?:\(Did you mean (.+?)\?\))?\s*$/;
 
-/** The parser's message in our form. */
+/** Converts a Commander error message to a single "cronosdb: …" line. */
 export function commandError(text: string): string {
   const [, said = text, hint] = parts.exec(text) ?? [];
   const known = texts.find(([pattern]) => pattern.test(said));
@@ -28,7 +31,7 @@ export function commandError(text: string): string {
   return `cronosdb: ${safeLine(message)}${hint === undefined ? "" : `: did you mean ${hint}?`}\n`;
 }
 
-/** Makes a command and its subcommands report errors in this form. */
+/** Makes a command and its subcommands format their errors with commandError(). */
 export function tellMistakes(command: Command): void {
   command.configureOutput({
     outputError: (text, write) => write(commandError(withServeHint(text, command))),
@@ -36,7 +39,10 @@ export function tellMistakes(command: Command): void {
   for (const each of command.commands) tellMistakes(each);
 }
 
-/** The program alone starts a server, so people give it the flags of `serve`. */
+/**
+ * Suggests `serve` if the unknown flag belongs to it. Users make this mistake because `cronosdb`
+ * without arguments starts a server.
+ */
 function withServeHint(text: string, { commands }: Command): string {
   const [said, flag] = /^error: unknown option '([^=']+)[^]*?'/.exec(text) ?? [];
   const serve = commands.find((each) => each.name() === "serve");

@@ -1,4 +1,7 @@
-/** `cronosdb completion`: the scripts for bash, zsh and fish, and the answers that they ask for. */
+/**
+ * Defines `cronosdb completion`, which prints completion scripts for bash, zsh and fish, and the
+ * hidden command that those scripts call.
+ */
 import { Argument, Command } from "commander";
 import type { CommandHost } from "./shell-command.ts";
 
@@ -21,7 +24,7 @@ export function completionCommand({ machine }: CommandHost): Command {
     });
 }
 
-/** What the scripts run at each Tab. It is left out of the help. */
+/** Creates the hidden command that the completion scripts run when the user presses Tab. */
 export function candidatesCommand({ machine }: CommandHost, program: Command): Command {
   return new Command("candidates").argument("[words...]").action(async (args: string[]) => {
     const { completeArguments } = await import("./shell/complete-arguments.ts");

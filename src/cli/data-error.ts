@@ -1,10 +1,10 @@
-/** Errors of commands that work on a data directory. */
+/** Reports the errors of commands that operate on a data directory. */
 import { isCronosError, toCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
 import { noAccessError } from "../ports/no-access.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 
-/** The error to print: it names the owner if the directory belongs to another account. */
+/** Returns the error to print, which names the directory's owner if that is another account. */
 export async function dataError(thrown: unknown, dataDir: string): Promise<CronosError> {
   return (await noAccessError(thrown, dataDir)) ?? toCronosError(thrown);
 }

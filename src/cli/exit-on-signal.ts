@@ -1,6 +1,6 @@
 /** Lets a command clean up when it is interrupted. */
 
-/** The status that a shell reports for a process that a signal ended. */
+/** The exit status that a shell reports for a process terminated by each signal. */
 const signals = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
 
 /** If a signal arrives during `run`, calls `cleanUp` and exits. */

@@ -10,7 +10,7 @@ test("exportCommand() has every format that can be imported", () => {
   assert.deepEqual(exported, imported);
 });
 
-test("exportCommand() needs a target for what is no text", async () => {
+test("exportCommand() requires a target for non-text formats", async () => {
   for (const format of ["redis", "mongodb", "bullmq"]) {
     const command = exportCommand();
     for (const each of command.commands) each.configureOutput({ writeErr: () => {} });

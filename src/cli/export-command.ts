@@ -1,4 +1,6 @@
-/** `cronosdb export`: data of a running server into files and other databases. */
+/**
+ * Defines `cronosdb export`, which copies data from a running server to files or other databases.
+ */
 import { Command } from "commander";
 import type { BullmqExportGiven } from "./transfer/export-bullmq.ts";
 import type { MongoGiven } from "./transfer/mongo-links.ts";

@@ -1,4 +1,4 @@
-/** A setting as a flag of the command line. */
+/** Creates the command-line flag for a server setting. */
 import { Option } from "commander";
 import { declaration, environmentName } from "../server/config/declaration.ts";
 import type { SettingName } from "../server/config/declaration.ts";

@@ -1,4 +1,4 @@
-/** `cronosdb health`: the health check of a container, which finds the server by its settings. */
+/** Defines `cronosdb health`, a container health check that finds the server from its settings. */
 import { Command } from "commander";
 import { toCronosError } from "../base/errors.ts";
 import { readSettings } from "../server/config/read-settings.ts";
@@ -33,7 +33,7 @@ export function healthCommand(): Command {
       process.stdout.write("ready\n");
     } catch (error) {
       process.stderr.write(`cronosdb: ${toCronosError(error).message}\n`);
-      // Also for an invalid setting: Docker reserves status 2.
+      // Exit with 1 even for an invalid setting, because Docker reserves status 2.
       process.exitCode = exitCodes.fault;
     }
   });

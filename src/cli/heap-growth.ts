@@ -1,10 +1,10 @@
 /**
- * How much a server's heap may grow between two full garbage collections.
+ * Controls how much a server's heap may grow between full garbage collections.
  *
- * V8 allows 10% to 300% of the live heap, and counts new buffers against that. A small heap beside
- * busy buffers is then collected several times a second, and a large one grows to four times its
- * size. A fixed amount suits both. V8 has only a flag for a percentage, so it is set anew after
- * each collection.
+ * By default V8 allows growth of 10% to 300% of the live heap, and counts new buffers against that.
+ * A small heap with heavy buffer allocation is then collected several times per second, while a
+ * large heap grows to four times its size. A fixed amount suits both. V8 only accepts a percentage,
+ * so the percentage is recomputed after each collection.
  */
 import { constants, PerformanceObserver } from "node:perf_hooks";
 import type { PerformanceEntry } from "node:perf_hooks";
@@ -13,14 +13,14 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 const GROWTH_BYTES = 96 * 1024 * 1024;
 /** Keeps the cost of collections in proportion to allocations when the heap is large. */
 const PERCENT_MIN = 50;
-/** The heap may be much larger by the time that V8 applies the percentage. */
+/** The percentage is capped because the heap may be much larger by the time V8 applies it. */
 const PERCENT_MAX = 150;
 
 function growthPercent(heapBytes: number): number {
   return Math.min(PERCENT_MAX, Math.max(PERCENT_MIN, Math.round((100 * GROWTH_BYTES) / heapBytes)));
 }
 
-/** Does nothing if Node was started with a percentage. */
+/** Starts adjusting the heap growth, unless Node was started with --heap-growing-percent. */
 export function controlHeapGrowth(): void {
   if (process.execArgv.some((flag) => /^--heap[-_]growing[-_]percent/.test(flag))) return;
   const adjust = (): void => {

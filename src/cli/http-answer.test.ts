@@ -13,7 +13,7 @@ function answerOf(bytes: Buffer, encoding?: "gzip"): HttpAnswer {
   return new HttpAnswer(message, { shown: "db", signal: undefined, silenceMs: 0 });
 }
 
-test("HttpAnswer reads lines, also compressed, and refuses a truncated body", async () => {
+test("HttpAnswer reads plain and compressed lines, and rejects a truncated body", async () => {
   const plain = Buffer.from("a\nbé\nc");
   const packed = gzipSync("a\nbé\nc");
   for (const answer of [answerOf(plain), answerOf(packed, "gzip")]) {

@@ -1,4 +1,4 @@
-/** An answer of HttpClient. Its body is read once, as fast as the caller takes it. */
+/** Wraps a response received by HttpClient. The body can be read once, with backpressure. */
 import type { IncomingMessage } from "node:http";
 import { pipeline } from "node:stream";
 import type { Readable } from "node:stream";
@@ -6,7 +6,10 @@ import { createGunzip } from "node:zlib";
 import { CronosError } from "../base/errors.ts";
 import { NoConnection, reasonOf } from "./no-connection.ts";
 
-/** Of an answer, or a line of one. The server's are a few times smaller. */
+/**
+ * The maximum length of a body or line that is read as text. The server's responses are several
+ * times smaller.
+ */
 const TEXT_CHARS_MAX = 256 * 1024 * 1024;
 
 interface Reading {
@@ -34,7 +37,7 @@ export class HttpAnswer {
     return text;
   }
 
-  /** The whole lines that have arrived. */
+  /** Yields batches of complete lines as they arrive. */
   async *lines(): AsyncGenerator<string[]> {
     let begun = "";
     for await (const part of this.#parts<string>("utf8")) {
@@ -50,7 +53,10 @@ export class HttpAnswer {
     return this.#parts();
   }
 
-  /** Throws NoConnection and the signal's reason. Time in the caller's loop is not silence. */
+  /**
+   * Yields the chunks of the body. Throws NoConnection or the signal's abort reason. The idle
+   * timeout does not run while the caller processes a chunk.
+   */
   async *#parts<Part>(encoding?: "utf8"): AsyncGenerator<Part> {
     const { message } = this;
     const { shown, signal, silenceMs } = this.#reading;
@@ -80,7 +86,7 @@ function bounded(text: string): string {
   throw new CronosError("LIMIT_EXCEEDED", message);
 }
 
-/** The message in a JSON answer, of this server's routes or InfluxDB's. */
+/** Extracts the message from a JSON error response in this server's or InfluxDB's format. */
 export function errorIn(text: string): string {
   try {
     const { error } = JSON.parse(text) as {

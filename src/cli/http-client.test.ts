@@ -15,7 +15,7 @@ async function serve(t: TestContext, listener: RequestListener): Promise<string>
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test("HttpClient follows redirects, with the login only at its own origin", async (t) => {
+test("HttpClient follows redirects, and sends credentials only to the original origin", async (t) => {
   const seen: string[] = [];
   const other = await serve(t, ({ url, headers }, answer) => {
     seen.push(`${url} ${headers.authorization}`);
@@ -31,7 +31,7 @@ test("HttpClient follows redirects, with the login only at its own origin", asyn
   assert.equal((await client.send({ path: "/a", redirects: 0 })).status, 307);
 });
 
-test("HttpClient ends a request whose answer does not begin or continue", async (t) => {
+test("HttpClient times out if the response does not start or stalls", async (t) => {
   const own = await serve(t, ({ url }, answer) => void (url === "/half" && answer.write("a")));
   const client = new HttpClient(own);
   await assert.rejects(client.send({ path: "/none", answerMs: 10 }), /No answer .*nothing came/);

@@ -1,7 +1,7 @@
 /**
- * The HTTP client of all commands. It uses node:http, because fetch() takes twice the processor
- * time for a large body. It never sends a change twice, and sends only the login that it is given,
- * to the origin of its URL.
+ * The HTTP client for all commands. It uses node:http because fetch() needs twice the CPU time for
+ * a large body. It never retries a request that may change data. It sends only the credentials
+ * passed to it, and only to the origin of its URL.
  */
 import { once } from "node:events";
 import * as http from "node:http";
@@ -26,28 +26,31 @@ export interface HttpRequest {
   /** An object other than a Buffer or URLSearchParams is sent as JSON. */
   readonly body?: object | string | undefined;
   readonly signal?: AbortSignal;
-  /** Until the answer begins, and between its parts. 0: no limit. */
+  /**
+   * The timeout for the start of the response. `silenceMs` is the timeout between chunks. 0
+   * disables either.
+   */
   readonly answerMs?: number;
   readonly silenceMs?: number;
-  /** How many are followed. */
+  /** The maximum number of redirects to follow. */
   readonly redirects?: number;
 }
 
 interface ClientOptions {
   readonly login?: Login | undefined;
-  /** For a pool of its own. Default: the connections of the process are shared. */
+  /** The options for a dedicated connection pool. By default, the global agent is used. */
   readonly pool?: http.AgentOptions;
 }
 
 export class HttpClient {
   readonly url: URL;
-  /** The server in messages. */
+  /** The server's address without credentials, for use in messages. */
   shown: string;
   login: Login | undefined;
   readonly #pool: http.AgentOptions | undefined;
   #agent: http.Agent | undefined;
 
-  /** Throws INVALID_ARGUMENT. */
+  /** Throws INVALID_ARGUMENT if `address` is not a valid HTTP address. */
   constructor(address: string, { login, pool }: ClientOptions = {}) {
     this.url = targetUrl(address);
     this.shown = shownTarget(address).replace(/\?.*/, "");
@@ -58,7 +61,10 @@ export class HttpClient {
     throw new CronosError("INVALID_ARGUMENT", `Invalid URL ${this.shown}: expected ${expected}`);
   }
 
-  /** The answer, whatever its status is. Throws NoConnection and the signal's reason. */
+  /**
+   * Sends a request and returns the response, whatever its status. Throws NoConnection or the
+   * signal's abort reason.
+   */
   async send(asked: HttpRequest): Promise<HttpAnswer> {
     const { body, signal, silenceMs = SILENCE_MS_MAX, redirects = REDIRECTS_MAX } = asked;
     const request = { method: body === undefined ? "GET" : "POST", ...asked } as const;
@@ -124,13 +130,14 @@ export class HttpClient {
     const sent = request(origin, {
       agent: this.#agent,
       method,
-      // Not through URL, which would resolve the id "..". A proxy may have the server below a path.
+      // Concatenate the path, because URL would normalize an id such as "..". The base path is kept
+      // for servers behind a proxy.
       path: pathname.replace(/\/+$/, "") + path + (given.length === 0 ? "" : `?${search}`),
       auth: this.login === undefined ? null : `${this.login.user}:${this.login.password}`,
       headers: { ...(type === undefined ? {} : { "content-type": type }), ...headers },
       signal,
     });
-    // Later errors come with the answer.
+    // Errors after the response has started are reported by the response stream.
     return sent.on("error", () => {}).end(content);
   }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loginOf } from "./http-target.ts";
 
-test("loginOf() prefers flags to the URL, and that to the environment", () => {
+test("loginOf() prefers flags to the URL, and the URL to the environment", () => {
   const env = { CRONOS_PASSWORD: "hidden" };
   const plain = new URL("http://db");
   const named = new URL("http://ann:50%25@db");

@@ -1,7 +1,10 @@
-/** The HTTP interface of a server, as the user names it: http://user:password@host:8080. */
+/**
+ * Parses the server address and credentials that the user enters, such as
+ * http://user:password@host:8080.
+ */
 import { CronosError } from "../base/errors.ts";
 
-/** Throws INVALID_ARGUMENT; `http://` may be missing. */
+/** Parses a URL in which `http://` is optional. Throws INVALID_ARGUMENT if it is invalid. */
 export function targetUrl(url: string): URL {
   const text = url.includes("://") ? url : `http://${url}`;
   try {
@@ -21,8 +24,9 @@ type GivenLogin = { readonly [Part in keyof Login]?: string | undefined };
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * From flags, else from the URL; a password also from CRONOS_PASSWORD, which other users of the
- * machine cannot see. A password alone is that of the user "default". Only for our own server.
+ * Returns the credentials from the flags, or otherwise from the URL. The password falls back to
+ * CRONOS_PASSWORD, which other users of the machine cannot see, so use this only for a CronosDB
+ * server. A password without a user belongs to the user "default".
  */
 export function loginOf(
   url: URL,
@@ -43,7 +47,7 @@ function decoded(part: string): string {
   }
 }
 
-/** Without a password. */
+/** Returns the URL without its user and password. */
 export function shownTarget(url: string): string {
   return url.replace(/\/\/[^/]*@/, "//").replace(/^[^/]*@/, "");
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { importCommand } from "./import-command.ts";
 
-/** The error of a command line that is refused before anything is read. */
+/** Returns the error for a command line that is rejected before any input is read. */
 async function errorOf(...args: readonly string[]): Promise<unknown> {
   const command = importCommand();
   for (const each of command.commands) each.configureOutput({ writeErr: () => {} });
@@ -12,7 +12,7 @@ async function errorOf(...args: readonly string[]): Promise<unknown> {
   );
 }
 
-test("importCommand() refuses values that are none of the possible ones", async () => {
+test("importCommand() rejects values that are not among the choices", async () => {
   assert.match(String(await errorOf("csv", "-", "--dates", "ymd")), /ymd.*Use one of dmy, mdy/);
   assert.match(String(await errorOf("csv", "-", "--decimal", ";")), /Use one of \., ,/);
   assert.match(

@@ -1,4 +1,6 @@
-/** `cronosdb import`: data of other programs into a running server. */
+/**
+ * Defines `cronosdb import`, which copies data from files or other databases to a running server.
+ */
 import { Command } from "commander";
 import type { BullmqGiven } from "./transfer/import-bullmq.ts";
 import type { InfluxGiven } from "./transfer/import-influx.ts";
@@ -58,7 +60,7 @@ function redisCommand(): Command {
     .option("--resp <host:port>", "The server's RESP address; default: port 5484 on its host")
     .action(async (source: string, given: RedisGiven) => {
       const { importRedis } = await import("./transfer/import-redis.ts");
-      // With --resp alone, the default HTTP address may be that of another server.
+      // If only --resp is given, the default HTTP address may belong to a different server.
       const isKnown = given.resp === undefined || (given.server ?? process.env["CRONOS_URL"]);
       const own = { data: "keys", name: given.namespace ?? "global" } as const;
       const scope = isKnown ? own : undefined;

@@ -1,4 +1,6 @@
-/** `cronosdb inspect`: what is in the directory of a stopped database, every checksum verified. */
+/**
+ * Defines `cronosdb inspect`, which summarizes a stopped database and verifies all its checksums.
+ */
 import { Command } from "commander";
 import { isCronosError } from "../base/errors.ts";
 import { exitCodes } from "../server/exit-codes.ts";

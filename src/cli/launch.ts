@@ -1,7 +1,7 @@
-/** What main.ts passes to the program that it loads. */
+/** Declares the paths and the callback that main.ts passes to the bundled program. */
 export interface Launch {
   readonly consoleFolder: string;
-  /** The program of a thread that nodes of a cluster have. */
+  /** The path of the script for a cluster node's lease thread. */
   readonly leaseProgram: string;
   /** Called when a server is ready, or another command begins. May be called again. */
   readonly onStarted: () => void;

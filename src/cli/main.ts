@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** Starts the program `cronosdb`: program.ts, which the build bundles into one script. */
+/** The entry point of `cronosdb`. It loads and runs the bundled build of program.ts. */
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
@@ -11,7 +11,8 @@ const { version } = createRequire(import.meta.url)("../../../package.json") as {
 const [, , command = "serve"] = process.argv;
 const script = loadScript(join(import.meta.dirname, "../../lib/cronosdb.cjs"), {
   directory: cacheDirectory(process.env),
-  // A cache holds the functions that ran, and a server runs other ones than a command.
+  // A cache holds only the functions that ran, so `serve` and the other commands use separate
+  // caches.
   variant: command === "serve" ? "serve" : "command",
 });
 
@@ -20,11 +21,12 @@ let hasStarted = false;
 function onStarted(): void {
   if (hasStarted) return;
   hasStarted = true;
-  // Before any flag changes: V8 rejects a cache that was made with other flags.
+  // Save the cache before changing any V8 flag, because V8 rejects a cache created with different
+  // flags.
   script.saveCache();
-  // Node 20 optimises functions late, newer ones early. Many small ones work on a request: with
-  // this, the first 20,000 reads of documents take half the time. During the start it would only
-  // optimise code that runs once.
+  // Node 20 optimises functions later than newer versions do, and a request runs many small
+  // functions. A lower budget halves the time of the first 20,000 document reads. It is set after
+  // startup to avoid optimising code that runs only once.
   if (process.versions.node.startsWith("20.")) setFlagsFromString("--interrupt-budget=20000");
   if (command === "serve") controlHeapGrowth();
 }

@@ -1,18 +1,20 @@
-/** What the HTTP client and the RESP client have in common. */
+/** Defines the timeouts and connection errors shared by the HTTP and RESP clients. */
 import { isError, systemCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 
 export const CONNECT_MS_MAX = 10_000;
 export const KEEP_ALIVE_MS = 15_000;
 
-/** The server cannot be reached, or was lost before its answer was complete. */
+/**
+ * Thrown if the server is unreachable, or the connection is lost before the response is complete.
+ */
 export class NoConnection extends CronosError {
   constructor(message: string, cause?: unknown) {
     super("UNAVAILABLE", message, { cause });
   }
 }
 
-/** A system error of a connection, in words. */
+/** Describes a connection error in plain words. */
 export function reasonOf(error: unknown): string {
   const code = systemCode(error);
   if (code === "ECONNREFUSED") return "nothing listens there";

@@ -1,4 +1,7 @@
-/** The commands of `cronosdb`. Each loads what it needs when it runs, so that it starts fast. */
+/**
+ * Assembles the commands of `cronosdb`. Each command imports its implementation lazily to keep
+ * startup fast.
+ */
 import { Command, CommanderError } from "commander";
 import { exitCodes } from "../server/exit-codes.ts";
 import { backupCommand } from "./backup-command.ts";

@@ -50,7 +50,7 @@ async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
   }
 }
 
-/** Returns the number of lines. */
+/** Prints the report and returns the number of lines printed. */
 function print({ repaired, lost }: RepairReport, acceptLoss: boolean): number {
   const lines = repaired.map((problem) => `REPAIRED ${problem}`);
   const verb = acceptLoss ? "LOST" : "WOULD BE LOST";

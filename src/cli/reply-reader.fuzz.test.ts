@@ -1,4 +1,4 @@
-/** Replies are found whole, however the network cuts them. */
+/** Checks that replies are parsed correctly however the network splits them. */
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -22,7 +22,7 @@ const { reply } = fc.letrec<{ reply: string }>((tie) => ({
 }));
 
 for (const seed of seeds(1, 20)) {
-  test(`ReplyReader finds each reply in parts of any size, seed ${seed}`, () => {
+  test(`ReplyReader parses replies from chunks of any size, seed ${seed}`, () => {
     const isFound = (replies: string[], size: number): void => {
       const frames = new ReplyReader({ isRaw: true });
       const bytes = Buffer.from(replies.join(""));

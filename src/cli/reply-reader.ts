@@ -1,9 +1,10 @@
 /**
- * Reads replies of RESP2 and RESP3 from the bytes that arrive. Items are kept as they come, so that
- * a long list is read only once. Maps and sets are lists, and RESP3's own scalars are their text.
+ * Parses RESP2 and RESP3 replies incrementally. Parsed items are kept between chunks, so a long
+ * array is scanned only once. Maps and sets are returned as arrays, and RESP3 booleans, doubles and
+ * big numbers as strings.
  */
 
-/** An error that the server answers with. */
+/** An error reply from the server. */
 export class RespError {
   readonly message: string;
 
@@ -14,7 +15,7 @@ export class RespError {
 
 export type RespReply = Buffer | string | number | null | RespError | readonly RespReply[];
 
-/** Of one reply. The longest string of Redis has 512 MB. */
+/** The maximum size of a reply. A Redis string can be up to 512 MB. */
 const REPLY_BYTES_MAX = 1024 * 1024 * 1024;
 const LEVELS_MAX = 128;
 
@@ -26,27 +27,29 @@ const allTypes = scalarTypes + textTypes + listTypes;
 export class ReplyReader {
   /** The lists that are being read, the outermost first. */
   readonly #open: { readonly items: RespReply[]; readonly length: number }[] = [];
-  /** The bytes of the incomplete reply that are read; undefined: replies are values. */
+  /** The bytes consumed so far of the incomplete reply. They are kept only in raw mode. */
   #read: Buffer[] | undefined;
   #readBytes = 0;
-  /** The bytes of the incomplete item, and how many it has at least. */
+  /** The chunks of the incomplete item. `#needed` is the item's minimum length. */
   #parts: Buffer[] = [];
   #bytes = 0;
   #needed = 0;
 
-  /** `isRaw`: each reply is a Buffer with its bytes. */
+  /** With `isRaw`, each reply is returned as a Buffer of its encoded bytes. */
   constructor({ isRaw = false } = {}) {
     if (isRaw) this.#read = [];
   }
 
-  /** The replies that this part completes. Throws if it is not the Redis protocol. */
+  /**
+   * Adds a chunk and returns the replies that it completes. Throws if the data is not valid RESP.
+   */
   add(part: Buffer): RespReply[] {
     this.#parts.push(part);
     this.#bytes += part.length;
     if (this.#readBytes + this.#bytes > REPLY_BYTES_MAX) {
       throw new Error(`a reply is over ${REPLY_BYTES_MAX} bytes`);
     }
-    // A long text or line is not looked at again with each part.
+    // Avoid rescanning a long string or line for every chunk.
     if (this.#bytes < this.#needed || (this.#needed > 0 && !part.includes(0x0a))) return [];
     const bytes = Buffer.concat(this.#parts);
     const replies = new Array<RespReply>();
@@ -71,7 +74,10 @@ export class ReplyReader {
     return replies;
   }
 
-  /** Sets #needed. Undefined: the item is incomplete, or opens a list. */
+  /**
+   * Parses one item and sets `#needed` to its length. Returns undefined if the item's first line is
+   * incomplete or starts a list.
+   */
   #item(bytes: Buffer, at: number): RespReply | undefined {
     const type = String.fromCharCode(bytes[at] ?? 0);
     if (!allTypes.includes(type) || this.#open.length > LEVELS_MAX) throw otherProtocol();
@@ -94,7 +100,7 @@ export class ReplyReader {
     return undefined;
   }
 
-  /** The reply, if the item is its last. */
+  /** Adds an item to the open list. Returns the reply if the item completes it. */
   #completed(item: RespReply): RespReply | undefined {
     let reply = item;
     for (let list = this.#open.at(-1); list !== undefined; list = this.#open.at(-1)) {

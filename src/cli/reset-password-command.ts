@@ -39,7 +39,10 @@ async function resetPassword(dataDir: string, user: string): Promise<number> {
   }
 }
 
-/** The first line of standard input, as bytes, if that is a pipe or file; else undefined. */
+/**
+ * Returns the first line of standard input as a binary string, or undefined if the input is empty
+ * or not a pipe or file.
+ */
 async function pipedLine(): Promise<string | undefined> {
   if (!isPiped()) return undefined;
   process.stderr.write("Reading the new password from standard input\n");

@@ -1,4 +1,7 @@
-/** `cronosdb restore`: makes a data directory from backups in one file, or only verifies them. */
+/**
+ * Defines `cronosdb restore`, which creates a data directory from backup files or only verifies
+ * them.
+ */
 import { Command, InvalidArgumentError } from "commander";
 import { exitCodes } from "../server/exit-codes.ts";
 import { restoreTime } from "./backup/restore-time.ts";

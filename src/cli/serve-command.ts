@@ -1,4 +1,4 @@
-/** `cronosdb serve`: its flags are the rows of the declaration of settings. */
+/** Defines `cronosdb serve`, which has one flag for each declared server setting. */
 import { Command } from "commander";
 import { settingNames } from "../server/config/declaration.ts";
 import type { SettingValues } from "../server/config/declaration.ts";

@@ -1,4 +1,4 @@
-/** Gives a command the flags of some settings of the server, and reads them. */
+/** Adds flags for server settings to a command, and collects their values. */
 import type { Command } from "commander";
 import type { SettingName } from "../server/config/declaration.ts";
 import type { SettingSources } from "../server/config/read-settings.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ShellMachine } from "../../test/support/shell-machine.ts";
 import { wordCommands } from "./shell-command.ts";
 
-test("wordCommands() have the help of their words, with examples for a command line", () => {
+test("wordCommands() show each command's help, with examples quoted for a command line", () => {
   let text = "";
   const commands = wordCommands({ machine: new ShellMachine(), exit: () => {} });
   const publish = commands.find((command) => command.name() === "publish");

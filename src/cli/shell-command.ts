@@ -1,4 +1,4 @@
-/** `cronosdb shell`, and a subcommand for each of its plain words. */
+/** Defines `cronosdb shell`, and a subcommand for each of the shell's built-in commands. */
 import { Command, Option } from "commander";
 import { formats } from "./shell/formats.ts";
 import type { Machine } from "./shell/machine.ts";
@@ -13,7 +13,7 @@ The default server is CRONOS_URL or http://127.0.0.1:8080. The password is read 
 CRONOS_PASSWORD, --password-file or the URL: http://user:password@host:8080.
 Exit status: 0 success, 1 failure, 2 usage error, 3 no connection.`;
 
-/** Where the commands run, and what is told their exit status. */
+/** The process interface that commands use, and the callback that receives their exit status. */
 export interface CommandHost {
   readonly machine: Machine;
   exit(status: number): void;
@@ -44,7 +44,7 @@ function wordCommand(word: Word, { machine, exit }: CommandHost): Command {
     .description(word.summary)
     .usage([placesText(word), clauses.length === 0 ? "" : "…", "[options]"].join(" ").trim())
     .addHelpText("after", `${said}\nExample: cronosdb ${quotedForShells(word.example)}`)
-    // The word reads its own arguments, so that they are the same as at the prompt.
+    // The command parses its own arguments, so that the syntax is the same as at the shell prompt.
     .allowUnknownOption()
     .allowExcessArguments();
   if (word.hasQuery) command.option("--db <name>", "Database of the query");

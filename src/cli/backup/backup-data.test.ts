@@ -51,7 +51,7 @@ test("backupData() refuses a directory that is in use, and one without a databas
   assert.deepEqual((await readdir(parent)).toSorted(), ["data", "full"]);
 });
 
-test("backupData() leaves nothing of a copy that failed", async (t) => {
+test("backupData() removes the files of a failed copy", async (t) => {
   const parent = await directory(t);
   await (await open(`${parent}/data`)).close();
   const copyTree = async (_from: string, to: string): Promise<number> => {

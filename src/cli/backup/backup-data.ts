@@ -1,12 +1,12 @@
 /**
- * What `cronosdb backup` does: copies a database that a server, or an application, may be writing
- * to. The copy is a data directory with everything up to some record.
+ * Copies a data directory for `cronosdb backup` while a server or an application may be writing to
+ * it. The copy is a data directory that contains all writes up to some log record.
  *
- * The order makes the copy consistent: rows that are missing in the base tree are in the log, and
- * the tree refers to the runs, so they are copied in the order base tree, runs, log. The runs may
- * then be newer than the tree, as after a crash: replaying the log corrects that. Files that are
- * deleted meanwhile are held open (the log), or the newer manifest without them is copied instead
- * (runs).
+ * The copy is consistent because of its order: base tree, run files, log. The tree refers to the
+ * run files, and rows that are missing from the tree are in the log. The run files may be newer
+ * than the tree, as after a crash, and replaying the log corrects that. Log segments are held open
+ * in case they are deleted during the copy. If a run file is deleted, the newer manifest that no
+ * longer lists it is copied instead.
  */
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -28,7 +28,7 @@ export interface BackupParts extends RestoreParts {
   readonly copyTree: (from: string, to: string) => Promise<number>;
 }
 
-/** How often runs are looked for again that a merge has replaced. */
+/** The maximum number of attempts to copy the run files while merges keep replacing them. */
 const MANIFESTS_MAX = 1000;
 
 /**
@@ -61,7 +61,7 @@ export async function backupData(
 
 interface CopiedPlaces {
   readonly dataDir: string;
-  /** Of the log. */
+  /** The directory of the log. */
   readonly directory: string;
   readonly to: string;
 }
@@ -83,7 +83,7 @@ async function copyData(
   }
 }
 
-/** Resolves with the newest record that is in the copy of the base tree. */
+/** Copies the base tree and the run files. Returns the applied index of the copied tree. */
 async function copyStore(
   { dataDir, to }: Pick<CopiedPlaces, "dataDir" | "to">,
   { disk, copyTree }: BackupParts,
@@ -112,7 +112,10 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
   }
   throw incompleteError(`Run files listed in ${from}/manifest are missing`, from);
 
-  /** False when one has been deleted: then there is a new manifest. */
+  /**
+   * Copies the files not copied yet. Returns false if one was deleted, which means that there is a
+   * newer manifest.
+   */
   async function copyMissing(names: readonly string[]): Promise<boolean> {
     for (const name of names) {
       if (copied.has(name)) continue;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { isFile, isServer } from "./backup-kind.ts";
 
-test("isServer() and isFile() go by names, but directories stay directories", async (t) => {
+test("isServer() and isFile() decide by name, unless a directory has that name", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-kind-"));
   const old = join(parent, "old.backup");
   await mkdir(old);

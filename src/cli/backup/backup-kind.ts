@@ -1,15 +1,18 @@
-/** Whether `cronosdb backup` makes one file or a directory. */
+/** Decides whether `cronosdb backup` creates a single file or a directory. */
 import { stat } from "node:fs/promises";
 
 /** A URL, or host and port with an optional user and path. */
 const address = /^(?:https?:\/\/\S+|(?:\S+@)?(?:[^\s/:@]+|\[[^\s/\]]+\]):\d{1,5}(?:\/\S*)?)$/;
 
-/** Whether `from` names a server. A directory may have any name. */
+/** Returns true if `from` is a server address and no directory has that name. */
 export async function isServer(from: string): Promise<boolean> {
   return address.test(from) && !(await isDirectory(from));
 }
 
-/** One file comes from a server, or has a name that says so and is no directory. */
+/**
+ * Returns true if the backup is a single file: the source is a server, or the target is standard
+ * output or a ".backup" path that is not a directory.
+ */
 export async function isFile(from: string, to: string): Promise<boolean> {
   if (to === "-" || (await isServer(from))) return true;
   return to.endsWith(".backup") && !(await isDirectory(to));

@@ -1,6 +1,6 @@
 /**
- * Copies the directory of a cluster's node that was stopped in order: all its rows are there. The
- * copy stands alone; its log begins where that of the node ended.
+ * Copies the data directory of a cluster node that was shut down cleanly, so that its store
+ * contains all rows. The copy is a standalone database whose log starts where the node's log ended.
  */
 import { notStopped, whereStopped } from "../../cluster/stopped-node.ts";
 import { unfinishedLog } from "../../engine/backup/unfinished-copy.ts";
@@ -11,7 +11,7 @@ import type { Random } from "../../ports/random.ts";
 interface NodeBackup {
   readonly disk: Disk;
   readonly random: Random;
-  /** Copies the rows; resolves with the newest record in them. */
+  /** Copies the store and returns the index of the last record applied to it. */
   readonly copyRows: () => Promise<number>;
 }
 

@@ -1,4 +1,4 @@
-/** Copies what a file has now, durably. */
+/** Copies the current contents of a file and syncs the copy to disk. */
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { changeAndSync } from "../../ports/whole-file.ts";
 

@@ -1,4 +1,4 @@
-/** Removes what a failed copy has left. */
+/** Empties a directory, to clean up after a failed backup or restore. */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { LOST_AND_FOUND } from "../../engine/backup/unfinished-copy.ts";

@@ -13,7 +13,7 @@ import { FollowedLog } from "./followed-log.ts";
 
 const parts = { disk: new RealDisk(), clock: new RealClock(), random: new RealRandom() };
 
-test("FollowedLog copies what was trimmed meanwhile, and not what is half written", async (t) => {
+test("FollowedLog copies segments trimmed during the backup, and omits a partly written record", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-followed-"));
   t.after(() => rm(parent, { recursive: true }));
   const directory = `${parent}/log`;
@@ -32,7 +32,7 @@ test("FollowedLog copies what was trimmed meanwhile, and not what is half writte
   await log.trim(logIndex(5));
   assert.equal(log.first, 5);
   await append(4);
-  // A write that has begun: its second sector is there, its first is not.
+  // Simulate a write in progress: its second sector is on disk, but its first is not.
   const { bytes, segments } = await log.stats();
   const file = await parts.disk.open(segments.at(-1) ?? "", { mode: "write" });
   const end = await file.size();

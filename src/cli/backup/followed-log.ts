@@ -1,4 +1,4 @@
-/** Copies the segments of a log that a server writes and trims meanwhile. */
+/** Copies the segments of a log while a server appends to the log and trims it. */
 import { CronosError } from "../../base/errors.ts";
 import { incompleteError } from "../../base/incomplete.ts";
 import { HeldSegments } from "../../log/segments/held-segments.ts";
@@ -9,7 +9,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { copyFile } from "./copy-file.ts";
 
-/** How often the newest segment is copied again when its end was being written. */
+/** The maximum number of attempts to copy the newest segment while its end is being written. */
 const COPIES_MAX = 10;
 
 export class FollowedLog {
@@ -23,14 +23,14 @@ export class FollowedLog {
     this.#segments = new HeldSegments(parts);
   }
 
-  /** Opens the segments that there are, and from now on each new one. */
+  /** Opens the existing segments, and keeps opening new segments as they appear. */
   follow(): Promise<void> {
     return this.#segments.follow();
   }
 
   /**
-   * Copies the log as it is now; what is behind record `applied` must be in it. Resolves with its
-   * last record.
+   * Copies the log and returns the index of its last record. Throws if records after `applied` have
+   * already been trimmed.
    */
   async copy(to: string, applied: number): Promise<number> {
     await this.#segments.look();
@@ -49,7 +49,7 @@ export class FollowedLog {
     }
   }
 
-  /** Writes the end of the copy, as closing a log does. */
+  /** Records the last index of the copied log, as a clean close does. */
   async #writeEnd(to: string, last: number): Promise<number> {
     const end = await LogEnd.open(this.#disk, to);
     end.reached(last);
@@ -66,7 +66,7 @@ export class FollowedLog {
     if (file !== undefined) await copyFile(this.#disk, file, `${to}/${segmentName(index)}`);
   }
 
-  /** Checks the copy, and cuts what was half written when the newest segment was read. */
+  /** Verifies the copy and truncates a partly written record at the end of its newest segment. */
   async #endWell(to: string): Promise<{ last: number; problem?: string }> {
     let last = 0;
     let end: { file: string; bytes: number } | undefined;

@@ -1,4 +1,4 @@
-/** Backups on the machine's disk: one file, or a directory. */
+/** Creates a backup on the local disk, either as a single file or as a data directory. */
 import { CronosError } from "../../base/errors.ts";
 import { createBackup } from "../../engine/backup/create-backup.ts";
 import { endOfBackup, readBackup } from "../../engine/backup/read-backup.ts";
@@ -35,11 +35,11 @@ export async function makeCopy(dataDir: string, to: string): Promise<number> {
 }
 
 export interface FileBackup {
-  /** A data directory or a server. */
+  /** The path of a data directory, or the address of a server. */
   readonly from: string;
   /** A new file, or - for standard output. */
   readonly to: string;
-  /** Another backup: only the log behind it is copied. */
+  /** The path of an earlier backup. If set, only the log records after that backup are copied. */
   readonly since?: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Opens a backup in one file, or standard input. */
+/** Opens a backup file, or standard input, for reading. */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { CronosError } from "../../base/errors.ts";

@@ -1,4 +1,4 @@
-/** Shows on a terminal how much has been copied, in one line that is written over. */
+/** Shows the progress of a backup or restore on a single terminal line that is updated in place. */
 import type { Clock } from "../../ports/clock.ts";
 
 const INTERVAL_MS = 250;
@@ -8,7 +8,7 @@ interface Terminal {
   write(text: string): unknown;
 }
 
-/** The same chunks. `terminal` gets nothing unless it is one. */
+/** Yields `chunks` unchanged and prints the progress if `terminal` is a TTY. */
 export async function* withProgress(
   chunks: AsyncIterable<Uint8Array>,
   { terminal, clock }: { readonly terminal: Terminal; readonly clock: Pick<Clock, "monotonic"> },

@@ -1,4 +1,4 @@
-/** The backup that a running server makes, over its HTTP interface. */
+/** Downloads a backup from a running server over HTTP. */
 import { CronosError } from "../../base/errors.ts";
 import type { BackupEnd } from "../../engine/backup/increment.ts";
 import { errorIn } from "../http-answer.ts";
@@ -7,10 +7,12 @@ import { loginOf, targetUrl } from "../http-target.ts";
 import { NoConnection } from "../no-connection.ts";
 
 const ANSWER_MS_MAX = 30_000;
-/** Also while whoever gets the backup takes nothing. */
+/**
+ * The idle timeout of the download. It also runs while the consumer of the backup is not reading.
+ */
 const SILENCE_MS_MAX = 300_000;
 
-/** Resolves with the bytes as they arrive. Rejects with UNAVAILABLE, or what the server refuses. */
+/** Returns the backup as a byte stream. Rejects with UNAVAILABLE or PERMISSION_DENIED. */
 export async function remoteBackup(
   url: string,
   since?: BackupEnd,

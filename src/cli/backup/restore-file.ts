@@ -1,4 +1,4 @@
-/** Restores or verifies backups in one file each. */
+/** Restores or verifies backup files. */
 import { readBackups } from "../../engine/backup/read-backup.ts";
 import type { BackupSummary, NamedBackup } from "../../engine/backup/read-backup.ts";
 import { checkCovered, restoreBackup } from "../../engine/backup/restore-backup.ts";
@@ -8,7 +8,7 @@ import { RealRandom } from "../../ports/real-random.ts";
 import { emptyDirectory } from "./empty-directory.ts";
 import { openBackup } from "./open-backup.ts";
 
-/** Verifies them, and that they cover the moment `at`; writes nothing. */
+/** Verifies the backup files and checks that they cover the time `at`, without writing anything. */
 export async function checkFiles(paths: readonly string[], at?: number): Promise<BackupSummary> {
   const summary = await readBackups(await openAll(paths));
   if (at !== undefined) checkCovered(at, summary);

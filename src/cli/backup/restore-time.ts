@@ -1,10 +1,12 @@
-/** The moment that `cronosdb restore --at` names. */
+/** Parses the time given to `cronosdb restore --at`. */
 
 const rfc3339 = /^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d(?:\.\d+)?(?:[Zz]|[+-]\d\d:\d\d)$/;
-/** Unix seconds until the year 5138; greater numbers are milliseconds. */
+/**
+ * Numbers below this limit are Unix seconds (up to the year 5138). Larger numbers are milliseconds.
+ */
 const secondsMax = 1e11;
 
-/** Unix ms; undefined if the text is no time. */
+/** Returns the time in Unix milliseconds, or undefined if the text is not a valid time. */
 export function restoreTime(text: string): number | undefined {
   if (/^\d{1,15}(?:\.\d{1,9})?$/.test(text)) {
     const value = Number(text);
@@ -12,7 +14,7 @@ export function restoreTime(text: string): number | undefined {
   }
   const time = rfc3339.test(text) ? Date.parse(text.replace(" ", "T")) : Number.NaN;
   if (Number.isNaN(time)) return undefined;
-  // Date.parse() takes the 31st of any month.
+  // Date.parse() accepts the 31st of any month, so check that the day exists.
   const day = text.slice(0, 10);
   return new Date(day).toISOString().startsWith(day) ? time : undefined;
 }

@@ -46,13 +46,13 @@ test("saveToFile() leaves a whole file or none", async (t) => {
   await assert.rejects(save(arriving(backup())), hasCode("ALREADY_EXISTS"));
 });
 
-test("saveToStream() ends when nobody reads any more", async () => {
+test("saveToStream() stops when the reader closes the stream", async () => {
   const closed = new Writable({ write: (_chunk, _encoding, done) => done(new Error("EPIPE")) });
   closed.on("error", () => {});
   await assert.rejects(saveToStream(arriving(backup()), closed), /EPIPE/);
 });
 
-test("withProgress() shows the amount on a terminal only", async () => {
+test("withProgress() prints progress only on a terminal", async () => {
   for (const isTTY of [true, false]) {
     let shown = "";
     let ms = 0;

@@ -1,4 +1,4 @@
-/** Where a backup in one file goes: to a new file, or to standard output for another program. */
+/** Writes a backup stream to a new file, or to standard output for another program. */
 import { rmSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import type { Writable } from "node:stream";
@@ -10,7 +10,10 @@ import { exitOnSignal } from "../exit-on-signal.ts";
 
 export type Chunks = AsyncIterable<Uint8Array>;
 
-/** Leaves nothing when it fails or is interrupted. Throws ALREADY_EXISTS. */
+/**
+ * Writes the backup to `path`, and removes the partial file on failure or interruption. Throws
+ * ALREADY_EXISTS if the file exists.
+ */
 export async function saveToFile(chunks: Chunks, path: string, disk: Disk): Promise<BackupSummary> {
   const directory = dirname(resolve(path));
   const name = basename(path);
@@ -19,7 +22,9 @@ export async function saveToFile(chunks: Chunks, path: string, disk: Disk): Prom
   return exitOnSignal(removePart, () => saveBackup(chunks, { directory, name, partName }, disk));
 }
 
-/** What the other program gets may be incomplete when this rejects. */
+/**
+ * Writes the backup to `output` while verifying it. The output may be incomplete if this rejects.
+ */
 export function saveToStream(chunks: Chunks, output: Writable): Promise<BackupSummary> {
   async function* written(): Chunks {
     for await (const chunk of chunks) {

@@ -16,33 +16,33 @@ export interface BenchOptions {
   /** "host:port" of the server. */
   readonly address: string;
   readonly call: BenchCall;
-  /** Closed loops; in a stream workload: streams. */
+  /** The number of closed-loop publishers, or of streams in a stream workload. */
   readonly publishers: number;
-  /** Connections the publishers share; the subscribers have their own. */
+  /** The number of connections that the publishers share. Subscribers use separate connections. */
   readonly connections: number;
-  /** Events of one call, or of one message of a stream. */
+  /** The number of events per call or stream message. */
   readonly batch: number;
-  /** Messages of one stream that wait for their answers. */
+  /** The maximum number of messages in flight per stream. */
   readonly window: number;
   readonly payloadBytes: number;
-  /** An event is due so long after its call starts. */
+  /** The delay from the start of a call to the due time of its events. */
   readonly delayMs: number;
-  /** All events are due at the same moment: delayMs after the start. */
+  /** If true, all events are due at the same time, `delayMs` after the start of the run. */
   readonly sameDue: boolean;
-  /** Publishing ends after this time, or after so many events if that is not 0. */
+  /** How long to publish. It is ignored if `events` is not 0. */
   readonly durationMs: number;
   readonly events: number;
-  /** Events per second; 0: as many as possible. */
+  /** The target rate in events per second, or 0 for no limit. */
   readonly rate: number;
-  /** The publishers take them in turn. */
+  /** The number of topics. They are assigned to the publishers round-robin. */
   readonly topics: number;
-  /** For each topic: members of the one group that receives everything. */
+  /** The number of subscribers per topic, all in one consumer group. */
   readonly subscribers: number;
-  /** Unacknowledged events a member may hold; the server may cut it. */
+  /** The maximum number of unacknowledged events per subscriber. The server may lower it. */
   readonly credits: number;
-  /** Partitions of the topic; 0: the server's default. */
+  /** The number of partitions per topic, or 0 for the server's default. */
   readonly partitions: number;
-  /** Leave the topic and its events there. */
+  /** If true, the topics are not deleted after the run. */
   readonly keepTopic: boolean;
 }
 
@@ -77,7 +77,7 @@ export const benchProfiles = {
 
 export type BenchProfile = keyof typeof benchProfiles;
 
-/** The options of a workload with some of them replaced. */
+/** Returns the options of a workload with `overrides` applied. */
 export function benchOptions(
   profile: BenchProfile,
   overrides: Partial<BenchOptions> = {},

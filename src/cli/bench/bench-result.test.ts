@@ -30,7 +30,7 @@ const clean: BenchResult = {
   foreign: 0,
 };
 
-test("formatResult shows every figure that is promised", () => {
+test("formatResult shows all documented statistics", () => {
   assert.equal(
     formatResult(clean),
     [
@@ -60,7 +60,7 @@ test("formatProgress is one line", () => {
   assert.equal(line, expected);
 });
 
-test("isClean is false for anything lost, early, twice, foreign or refused", () => {
+test("isClean is false if any event was lost, early, duplicated, foreign or rejected", () => {
   assert.ok(isClean(clean));
   for (const fault of ["lost", "early", "duplicates", "foreign"]) {
     assert.ok(!isClean({ ...clean, [fault]: 1 }), fault);

@@ -1,9 +1,7 @@
-/**
- * What a run of the benchmark found, and how it is shown.
- */
+/** Defines the result of a benchmark run and formats it for the terminal. */
 import type { BenchOptions } from "./bench-options.ts";
 
-/** In ms. */
+/** Latency percentiles in milliseconds. */
 export interface Percentiles {
   readonly p50: number;
   readonly p95: number;
@@ -16,23 +14,25 @@ export interface BenchResult {
   readonly published: {
     readonly events: number;
     readonly calls: number;
-    /** Events the server did not store, and calls that failed. */
+    /** The number of events that the server did not store. `failures` counts failed calls. */
     readonly refused: number;
     readonly failures: number;
     readonly ms: number;
     readonly perSecond: number;
-    /** Of a call, or of a message of a stream, from sending to the durable answer. */
+    /**
+     * The time from sending a call or stream message until the server confirms that it is durable.
+     */
     readonly latencyMs: Percentiles;
   };
   readonly delivered: {
     readonly events: number;
-    /** Acknowledged durably, and acknowledgements the server refused. */
+    /** The number of durably acknowledged events. `ackRefused` counts rejected acknowledgements. */
     readonly acknowledged: number;
     readonly ackRefused: number;
-    /** From when the first could be delivered to the last acknowledgement. */
+    /** The time from the first event's due time to the last acknowledgement. */
     readonly ms: number;
     readonly perSecond: number;
-    /** From due to received. */
+    /** The time from an event's due time until a subscriber received it. */
     readonly lagMs: Percentiles;
   };
   readonly lost: number;
@@ -53,18 +53,18 @@ export interface BenchProgress {
 
 /** Callbacks that report the progress of a run. */
 export interface BenchReporter {
-  /** Once a second. */
+  /** Called once per second. */
   progress(progress: BenchProgress): void;
 }
 
-/** Nothing was lost, early, twice, foreign or refused. */
+/** Returns true if no event was lost, early, duplicated, rejected or from another publisher. */
 export function isClean(result: BenchResult): boolean {
   const { published, delivered } = result;
   const refused = published.refused + published.failures + delivered.ackRefused;
   return result.lost + result.early + result.duplicates + result.foreign + refused === 0;
 }
 
-/** One line. */
+/** Formats the progress as a single line. */
 export function formatProgress(progress: BenchProgress): string {
   const elapsed = `${Math.round(progress.elapsedMs / 1000)}s`.padStart(4);
   const parts = [
@@ -75,7 +75,7 @@ export function formatProgress(progress: BenchProgress): string {
   return `${elapsed}  ${parts.join("  ")}`;
 }
 
-/** A table of a few lines. */
+/** Formats the result as a two-column table. */
 export function formatResult(result: BenchResult): string {
   const { published, delivered } = result;
   const rows: readonly (readonly [string, string])[] = [

@@ -1,19 +1,21 @@
-/** Clients that send their next request when the last one is answered, and how fast they are. */
+/**
+ * Measures the throughput of closed-loop clients, which send each request after the previous reply.
+ */
 import { performance } from "node:perf_hooks";
 import { RespError } from "../reply-reader.ts";
 import { RespLink } from "../transfer/resp-link.ts";
 import type { RespCommand, RespPlace } from "../transfer/resp-link.ts";
 
 export interface Timing {
-  /** Not measured: meanwhile the servers compile their code, which a short run would show. */
+  /** The time to run before measuring, so that JIT compilation does not distort a short run. */
   readonly warmUpMs: number;
   readonly durationMs: number;
 }
 
-/** One request. It resolves with how much it has done. */
+/** Sends one request and returns the number of operations that it completed. */
 export type Loop = () => Promise<number>;
 
-/** The commands that a client sends at once. */
+/** Returns the commands that a client sends as one pipeline. */
 export type Pipeline = () => RespCommand[];
 
 export async function perSecond(timing: Timing, loops: readonly Loop[]): Promise<number> {
@@ -23,7 +25,7 @@ export async function perSecond(timing: Timing, loops: readonly Loop[]): Promise
   return (done * 1_000) / (performance.now() - began);
 }
 
-/** Each runs at least once. Resolves with how much all have done. */
+/** Repeats each loop for `ms`, at least once. Returns the total number of completed operations. */
 export async function runLoops(ms: number, loops: readonly Loop[]): Promise<number> {
   let done = 0;
   const began = performance.now();
@@ -37,7 +39,10 @@ export async function runLoops(ms: number, loops: readonly Loop[]): Promise<numb
   return done;
 }
 
-/** A refused command ends the measurement: it would count as a fast one. */
+/**
+ * Returns one loop per connection. An error reply aborts the measurement, because it would
+ * otherwise count as a fast command.
+ */
 export function commandLoops(links: readonly RespLink[], pipeline: Pipeline): Loop[] {
   return links.map((link) => async () => {
     const replies = await link.run(pipeline());
@@ -61,7 +66,7 @@ export async function withLinks<T>(
   }
 }
 
-/** Of "host:port". */
+/** Parses a "host:port" address. */
 export function placeOf(address: string): RespPlace {
   const { hostname, port } = new URL(`redis://${address}`);
   return { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) };

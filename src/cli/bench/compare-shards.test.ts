@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shownComparison } from "./compare-shards.ts";
 
-test("shownComparison() has only what was measured, with ratios to the first column", () => {
+test("shownComparison() shows only the measurements that ran, with ratios to the first column", () => {
   const none = { throughput: [], forwarding: undefined, move: undefined };
   const throughput = [
     { processes: 1, sets: 1_000 },

@@ -1,4 +1,7 @@
-/** `cronosdb bench shards`: what this machine does with one shard, and with several. */
+/**
+ * Implements `cronosdb bench shards`, which compares servers with different numbers of shards on
+ * this machine.
+ */
 import { tableOf } from "../cluster/remote-cluster.ts";
 import type { Timing } from "./closed-loops.ts";
 import { FORWARDED_DEPTH, forwardingCost, shownCost } from "./forwarding-cost.ts";
@@ -11,7 +14,7 @@ import { shardLoads } from "./shard-loads.ts";
 import { moveRows, moveUnderLoad } from "./shard-move.ts";
 import type { MoveFigures } from "./shard-move.ts";
 
-/** By the name of the load, a second. */
+/** The operations per second of each workload, for one number of processes. */
 export type ShardFigures = { processes: number } & Partial<Record<Measurement, number>>;
 
 export interface Comparison extends Omit<ServerPlan, "processes">, Timing {
@@ -66,7 +69,7 @@ export function shownComparison({ throughput, forwarding, move }: Compared): str
   return tables.flatMap((rows) => (rows.length > 1 ? [tableOf(rows)] : [])).join("\n\n");
 }
 
-/** Ratios are to the first column. */
+/** Returns the rows of the throughput table. Ratios are relative to the first column. */
 function throughputRows(all: readonly ShardFigures[]): string[][] {
   const lines = shardLoads.flatMap(({ name, title }) => {
     const first = all[0]?.[name];

@@ -36,7 +36,7 @@ test("DeliveryReader reads numbers and due times, and makes the acknowledgement"
   assert.equal(reader.count, 1);
 });
 
-test("DeliveryReader takes deliveries of any size", () => {
+test("DeliveryReader handles deliveries of any size", () => {
   const reader = new DeliveryReader("run123");
   const events = Array.from({ length: 3000 }, (_, number) => {
     return { message_id: `run123-${String(number).padStart(10, "0")}`, schedule_ts: 5 };

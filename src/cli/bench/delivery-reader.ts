@@ -1,7 +1,7 @@
 /**
- * Reads a Delivery without decoding it: of every event the number in its id and the due time, of
- * the whole the acknowledgement to send. The first two fields of an event are those of the request
- * that published it (event-frames.ts); what the server appended is passed over.
+ * Scans a Delivery message without fully decoding it. It extracts each event's sequence number
+ * (from its id) and due time, and builds the acknowledgement. The id and due time are the first two
+ * fields of an event, as written by event-frames.ts. All later fields are skipped.
  */
 import { ProtobufReader } from "../../base/protobuf.ts";
 import { idBytes, readDigits } from "./event-frames.ts";
@@ -16,9 +16,12 @@ const dueTag = 2 << 3;
 const successField = Buffer.from([3 << 3, 1]);
 
 export class DeliveryReader {
-  /** Events of the delivery read last. */
+  /** The number of events in the delivery that was read last. */
   count = 0;
-  /** Their numbers, -1 for an event that this run did not publish, and their due times. */
+  /**
+   * The sequence number of each event, or -1 if this run did not publish it. `dues` has the due
+   * times.
+   */
   numbers = new Float64Array(1024);
   dues = new Float64Array(1024);
   readonly #run: Buffer;
@@ -37,7 +40,7 @@ export class DeliveryReader {
     for (let start = 0, tag = reader.tag(); tag !== 0; start = reader.at, tag = reader.tag()) {
       reader.skip(tag);
       if (tag === eventTag || tag === batchTag) this.#readEvent(message, start + 1, reader.at);
-      // The field has the same number and type in AckRequest, so it is taken as it is.
+      // The field has the same number and type in AckRequest, so its bytes are reused.
       else if (tag === deliveryIdTag) deliveryId = message.subarray(start, reader.at);
     }
     return framed(Buffer.concat([deliveryId, successField]));

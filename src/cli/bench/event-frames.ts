@@ -8,7 +8,7 @@ import { bytesField, varintField, writeVarint } from "../../base/protobuf.ts";
 import { frameHeaderBytes, framed } from "./grpc-connection.ts";
 
 const numberDigits = 10;
-/** Any due time of this age: five to six bytes of seven bits hold 2005 to 2109. */
+/** The length of a due time as a varint. Six bytes cover all times from 2005 to 2109. */
 const dueBytes = 6;
 const dueTemplate = 2 ** 41;
 
@@ -16,13 +16,13 @@ export interface EventFramesOptions {
   readonly run: string;
   readonly topic: string;
   readonly payloadBytes: number;
-  /** Events of one request. */
+  /** The number of events per request. */
   readonly count: number;
 }
 
 /** A framed PublishRequest (count 1), PublishBatchRequest or PublishStreamRequest. */
 export class EventFrames {
-  /** The request; fill() changes it. */
+  /** The encoded request, which fill() updates in place. */
   readonly bytes: Buffer;
   readonly #stride: number;
   readonly #firstDigit: number;
@@ -31,7 +31,7 @@ export class EventFrames {
 
   constructor(options: EventFramesOptions) {
     const event = encodeEvent(options);
-    // Of every message the events are field 1.
+    // The events are field 1 in all three request types.
     const field = bytesField(1, event);
     this.bytes = framed(Buffer.concat(new Array<Buffer>(options.count).fill(field)));
     this.#count = options.count;
@@ -54,7 +54,7 @@ export class EventFrames {
   }
 }
 
-/** The number in an id whose digits start at `at`; -1 if they are none. */
+/** Parses the ten digits of an event id at offset `at`. Returns -1 if they are not all digits. */
 export function readDigits(bytes: Uint8Array, at: number): number {
   let value = 0;
   for (let i = at; i < at + numberDigits; i++) {
@@ -65,7 +65,7 @@ export function readDigits(bytes: Uint8Array, at: number): number {
   return value;
 }
 
-/** How long an id of this run is. */
+/** Returns the length of this run's event ids. */
 export function idBytes(run: string): number {
   return run.length + 1 + numberDigits;
 }

@@ -1,9 +1,10 @@
 /**
- * The processor time of a command that is passed on to another process, and of one that is not.
+ * Compares the CPU time of a command that is forwarded to another process with that of a command
+ * that runs locally.
  *
- * The same commands go to the port of the shard that has their keys, and to that of the other one,
- * so none or all are forwarded. The time is what INFO reports for both processes with all their
- * threads; the supervisor has no part in an open connection.
+ * The same commands are sent to the shard that owns their keys and to the other shard, so either
+ * none or all are forwarded. The time is the total that INFO reports for all threads of both
+ * processes. The supervisor does no work for an established connection.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { RespCommand, RespLink } from "../transfer/resp-link.ts";
@@ -15,18 +16,24 @@ import { anyKey, KEYS, TAGS, VALUE } from "./shard-loads.ts";
 
 const CLIENTS = 50;
 export const FORWARDED_DEPTH = 16;
-/** The two ways take turns, so that bursts of the store and of other programs meet both. */
+/**
+ * The number of rounds. Direct and forwarded runs alternate, so that background load affects both
+ * equally.
+ */
 const TURNS = 5;
 const ways = ["directUs", "forwardedUs"] as const;
 
-/** For each command. */
+/** The CPU time per command, in microseconds. */
 export type Cost = Readonly<Record<(typeof ways)[number], number>>;
-/** Null: the system has counted no time, as one with a coarse clock does in a short run. */
+/**
+ * The costs of SET and GET. A cost is null if no CPU time was reported, which can happen in a short
+ * run on a system with a coarse clock.
+ */
 export type ForwardingCost = Readonly<Record<"SET" | "GET", Cost | null>>;
 
 type Clients = Readonly<Record<keyof Cost | "observer", readonly RespLink[]>>;
 
-/** Of a server with two shards at rest. */
+/** Measures the forwarding cost. The server must have two shards and no move in progress. */
 export async function forwardingCost(server: Addresses, timing: Timing): Promise<ForwardingCost> {
   const shared = placeOf(server.resp);
   const portOf = await ownerPorts(server);
@@ -36,10 +43,10 @@ export async function forwardingCost(server: Addresses, timing: Timing): Promise
     for (const link of ways.flatMap((way) => clients[way])) {
       await link.ask(["SESSION.ATTRIBUTE", "SET", "routing", "server"]);
     }
-    // So that each GET finds a value, however short the run is.
+    // Write all keys first, so that each GET finds a value however short the run is.
     const all = Array.from({ length: KEYS }, (_, at) => [`${tag}key:${at}`, VALUE]);
     await must(clients.directUs[0]).ask(["MSET", ...all.flat()]);
-    // Reads come first: they would be charged for what the store does after writes.
+    // Measure reads first, or they would be charged for the store's background work after writes.
     const GET = await costOf(clients, timing, () => ["GET", tag + anyKey()]);
     return { SET: await costOf(clients, timing, () => ["SET", tag + anyKey(), VALUE]), GET };
   };
@@ -73,7 +80,7 @@ async function costOf(
   return directUs > 0 && forwardedUs > 0 ? { directUs, forwardedUs } : null;
 }
 
-/** Of a text of INFO; 0 if it has no times. */
+/** Returns the CPU time in an INFO reply, in microseconds, or 0 if the reply has none. */
 export function usedUs(info: string): number {
   const times = Array.from(info.matchAll(/^used_cpu_(?:sys|user):([\d.]+)/gm));
   return times.reduce((sum, [, seconds]) => sum + Number(seconds) * 1e6, 0);

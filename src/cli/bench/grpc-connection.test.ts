@@ -6,7 +6,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { bytesField, varintField } from "../../base/protobuf.ts";
 import { FrameReader, GrpcConnection, framed } from "./grpc-connection.ts";
 
-test("FrameReader finds every message however the bytes are cut", () => {
+test("FrameReader finds every message however the bytes are split", () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 8 });
   fc.assert(
     fc.property(messages, fc.array(fc.nat({ max: 12 })), (sent, cuts) => {
@@ -27,7 +27,7 @@ test("FrameReader finds every message however the bytes are cut", () => {
   );
 });
 
-test("GrpcConnection calls a gRPC server and gives its statuses as errors", async (t) => {
+test("GrpcConnection calls a gRPC server and converts failure statuses to errors", async (t) => {
   const { listener, events } = await serveFakeEvents(t);
   const connection = await GrpcConnection.open(listener.address);
   t.after(() => connection.close());
@@ -45,7 +45,7 @@ test("GrpcConnection calls a gRPC server and gives its statuses as errors", asyn
   await assert.rejects(missing, /NOT_FOUND: Get event/);
 });
 
-test("GrpcConnection.open rejects when nobody listens", async () => {
+test("GrpcConnection.open rejects when no server is listening", async () => {
   const open = GrpcConnection.open("127.0.0.1:1");
   await assert.rejects(open, (error) => isCronosError(error, "UNAVAILABLE"));
 });

@@ -1,6 +1,7 @@
 /**
- * gRPC with as little work as possible, straight on HTTP/2: the load generator shares its machine
- * with the server it measures. Messages are bytes here, already framed:
+ * A minimal gRPC client built directly on HTTP/2. It must use little CPU, because the load
+ * generator shares its machine with the server. Callers pass messages that are already framed
+ * (offset, length, content):
  *
  *   0  1  0: not compressed
  *   1  4  length, big-endian
@@ -12,15 +13,15 @@ import { CronosError } from "../../base/errors.ts";
 
 export const frameHeaderBytes = 5;
 
-/** What a stream may have on its way to us before the server must wait. */
+/** The HTTP/2 receive window: how many bytes the server may have in flight on a stream. */
 const receiveWindowBytes = 16 * 1024 * 1024;
 
 export interface StreamHandlers {
-  /** `message` may be a view of a buffer that is used again: take from it now. */
+  /** Called for each message. Its buffer may be reused, so copy any bytes that are needed later. */
   message(message: Buffer): void;
-  /** Called after all messages of one piece of data. */
+  /** Called after all messages of one network chunk have been handled. */
   flushed?(): void;
-  /** With the reason, if it did not end as it should. */
+  /** Called when the stream closes, with the error if it failed. */
   ended(failure: CronosError | undefined): void;
 }
 
@@ -49,7 +50,7 @@ export class GrpcConnection {
     });
   }
 
-  /** One request, one answer. */
+  /** Makes a unary call and returns the response message. */
   call(path: string, request: Buffer): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       let answer: Buffer | undefined;
@@ -64,7 +65,7 @@ export class GrpcConnection {
     });
   }
 
-  /** A stream in both directions; write framed messages to it. */
+  /** Opens a bidirectional stream. The caller writes framed messages to it. */
   stream(path: string, handlers: StreamHandlers): ClientHttp2Stream {
     return this.#open(path, handlers);
   }
@@ -104,10 +105,10 @@ export class GrpcConnection {
   }
 }
 
-/** Finds the messages in the pieces the network gives. */
+/** Splits the chunks received from the network into gRPC messages. */
 export class FrameReader {
   readonly #onMessage: (message: Buffer) => void;
-  /** Pieces of a frame that is not complete, and how many bytes of it are missing. */
+  /** The chunks of an incomplete frame. `#missing` is the number of bytes that it still needs. */
   #pieces: Buffer[] = [];
   #missing = 0;
 
@@ -145,7 +146,7 @@ export class FrameReader {
   }
 }
 
-/** A message with the header of a frame before it. */
+/** Returns the message prefixed with a gRPC frame header. */
 export function framed(message: Uint8Array): Buffer {
   const out = Buffer.allocUnsafe(frameHeaderBytes + message.length);
   out[0] = 0;

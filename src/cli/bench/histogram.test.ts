@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { Histogram } from "./histogram.ts";
 
-test("Histogram.percentile is within 1/64 of the exact one", () => {
+test("Histogram.percentile is within 1/64 of the exact value", () => {
   const durations = fc.array(fc.nat({ max: 100_000_000 }), { minLength: 1, maxLength: 200 });
   fc.assert(
     fc.property(durations, fc.double({ min: 0, max: 1, noNaN: true }), (micros, share) => {
@@ -20,7 +20,7 @@ test("Histogram.percentile is within 1/64 of the exact one", () => {
   );
 });
 
-test("Histogram takes repeated, negative and enormous durations", () => {
+test("Histogram accepts repeated, negative and very large durations", () => {
   const histogram = new Histogram();
   assert.equal(histogram.percentile(0.5), 0);
   histogram.record(-5, 99);

@@ -1,9 +1,9 @@
 /**
- * Percentiles of millions of durations in little memory: counts in buckets whose width grows with
- * the value, so that a percentile is off by at most 1/64 of itself.
+ * Computes percentiles of millions of durations in little memory. Bucket widths grow with the
+ * value, so the relative error of a percentile is at most 1/64.
  *
- * Values are whole microseconds inside. Below 128 each has its own bucket; above, every power of
- * two is divided into 64 buckets.
+ * Values are stored as whole microseconds. Each value below 128 has its own bucket. Above that,
+ * every power of two is divided into 64 buckets.
  */
 
 const subBucketBits = 6;
@@ -21,7 +21,7 @@ export class Histogram {
     return this.#total;
   }
 
-  /** Adds a duration, `times` over. Negative ones count as 0. */
+  /** Records `times` samples of a duration. A negative duration counts as 0. */
   record(durationMs: number, times = 1): void {
     const index = bucketOf(Math.max(0, Math.round(durationMs * 1000)));
     this.#counts[index] = (this.#counts[index] ?? 0) + times;
@@ -29,7 +29,7 @@ export class Histogram {
     if (durationMs > this.#max) this.#max = durationMs;
   }
 
-  /** The duration that `share` (0 to 1) of the recorded ones do not exceed, in ms; 0 if empty. */
+  /** Returns the quantile `share` (0 to 1) in milliseconds, or 0 if the histogram is empty. */
   percentile(share: number): number {
     const wanted = Math.ceil(share * this.#total);
     let seen = 0;

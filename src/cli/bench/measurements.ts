@@ -1,4 +1,7 @@
-/** The names for `cronosdb bench shards --only`; apart, so that flags do not load the loads. */
+/**
+ * Lists the names that `cronosdb bench shards --only` accepts. They are in a separate file so that
+ * parsing flags does not import the workloads.
+ */
 
 export const measurements = [
   "sets",

@@ -1,4 +1,7 @@
-/** A server for one measurement: this program, with its defaults, on a temporary directory. */
+/**
+ * Runs a temporary server for one measurement, with default settings and a temporary data
+ * directory.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -6,12 +9,12 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { CronosError } from "../../base/errors.ts";
 
-/** "host:port" */
+/** The server's "host:port" address for each protocol. */
 export type Addresses = Readonly<Record<"grpc" | "http" | "resp", string>>;
 
 export interface ServerPlan {
   readonly program: string;
-  /** The data is in a new folder there. */
+  /** The directory in which the temporary data directory is created. */
   readonly parent: string;
   readonly processes: number;
 }

@@ -1,14 +1,14 @@
 /**
- * When a publisher may start its next call: at once until time or events are up, or at a fixed
- * rate.
+ * Decides when a publisher may start its next call: immediately or at a fixed rate, until the time
+ * or event limit is reached.
  */
 import type { BenchOptions } from "./bench-options.ts";
 import type { Tally } from "./tally.ts";
 
 /**
- * A function that waits for the next call's turn and returns false if there is none. At a fixed
- * rate the turns are set in advance, so a server that was slow for a while gets the missed ones at
- * once: being slow does not lower the load.
+ * Returns a function that waits until the next call is due, and returns false when the run is over.
+ * At a fixed rate the start times are set in advance, so missed calls are sent immediately and a
+ * slow server does not lower the load.
  */
 export function pacer(
   options: Pick<BenchOptions, "batch" | "durationMs" | "events" | "rate">,

@@ -1,4 +1,4 @@
-/** The figures of a histogram that results show. */
+/** Extracts the percentiles that benchmark results report from a histogram. */
 import type { Percentiles } from "./bench-result.ts";
 import type { Histogram } from "./histogram.ts";
 

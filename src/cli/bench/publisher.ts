@@ -1,5 +1,6 @@
 /**
- * Publishers: closed loops of calls, or a stream with a window of unanswered messages.
+ * Publishes the benchmark's events, either in closed loops of calls or on a stream with a window of
+ * messages in flight.
  */
 import type { ClientHttp2Stream } from "node:http2";
 import type { CronosError } from "../../base/errors.ts";
@@ -17,28 +18,28 @@ const paths = {
   stream: "/cronos_db.EventService/PublishStream",
 } as const;
 
-/** After a failed call, so that a server that is down is not called in a busy loop. */
+/** The pause after a failed call, which avoids a busy loop while the server is down. */
 const failurePauseMs = 100;
 
-/** What the publishers of a run share. */
+/** The state shared by all publishers of a run. */
 export interface PublishJob {
   readonly options: BenchOptions;
   readonly run: string;
   nextTopic(): string;
   readonly tally: Tally;
   readonly latency: Histogram;
-  /** Due time of events published now, Unix ms. */
+  /** Returns the due time, in Unix milliseconds, for events that are published now. */
   dueAt(): number;
   /** Waits until the next call may start; false when publishing is over. */
   next(): boolean | Promise<boolean>;
   calls: number;
-  /** Events refused as duplicates or errors, and calls that failed. */
+  /** The number of events that the server rejected. `failures` counts failed calls. */
   refused: number;
   failures: number;
   lastFailure: CronosError | undefined;
 }
 
-/** Calls one after another until the job is over. */
+/** Makes unary publish calls, one at a time, until the run is over. */
 export async function publishCalls(job: PublishJob, connection: GrpcConnection): Promise<void> {
   const { options, tally } = job;
   const frames = framesOf(job);
@@ -59,7 +60,7 @@ export async function publishCalls(job: PublishJob, connection: GrpcConnection):
   }
 }
 
-/** Keeps `window` messages under way until the job is over; resolves when all are answered. */
+/** Keeps `window` messages in flight until the run is over. Resolves after the last response. */
 export function publishStream(job: PublishJob, connection: GrpcConnection): Promise<void> {
   return new Promise((resolve, reject) => {
     const stream = new WindowedStream(job, (handlers) =>
@@ -153,17 +154,20 @@ interface Answer {
   readonly start: number;
 }
 
-/** PublishResponse.success, or published_count of a PublishBatchResponse or PublishReceipt. */
+/**
+ * Records the latency and outcome of a response. The outcome is PublishResponse.success, or
+ * published_count of a PublishBatchResponse or PublishReceipt.
+ */
 function recordAnswer(job: PublishJob, { answer, first, start }: Answer): void {
   job.latency.record(performance.now() - start);
   job.calls++;
   const stored = job.options.call === "single" ? field(answer, 1) : field(answer, 3);
-  // Ids are new, so a batch that is not stored as a whole is counted, not explained.
+  // All ids are unique, so a partly stored batch is unexpected and counts as entirely rejected.
   if (stored === job.options.batch) job.tally.markStored(first, stored);
   else job.refused += job.options.batch;
 }
 
-/** The value of a varint field of an answer, 0 when it is absent. */
+/** Returns the value of a varint field of a response, or 0 if the field is absent. */
 function field(answer: Uint8Array, wanted: number): number {
   const reader = new ProtobufReader(answer);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {

@@ -27,7 +27,9 @@ async function serve(t: TestContext) {
 const small: Partial<BenchOptions> = { durationMs: 200, delayMs: 100, publishers: 3 };
 const silent = { progress: () => undefined };
 
-/** A busy machine sends few events in a short time, so they are counted instead. */
+/**
+ * A busy machine sends few events in a short time, so limit the run by count instead of duration.
+ */
 const counts: Readonly<Record<BenchProfile, number>> = {
   harness: 3000,
   single: 300,
@@ -50,7 +52,7 @@ for (const profile of Object.keys(benchProfiles) as BenchProfile[]) {
   });
 }
 
-// pacer.test.ts checks that it is not slower either, which in real time depends on the machine.
+// The lower bound depends on the machine's speed, so only pacer.test.ts checks it.
 test("runBench is not faster than its rate", async (t) => {
   const { address } = await serve(t);
   const options = benchOptions("lag", { ...small, rate: 5_000, events: 1_500, address });
@@ -59,7 +61,7 @@ test("runBench is not faster than its rate", async (t) => {
   assert.ok(ms >= 250, `${ms} ms`);
 });
 
-test("runBench counts what comes twice and what comes from elsewhere", async (t) => {
+test("runBench counts duplicate events and events from other publishers", async (t) => {
   const { address, events } = await serve(t);
   const deliver = events.subscribeEncoded.bind(events);
   events.subscribeEncoded = (options, subscriber) =>

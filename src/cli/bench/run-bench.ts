@@ -133,7 +133,7 @@ class Bench {
     if (this.#tally.stored === 0 && job.lastFailure !== undefined) throw job.lastFailure;
   }
 
-  /** Until everything stored is received and acknowledged, or no more data arrives. */
+  /** Waits until all stored events are received and acknowledged, or until progress stops. */
   async #waitForTheRest(): Promise<void> {
     if (this.#subscribers.length === 0) return;
     let progressAt = Date.now() + this.#options.delayMs;
@@ -185,8 +185,8 @@ class Bench {
     const { job, startedAt, publishedAt } = times;
     const tally = this.#tally;
     const lastAckAt = Math.max(0, ...this.#subscribers.map((each) => each.lastAckAt));
-    // Events wait for delayMs before a consumer can have them: that time is not the server's. All
-    // that comes later is, however long publishing takes: events are delivered meanwhile.
+    // Delivery time is measured from the first due time, because no event can be delivered earlier.
+    // It includes the rest of the publishing phase, during which events are already delivered.
     const firstDueAt = startedAt + this.#options.delayMs;
     return {
       options: this.#options,
@@ -217,7 +217,7 @@ class Bench {
   async #deleteTopics(): Promise<void> {
     for (const subscriber of this.#subscribers) subscriber.close();
     for (const topic of this.#topics) {
-      // It may fail because the server has stopped.
+      // Ignore errors, because the server may have stopped.
       await this.#call("/cronos_db.TopicService/DeleteTopic", bytesField(1, topic)).catch(() => {});
     }
   }

@@ -1,4 +1,6 @@
-/** Where the slots of a measured server are, and when they have come to rest. */
+/**
+ * Finds the shard that owns each slot of a benchmarked server, and waits for slot moves to finish.
+ */
 import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { keySlot } from "../../base/crc16.ts";
@@ -9,14 +11,17 @@ import { RespLink } from "../transfer/resp-link.ts";
 import { placeOf } from "./closed-loops.ts";
 import type { Addresses } from "./own-server.ts";
 
-/** The end of a move is seen so much too late at most. */
+/** The polling interval, which is also the maximum error in the measured duration of a move. */
 const LOOK_MS = 50;
 const REST_MS_MAX = 60_000;
 
 /** A row of CLUSTER SLOTS. */
 type SlotsRow = readonly [first: number, last: number, owner: readonly [Buffer, number]];
 
-/** A new server of several processes is ready before its shards have their slots. */
+/**
+ * Waits until all shards are up and no slots are moving. A new multi-process server reports that it
+ * is ready before its shards have received their slots.
+ */
 export async function whenAtRest(server: Addresses, msMax = REST_MS_MAX): Promise<ShardsStatus> {
   for (const until = performance.now() + msMax; ; await sleep(LOOK_MS)) {
     const status = await readShards(`http://${server.http}`);
@@ -27,7 +32,7 @@ export async function whenAtRest(server: Addresses, msMax = REST_MS_MAX): Promis
   }
 }
 
-/** Resolves with a function that gives the port of the shard that has a key now. */
+/** Returns a function that maps a key to the port of the shard that currently owns it. */
 export async function ownerPorts(server: Addresses): Promise<(key: string) => number> {
   const link = await RespLink.open(placeOf(server.resp));
   const reply = await link.ask(["CLUSTER", "SLOTS"]).finally(() => link.close());

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runCommand } from "../../../test/support/server-process.ts";
 
-test("cronosdb bench shards prints each measurement, and leaves nothing", async (t) => {
+test("cronosdb bench shards prints each measurement and removes its temporary data", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-compare-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const short = ["--duration", "100ms", "--warm-up", "50ms", "--move-size", "1MB"];
@@ -30,7 +30,7 @@ test("cronosdb bench shards prints each measurement, and leaves nothing", async 
   assert.deepEqual(readdirSync(folder), []);
 });
 
-test("it names what is wrong with its flags", async () => {
+test("cronosdb bench shards reports invalid flags", async () => {
   const wrong = await runCommand(["bench", "shards", "--processes", "1,many"]);
   assert.match(wrong.stderr, /Use numbers from 1 to 64/);
   const missing = await runCommand(["bench", "shards", "--data-dir", "/no/such/folder"]);

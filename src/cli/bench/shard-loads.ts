@@ -1,4 +1,4 @@
-/** The loads of `cronosdb bench shards`. Each resolves with a figure per second. */
+/** Defines the workloads of `cronosdb bench shards`. Each returns its operations per second. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { CronosError } from "../../base/errors.ts";
 import { HttpClient } from "../http-client.ts";
@@ -10,20 +10,28 @@ import type { Addresses } from "./own-server.ts";
 import { runBench } from "./run-bench.ts";
 
 const CONNECTIONS = 12;
-/** Few, so that the work of the store, which comes in bursts, does not hide the rest. */
+/**
+ * The number of keys. It is small so that the store's bursts of background work do not dominate.
+ */
 export const KEYS = 10_000;
-/** Keys with the first are on shard 0 of two; the second is never on the same of several. */
+/** Two hash tags that map to different shards. With two shards, the first tag maps to shard 0. */
 export const TAGS = ["{b}", "{a}"] as const;
 export const VALUE = "x".repeat(64);
 const DEPTH = 64;
-/** Each waits for several writes to disk, so few clients would show latency, not throughput. */
+/**
+ * A transaction waits for several disk writes, so few clients would measure latency, not
+ * throughput.
+ */
 const TRANSACTION_CLIENTS = 50;
 const HOSTS = 100;
 const FIELDS = Array.from({ length: 10 }, (_, at) => `usage_${at}`);
-/** Points of each host in a body, 10 s apart; and the bodies of the 12 hours that are queried. */
+/**
+ * The number of points per host in a request body, 10 s apart. `QUERIED_BODIES` bodies cover the 12
+ * hours that are queried.
+ */
 const BODY_POINTS = 48;
 const QUERIED_BODIES = 90;
-/** A shorter run only tries the command out, and would spend its time on writing those hours. */
+/** Runs shorter than this are smoke tests, and load only part of the 12 hours to save time. */
 const ALL_QUERIED_FROM_MS = 1_000;
 const BEGIN_S = Date.UTC(2024, 0, 1) / 1_000;
 
@@ -34,13 +42,13 @@ const sets: Load = (server, timing) => {
   return commands(server, { timing, clients: CONNECTIONS, pipeline });
 };
 
-/** The keys are on two shards if there are several. */
+/** Runs MSET on two keys, which are on different shards if the server has several. */
 export const transactions: Load = (server, timing) => {
   const pipeline = () => [["MSET", ...TAGS.flatMap((tag) => [tag + anyKey(), VALUE])]];
   return commands(server, { timing, clients: TRANSACTION_CLIENTS, pipeline });
 };
 
-/** During the warm-up the topics get their shards. */
+/** Publishes events. The topics are distributed across the shards during the warm-up. */
 const events: Load = async (server, timing) => {
   const address = server.grpc;
   const load = { topics: 12, publishers: 48, connections: CONNECTIONS, subscribers: 0 };
@@ -68,7 +76,7 @@ const values: Load = async (server, timing) => {
   );
 };
 
-/** As double-groupby-all of TSBS: the mean of all fields by hour and host. */
+/** Runs the TSBS query double-groupby-all: the mean of all fields by hour and host. */
 const queries: Load = async (server, timing) => {
   await post(server, "/query?q=CREATE+DATABASE+asked");
   const share = Math.min(1, timing.durationMs / ALL_QUERIED_FROM_MS);
@@ -92,7 +100,10 @@ export const shardLoads = [
   { name: "queries", title: "double-groupby-all/s", load: queries },
 ] as const;
 
-/** Once there are so many, unless their load has ended. By itself a server takes longer. */
+/**
+ * Waits until `count` topics exist, then distributes them evenly across the shards. The server's
+ * automatic balancing would take longer. Gives up when `load` settles.
+ */
 export async function spreadTopics(
   server: Pick<Addresses, "http">,
   count: number,
@@ -141,7 +152,7 @@ export function anyKey(): string {
   return `key:${Math.floor(Math.random() * KEYS)}`;
 }
 
-/** Made once, so that this process needs little of the machine. */
+/** The field sets are precomputed so that the load generator uses little CPU. */
 const fieldTexts = Array.from({ length: HOSTS + BODY_POINTS }, (_, n) => {
   return FIELDS.map((name, at) => `${name}=${(n * 7 + at * 13) % 100}i`).join();
 });

@@ -1,4 +1,4 @@
-/** What clients notice while all keys of one shard move to another. */
+/** Measures client latency and errors while all keys of one shard move to another shard. */
 import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { must } from "../../base/assert.ts";
@@ -16,19 +16,22 @@ import { TAGS } from "./shard-loads.ts";
 const CLIENTS = 8;
 const VALUE_BYTES = 10_240;
 const FILLED_AT_ONCE = 100;
-/** A move that is slower than 1 MB/s after its first minute is taken for stuck. */
+/** A move that is slower than 1 MB/s after its first minute is considered stuck. */
 const MOVE_MS_MAX = { least: 60_000, perKey: 10 } as const;
 
 export interface MoveFigures {
-  /** Of the values. */
+  /** The total size of the moved values. */
   readonly bytes: number;
   readonly seconds: number;
   readonly requests: number;
-  /** With an error, a wrong answer or a lost connection. */
+  /** The number of requests that ended in an error, a wrong reply or a lost connection. */
   readonly failed: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** A client that waits sends nothing, so one long pause hardly shows in the percentiles. */
+  /**
+   * The highest latency. A blocked client sends nothing, so one long pause barely affects the
+   * percentiles.
+   */
   readonly maxMs: number;
 }
 
@@ -40,7 +43,10 @@ export interface KeyUse {
   failed: number;
 }
 
-/** Of an empty server with two shards at rest. Afterwards shard 1 has all slots. */
+/**
+ * Fills shard 0 and moves all slots to shard 1 under load. The server must be empty, with two
+ * shards and no move in progress.
+ */
 export async function moveUnderLoad(server: Addresses, bytes: number): Promise<MoveFigures> {
   const place = placeOf(server.resp);
   const keys = await keysOfFirstShard(server, Math.ceil(bytes / VALUE_BYTES));
@@ -63,7 +69,9 @@ export async function moveUnderLoad(server: Addresses, bytes: number): Promise<M
   return { bytes: keys.length * VALUE_BYTES, seconds, requests: times.count, failed, ...ms };
 }
 
-/** They are spread over its slots, as the keys of a program are. */
+/**
+ * Returns `count` keys distributed over the slots of shard 0, as an application's keys would be.
+ */
 async function keysOfFirstShard(server: Addresses, count: number): Promise<string[]> {
   const portOf = await ownerPorts(server);
   const port = portOf(TAGS[0]);
@@ -77,12 +85,14 @@ async function keysOfFirstShard(server: Addresses, count: number): Promise<strin
 async function fill(link: RespLink, keys: readonly string[]): Promise<void> {
   for (let at = 0; at < keys.length; at += FILLED_AT_ONCE) {
     const some = keys.slice(at, at + FILLED_AT_ONCE);
-    // Random, so that no file system makes less of them.
+    // The values are random so that the file system cannot compress them.
     await link.ask(["MSET", ...some.flatMap((key) => [key, randomBytes(VALUE_BYTES)])]);
   }
 }
 
-/** One client, which reads and writes in turn. Both answers show whether the value is there. */
+/**
+ * Runs one client that alternates reads and writes. Both replies show whether the value is intact.
+ */
 export async function useKeys(use: KeyUse): Promise<void> {
   let link: RespLink | undefined;
   for (let isWrite = false; !use.isOver; isWrite = !isWrite) {
@@ -98,7 +108,7 @@ export async function useKeys(use: KeyUse): Promise<void> {
   link?.close();
 }
 
-/** Rows of a title and a result. */
+/** Formats the result as table rows of a label and a value. */
 export function moveRows(move: MoveFigures): [string, string][] {
   const [p50, p99, max] = [move.p50Ms, move.p99Ms, move.maxMs].map((ms) => `${ms.toFixed(1)} ms`);
   const megabytes = Number((move.bytes / 2 ** 20).toFixed(1));

@@ -1,6 +1,6 @@
 /**
- * A consumer that acknowledges everything at once: one connection, a Subscribe stream and an Ack
- * stream. Acknowledgements of what one piece of data brought go out in one write.
+ * A consumer that acknowledges every delivery immediately. It uses one connection with a Subscribe
+ * stream and an Ack stream. The deliveries of one network chunk are acknowledged in a single write.
  */
 import type { ClientHttp2Stream } from "node:http2";
 import type { CronosError } from "../../base/errors.ts";
@@ -18,24 +18,24 @@ export interface SubscriberOptions {
   readonly run: string;
   readonly credits: number;
   readonly tally: Tally;
-  /** From due to received, of every event. */
+  /** The histogram of each event's delay from its due time to its receipt. */
   readonly lag: Histogram;
-  /** The stream broke while it was still needed. */
+  /** Called if a stream fails before close(). */
   failed(failure: CronosError): void;
 }
 
 export class Subscriber {
-  /** Events whose acknowledgement the server answered as durable, and refused ones. */
+  /** The number of events whose acknowledgement the server confirmed. `refused` counts the rest. */
   acknowledged = 0;
   refused = 0;
-  /** Unix ms of the last answer to an acknowledgement. */
+  /** The time of the last response to an acknowledgement, in Unix milliseconds. */
   lastAckAt = 0;
   readonly #options: SubscriberOptions;
   readonly #connection: GrpcConnection;
   readonly #reader: DeliveryReader;
   readonly #acks: ClientHttp2Stream;
   readonly #deliveries: ClientHttp2Stream;
-  /** How many events each unanswered acknowledgement is for. */
+  /** The number of events in each acknowledgement that is in flight. */
   readonly #unanswered: number[] = [];
   #unansweredAt = 0;
   #outgoing: Buffer[] = [];

@@ -12,7 +12,7 @@ test("Tally counts lost, early, repeated and foreign events exactly", () => {
   tally.markReceived(1, true);
   for (let i = 0; i < 200; i++) tally.markReceived(1, false);
   tally.markReceived(3_000_009, false);
-  // Received although the answer to its publish was a failure: neither lost nor foreign.
+  // An event that is received although its publish call failed is neither lost nor foreign.
   tally.markReceived(10, false);
   tally.markReceived(-1, false);
   tally.markReceived(3_000_010, false);

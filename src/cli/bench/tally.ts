@@ -1,8 +1,8 @@
 /**
- * What became of every event of a run, exactly: one byte per event.
+ * Tracks the outcome of every event of a benchmark run, in one byte per event.
  *
- *   bit 7      the server answered that it is stored
- *   bits 0-6   how often it was received, at most 127
+ *   bit 7      the server confirmed that the event is stored
+ *   bits 0-6   how often the event was received, at most 127
  */
 
 const storedBit = 0x80;
@@ -12,15 +12,15 @@ export class Tally {
   #events = new Uint8Array(1 << 20);
   #next = 0;
   stored = 0;
-  /** Received at least once, and how many of those not for the first time. */
+  /** The number of distinct events received. `duplicates` counts repeated deliveries. */
   received = 0;
   duplicates = 0;
-  /** Received before they were due. */
+  /** The number of events received before their due time. */
   early = 0;
-  /** Received, but not published by this run. */
+  /** The number of received events that this run did not publish. */
   foreign = 0;
 
-  /** Numbers for `count` new events; the first of them. */
+  /** Allocates `count` consecutive event numbers and returns the first. */
   take(count: number): number {
     const first = this.#next;
     this.#next += count;
@@ -32,12 +32,12 @@ export class Tally {
     return first;
   }
 
-  /** Numbers given out so far. */
+  /** The count of event numbers allocated so far. */
   get taken(): number {
     return this.#next;
   }
 
-  /** The server stored `count` events from `first` on. */
+  /** Records that the server stored `count` events, starting at number `first`. */
   markStored(first: number, count: number): void {
     for (let number = first; number < first + count; number++) {
       this.#events[number] = (this.#events[number] ?? 0) | storedBit;
@@ -45,7 +45,7 @@ export class Tally {
     this.stored += count;
   }
 
-  /** An event came, at a time it was due or not. */
+  /** Records the receipt of an event. */
   markReceived(number: number, isEarly: boolean): void {
     if (number < 0 || number >= this.#next) {
       this.foreign++;
@@ -59,7 +59,7 @@ export class Tally {
     if (times < receivedMask) this.#events[number] = state + 1;
   }
 
-  /** Stored and never received. */
+  /** Returns the number of events that were stored but never received. */
   lost(): number {
     let lost = 0;
     for (let number = 0; number < this.#next; number++) {

@@ -1,10 +1,9 @@
 /**
- * A real JetStream cluster of three nats-server processes on 127.0.0.1, for tests of what depends
- * on it. Each server has its own ports and its own store directory under one temporary directory,
- * so that it can be killed (SIGKILL, as a crash of the process) and started again on what it had
- * stored.
+ * Runs a JetStream cluster of three nats-server processes on 127.0.0.1, for tests and `cronosdb
+ * cluster try`. Each server has its own ports and its own store under one temporary directory, so
+ * it can be killed with SIGKILL to simulate a crash and restarted with its data.
  *
- * The configuration is that of a real cluster (nats-config.ts), with small limits of storage.
+ * The servers use the production configuration (nats-config.ts) with small storage limits.
  */
 import { execFile, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -22,40 +21,48 @@ const ATTEMPTS_MAX = 3;
 const readyMsMax = 30_000;
 const pollMs = 50;
 
-/** Who may connect; absent: everybody. */
+/** The credentials that clients must present to the NATS servers. */
 export interface NatsUser {
   readonly user: string;
   readonly password: string;
 }
 
-/** One account with JetStream for each user: none sees the streams or subjects of another. */
+/** Gives each user a separate JetStream account, which isolates its streams and subjects. */
 export interface NatsAccounts {
   readonly accounts: readonly NatsUser[];
 }
 
-/** Paths of PEM files: the servers speak only TLS, and ask clients for a certificate. */
+/** Paths of PEM files. With these, the servers require TLS and a client certificate. */
 export interface NatsTlsFiles {
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
 }
 
-/** What is between the servers, for tests of failing networks; absent: nothing. */
+/** Routes the traffic between the servers through proxies, to test network failures. */
 export interface BrokerRoutes {
-  /** The address at which one of them reaches another one, which listens on `address`. */
+  /**
+   * Returns the address that server `from` uses to reach server `to`, which listens on `address`.
+   */
   route(from: string, to: string, address: string): Promise<string>;
-  /** What they tell others of themselves, so that nobody finds a shorter way. */
+  /**
+   * The address that the servers advertise instead of their real one, so that no peer bypasses the
+   * proxies.
+   */
   readonly advertised: string;
 }
 
 export interface BrokerOptions {
   readonly access?: NatsUser | NatsAccounts | NatsTlsFiles;
   readonly between?: BrokerRoutes;
-  /** In process groups of their own, so that Ctrl-C does not end them before their clients. */
+  /**
+   * Runs the servers in separate process groups, so that Ctrl-C does not stop them before their
+   * clients.
+   */
   readonly isDetached?: boolean;
-  /** The `max_file_store` of each. Default: "2GB". */
+  /** The `max_file_store` setting of each server. Default: "2GB". */
   readonly storeMax?: string;
-  /** Default: 3. */
+  /** The number of servers. Default: 3. */
   readonly serverCount?: number;
 }
 
@@ -68,7 +75,9 @@ interface ServerPlan {
   readonly isDetached: boolean;
 }
 
-/** Three servers: LocalBrokers.start() starts them, stop() gives everything back. */
+/**
+ * A local NATS cluster. start() launches the servers, and stop() kills them and removes their data.
+ */
 export class LocalBrokers {
   readonly #program: string;
   readonly #directory: string;
@@ -124,27 +133,27 @@ export class LocalBrokers {
     return [...this.#running.values()].flatMap(({ pid }) => pid ?? []);
   }
 
-  /** Addresses for a client, all servers. */
+  /** The client addresses of all servers. */
   get addresses(): string[] {
     return this.#plans.map((plan) => `127.0.0.1:${plan.clientPort}`);
   }
 
-  /** For --cluster-monitor. */
+  /** The monitoring URLs of all servers, as passed to --cluster-monitor. */
   get monitors(): string[] {
     return this.#plans.map((plan) => `http://127.0.0.1:${plan.monitorPort}`);
   }
 
-  /** What a server has logged. */
+  /** Returns the contents of a server's log file. */
   log(name: string): Promise<string> {
     return readFile(join(this.#directory, name, "server.log"), "utf8");
   }
 
-  /** Sends a signal that the process outlives: SIGSTOP, SIGCONT. */
+  /** Sends a signal that does not terminate the server, such as SIGSTOP or SIGCONT. */
   signal(name: string, signal: NodeJS.Signals): void {
     this.#running.get(name)?.kill(signal);
   }
 
-  /** kill -9; resolves when the process is gone. */
+  /** Kills a server with SIGKILL and waits for it to exit. */
   async kill(name: string): Promise<void> {
     const child = must(this.#running.get(name), `Server ${name} is not running`);
     this.#running.delete(name);
@@ -156,8 +165,8 @@ export class LocalBrokers {
   }
 
   /**
-   * Starts a killed server on its old store; resolves when it has caught up with the others.
-   * Rejects when it ends before: another process may have taken a port meanwhile.
+   * Restarts a killed server with its old data and waits until it has caught up. Rejects if the
+   * server exits first, for example because another process has taken one of its ports.
    */
   async restart(name: string): Promise<void> {
     const plan = must(
@@ -170,19 +179,19 @@ export class LocalBrokers {
     await Promise.race([waitUntilHealthy(plan), ended]);
   }
 
-  /** Removes what a killed server has stored, as if it were a new machine. */
+  /** Deletes a killed server's data, as if its machine had been replaced. */
   async loseDisk(name: string): Promise<void> {
     await rm(join(this.#directory, name, "jetstream"), { recursive: true });
   }
 
-  /** Ends every server and removes what they stored. */
+  /** Kills all servers and deletes their data. */
   async stop(): Promise<void> {
     await Promise.all([...this.#running.keys()].map((name) => this.kill(name)));
     process.removeListener("exit", this.#killAll);
     await rm(this.#directory, { recursive: true, force: true });
   }
 
-  /** Rejects when one of them ends. */
+  /** Rejects as soon as any server exits. */
   async #endedEarly(): Promise<never> {
     await Promise.race([...this.#running.values()].map((child) => once(child, "exit")));
     throw new Error("nats-server ended while it started");
@@ -199,7 +208,7 @@ export class LocalBrokers {
   }
 }
 
-/** "2.15.1"; "" if the program does not say. */
+/** Returns the version of nats-server, such as "2.15.1", or "" if it prints none. */
 export async function natsVersion(program: string): Promise<string> {
   const { stdout } = await promisify(execFile)(program, ["--version"]);
   return /v(\d\S*)/.exec(stdout)?.[1] ?? "";
@@ -272,7 +281,7 @@ function accessText(access: BrokerOptions["access"]): string {
   return `tls { ca_file: "${ca}", cert_file: "${cert}", key_file: "${key}", verify: true }\n`;
 }
 
-/** A healthy server has a leader for JetStream and is current with every stream it holds. */
+/** Waits until the server sees a JetStream leader and is up to date on all its streams. */
 async function waitUntilHealthy(plan: ServerPlan): Promise<void> {
   await poll(`${plan.name} is healthy`, async () => {
     const answer = await new HttpClient(`127.0.0.1:${plan.monitorPort}`).send({ path: "/healthz" });
@@ -281,12 +290,15 @@ async function waitUntilHealthy(plan: ServerPlan): Promise<void> {
   });
 }
 
-/** What /jsz says of the servers of JetStream. Only their leader lists the others. */
+/** The relevant part of a /jsz response. Only the JetStream leader lists the other servers. */
 interface JetStreamState {
   readonly meta_cluster?: { readonly replicas?: readonly { readonly current: boolean }[] };
 }
 
-/** Streams with three replicas can be made only once the leader has heard of all three servers. */
+/**
+ * Waits until the JetStream leader knows all servers. Replicated streams cannot be created before
+ * then.
+ */
 async function waitUntilComplete(plans: readonly ServerPlan[]): Promise<void> {
   const leadsAll = async ({ monitorPort }: ServerPlan): Promise<boolean> => {
     const answer = await new HttpClient(`127.0.0.1:${monitorPort}`).send({ path: "/jsz" });

@@ -14,7 +14,7 @@ const deployed = {
   storeDirectory: "/data",
 };
 
-test("natsConfig() is what deploy/nats.conf and docs/operations/cluster.md contain", () => {
+test("natsConfig() matches deploy/nats.conf and docs/operations/cluster.md", () => {
   const read = (path: string): string => readFileSync(join(projectRoot, path), "utf8");
   assert.equal(read("deploy/nats.conf").replace(/^#.*\n/, ""), natsConfig(deployed));
   const shown = /^```\n(server_name:[^`]*)```$/m.exec(read("docs/operations/cluster.md"))?.[1];
@@ -28,7 +28,7 @@ test("natsConfig() has sync_interval unless the server would refuse it", () => {
   assert.doesNotMatch(natsConfig(deployed, "2.9.10"), /sync_interval/);
 });
 
-test("natsConfig() escapes a path of Windows", () => {
+test("natsConfig() escapes a Windows path", () => {
   const config = natsConfig({ ...deployed, storeDirectory: String.raw`C:\Users\new` });
   assert.ok(config.includes(String.raw`store_dir: "C:\\Users\\new"`), config);
 });

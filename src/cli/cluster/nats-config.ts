@@ -1,25 +1,31 @@
 /**
- * The one configuration of a NATS server. `cluster try` and the tests run it; deploy/nats.conf and
- * docs/operations/cluster.md contain it, which nats-config.test.ts checks.
+ * Generates the NATS server configuration that `cluster try` and the tests use. nats-config.test.ts
+ * checks that deploy/nats.conf and docs/operations/cluster.md contain the same configuration.
  */
 
-/** What differs between servers. */
+/** The settings that differ between NATS servers. */
 export interface NatsPlace {
-  /** As written in the file: in quotes, or a variable. */
+  /** The server name in configuration syntax: a quoted string or a variable. */
   readonly name: string;
-  /** host:port for clients, for monitoring, and for the other servers. */
+  /**
+   * The host:port for clients. `monitor` is for monitoring, and `routeListen` for the other
+   * servers.
+   */
   readonly listen: string;
   readonly monitor: string;
   readonly routeListen: string;
   /** host:port of each server's `routeListen`. */
   readonly routes: readonly string[];
   readonly storeDirectory: string;
-  /** Further lines of these blocks. */
+  /** Extra lines for the `jetstream` and `cluster` blocks. */
   readonly jetstream?: readonly string[];
   readonly cluster?: readonly string[];
 }
 
-/** `version`: that of nats-server, if it may be an old one. */
+/**
+ * Returns the configuration file. Pass the nats-server `version` to omit settings that old versions
+ * reject.
+ */
 export function natsConfig(place: NatsPlace, version = ""): string {
   const { jetstream = [], cluster = [] } = place;
   const sync = [
@@ -38,7 +44,9 @@ ${block("jetstream", [...store, ...jetstream])}
 ${block("cluster", ["name: cronosdb", `listen: "${place.routeListen}"`, routes, ...cluster])}`;
 }
 
-/** NATS reads backslashes, as in paths of Windows, as escapes. */
+/**
+ * Quotes a string for the configuration file. Backslashes, as in Windows paths, must be escaped.
+ */
 export function quoted(text: string): string {
   return `"${text.replaceAll(/["\\]/g, "\\$&")}"`;
 }

@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { test } from "node:test";
 import { ownPort } from "./own-port.ts";
 
-test("ownPort() gives ports that can be listened on, each once", async () => {
+test("ownPort() returns distinct ports that can be listened on", async () => {
   const ports = await Promise.all(Array.from({ length: 50 }, ownPort));
   assert.equal(new Set(ports).size, ports.length);
   const server = createServer().listen(ports[0], "127.0.0.1");
@@ -13,7 +13,7 @@ test("ownPort() gives ports that can be listened on, each once", async () => {
   server.close();
 });
 
-test("ownPort() keeps ports from other processes, and does not keep its own alive", async () => {
+test("ownPort() reserves ports against other processes without keeping the process alive", async () => {
   const port = await ownPort();
   const code = `
     const server = require("node:dgram").createSocket("udp4").unref();

@@ -1,7 +1,7 @@
 /**
- * Ports of 127.0.0.1 for servers that are ended and started again. They are below those that
- * systems give to outgoing connections, and belong to this process as long as it lives: another one
- * that asks here gets others. A port is claimed by binding the UDP port with the same number.
+ * Reserves ports on 127.0.0.1 for servers that are stopped and restarted. The ports are below the
+ * ephemeral range. A port is reserved by binding the UDP port with the same number, so other
+ * processes that use this module skip it until this process exits.
  */
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
@@ -18,7 +18,7 @@ export function ownPort(): Promise<number> {
   return ownPortRange(1);
 }
 
-/** The first of `count` consecutive ports. */
+/** Reserves `count` consecutive ports and returns the first. */
 export async function ownPortRange(count: number): Promise<number> {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     const first = randomInt(portMin, portMax - count + 1);
@@ -40,7 +40,7 @@ async function claim(port: number): Promise<boolean> {
   return true;
 }
 
-/** False if the port is taken. */
+/** Waits for the socket to bind. Returns false if the port is in use. */
 function isListening(socket: EventEmitter): Promise<boolean> {
   return once(socket, "listening").then(
     () => true,

@@ -1,4 +1,4 @@
-/** What `cronosdb cluster status` shows: the nodes, the shards, or both. */
+/** Fetches and formats the status of nodes and shards for `cronosdb cluster status`. */
 import { isCronosError } from "../../base/errors.ts";
 import type { ShardsStatus } from "../../sharding/shard-control.ts";
 import { readCluster, shownCluster } from "./remote-cluster.ts";
@@ -10,7 +10,7 @@ export interface Status {
   readonly shards: ShardsStatus | undefined;
 }
 
-/** Throws INVALID_ARGUMENT for a server that is one process and no node. */
+/** Throws INVALID_ARGUMENT if the server is neither sharded nor part of a cluster. */
 export async function readStatus(url: string): Promise<Status> {
   let cluster: ClusterStatus;
   try {
@@ -20,11 +20,14 @@ export async function readStatus(url: string): Promise<Status> {
     if (shards === undefined) throw error;
     return { cluster: undefined, shards };
   }
-  // Only the leader knows them.
+  // Only the leader knows the status of the shards.
   return { cluster, shards: cluster.leader === undefined ? undefined : await shardsAt(url) };
 }
 
-/** The nodes can be shown without: to a user with fewer rights, or of an earlier release. */
+/**
+ * Returns undefined if the shard status is unavailable, because the user lacks permission or the
+ * server is an older release. The nodes can still be shown.
+ */
 async function shardsAt(url: string): Promise<ShardsStatus | undefined> {
   const status = await readShards(url).catch(() => undefined);
   return status?.shards.length === 0 ? undefined : status;

@@ -1,6 +1,6 @@
 /**
- * The steps under "Emergencies" in docs/operations/cluster.md, with a real broker that loses its
- * files.
+ * Tests the steps under "Emergencies" in docs/operations/cluster.md with a real broker that loses
+ * its files.
  */
 import assert from "node:assert/strict";
 import { cp, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
@@ -18,7 +18,7 @@ import { settledShards, twoShards } from "../../../test/support/settled-shards.t
 import { until } from "../../../test/support/until.ts";
 
 async function oneBroker(t: TestContext, program: string, own: readonly string[] = []) {
-  // What the manual says that nodes and the command need.
+  // The NATS permissions that the manual lists for nodes and for the rebuild command.
   const permissions = documentedPermissions().replace("$JS.API.INFO", "$JS.API.STREAM.DELETE.*");
   const broker = await startBroker(t, { program, settings: usersWith({ node: permissions }) });
   const cluster = `node:secret@${broker.address}`;
@@ -111,7 +111,8 @@ test("a killed node is the last copy of a lost log, and rebuilds the cluster", a
   assert.match((await command("cluster rebuild", "n1")).stderr, /have all records.*as usual/);
   await broker.restart(remove);
 
-  // Within a minute, so the time of the streams does not show that they are new.
+  // The streams are recreated within a minute, so their creation time does not reveal that they are
+  // new.
   const other = await start("n2", "leading");
   await other.stop();
   await assert.rejects(start("n1", "diverged"), /another log .* may be the last copy: keep it/);
@@ -135,7 +136,8 @@ test("a killed node with two shards rebuilds the cluster", async (t) => {
   const first = await start("n1", "leading");
   await settledShards(first, 0);
   await check(first, setAll, "+OK");
-  // As above: the second change of the file shows that the first flush has ended.
+  // The file is written before each flush, so its second change shows that the first flush has
+  // ended.
   const files = ["n1/history", "n1/shards/1/history"].map(at);
   const histories = () => Promise.all(files.map((file) => readFile(file, "utf8").catch(() => "")));
   for (let flushes = 0; flushes < 2; flushes++) {

@@ -1,10 +1,10 @@
 /**
- * `cronosdb cluster rebuild`: makes the directory of one node the database of its cluster, when the
- * NATS servers have lost the log or its newest records.
+ * Implements `cronosdb cluster rebuild`, which restores a cluster from one node's data directory
+ * after the NATS servers have lost the log or its newest records.
  *
- *   streams removed ──> directory stands alone ──> its next start moves the log to the servers
+ *   remove streams ──> make the directory standalone ──> the next start moves the log to NATS
  *
- * It can be run again after an interruption.
+ * The command can be run again after an interruption.
  */
 import { CronosError } from "../../base/errors.ts";
 import { connectNode } from "../../cluster/connect-node.ts";

@@ -45,7 +45,7 @@ async function serve(t: TestContext, answers: Readonly<Record<string, object>>) 
   return { asked, port: (server.address() as AddressInfo).port };
 }
 
-test("a cluster is read with the user of the URL, and shown as a table", async (t) => {
+test("readCluster() logs in with the URL's credentials, and the status is shown as a table", async (t) => {
   const { asked, port } = await serve(t, {
     "/api/v1/cluster": view,
     "/api/v1/cluster/brokers": brokers,
@@ -69,7 +69,7 @@ test("a cluster is read with the user of the URL, and shown as a table", async (
   );
 });
 
-test("shownCluster() has the copies of each stream, and their last sequences", () => {
+test("shownCluster() lists the replicas of each stream with their last sequence numbers", () => {
   const replicas = [
     { server: "c", state: "current", lastSequence: 136 },
     { server: "b", state: "offline" },

@@ -1,4 +1,4 @@
-/** A running cluster, as seen through the HTTP interface of one of its nodes. */
+/** Inspects and manages a running cluster through the HTTP interface of one of its nodes. */
 import { CronosError } from "../../base/errors.ts";
 import { errorIn } from "../http-answer.ts";
 import { HttpClient } from "../http-client.ts";
@@ -19,16 +19,16 @@ export interface ClusterBrokers {
     readonly problem?: string;
   }[];
   readonly streams?: readonly BrokerStream[];
-  /** What is weak about them. */
+  /** Warnings about the configuration or health of the NATS servers. */
   readonly findings: readonly string[];
 }
 
 interface BrokerStream {
   readonly stream: string;
-  /** How many are current. */
+  /** The number of replicas that are up to date. */
   readonly copies: number;
   readonly wanted: number;
-  /** Absent in the answer of an earlier release. */
+  /** The state of each replica. Older releases do not report it. */
   readonly replicas?: readonly StreamCopy[];
 }
 
@@ -45,13 +45,15 @@ export async function readCluster(url: string): Promise<ClusterStatus> {
   throw new CronosError("INVALID_ARGUMENT", `The server at ${shown(url)} is not part of a cluster`);
 }
 
-/** Resolves with the node that leads then. */
+/** Transfers leadership and returns the name of the new leader. */
 export async function transferLeadership(url: string, to: string | undefined): Promise<string> {
   const answer = await ask(url, "/api/v1/cluster/transfer", { body: { to } });
   return String((answer as { readonly leader?: unknown }).leader);
 }
 
-/** Compares all rows of all nodes. Resolves with what to show, and whether they are equal. */
+/**
+ * Compares the rows of all nodes. Returns the text to print and whether the nodes are identical.
+ */
 export async function verifyCluster(url: string): Promise<{ text: string; isEqual: boolean }> {
   const problems = new Set<string>();
   let rows = 0;
@@ -70,7 +72,7 @@ export async function verifyCluster(url: string): Promise<{ text: string; isEqua
 const columns = ["NODE", "ROLE", "RECORD", "BEHIND", "LAG", "GRPC", "HTTP", "RESP"];
 const streamColumns = ["STREAM", "COPIES", "LAST SEQUENCE"];
 
-/** A table, one line per node; then the NATS servers. */
+/** Formats the status as a table with one line per node, followed by the NATS servers. */
 export function shownCluster(status: ClusterStatus): string {
   const { nodes, leader, leaseAgeMs, brokers, differing = [] } = status;
   const lease = leader === undefined ? "There is no leader" : `${leader} leads`;
@@ -98,7 +100,7 @@ function streamRow({ stream, copies, wanted, replicas = [] }: BrokerStream): str
   return [stream, `${copies} of ${wanted}`, each.join(", ")];
 }
 
-/** The first row has the titles. */
+/** Formats rows as aligned columns. The first row is the header. */
 export function tableOf(rows: readonly (readonly string[])[]): string {
   const [titles = []] = rows;
   const widths = titles.map((_, at) => Math.max(...rows.map((row) => (row[at] ?? "").length)));

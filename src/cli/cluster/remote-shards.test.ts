@@ -28,7 +28,7 @@ test("shownShards() has a line for each shard, with nodes if there are any", () 
   );
 });
 
-test("whenMoved() bears a silent server for a time, and tells a lasting problem once", async () => {
+test("whenMoved() tolerates an unreachable server for a while, and reports a persistent problem once", async () => {
   const clock = new SimulatedClock();
   const told: string[] = [];
   const read = async (): Promise<ShardsStatus> => {
@@ -45,7 +45,7 @@ test("whenMoved() bears a silent server for a time, and tells a lasting problem 
   await refused;
 });
 
-test("whenTopicMoved() asks again until the topic is there, but not after a failure", async () => {
+test("whenTopicMoved() repeats the request until the topic has moved, but not after a failure", async () => {
   let asked = 0;
   const again = async () => ({ ...done, isMoving: ++asked < 3 });
   const waiting = { clock: new SimulatedClock(), tell: () => {}, again };

@@ -1,4 +1,4 @@
-/** The shards of a running database, as seen and changed through its HTTP interface. */
+/** Inspects and changes the shards of a running database through its HTTP interface. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { ShardsStatus, ShardStatus } from "../../sharding/shard-control.ts";
@@ -7,9 +7,14 @@ import { formatSize } from "../../server/config/units.ts";
 import { ask, tableOf } from "./remote-cluster.ts";
 
 const LOOK_MS = 300;
-/** The server does not answer while another node takes the meta shard over. */
+/**
+ * How long the server may be unreachable. It does not respond during a failover of the meta shard.
+ */
 const SILENT_MS_MAX = 60_000;
-/** A problem is told when it has lasted so long: a new process needs a moment to start. */
+/**
+ * A problem is reported only after it has lasted this long, because a new process needs time to
+ * start.
+ */
 const PROBLEM_MS = 10_000;
 
 export type ShardAction = "add" | "drain" | "move" | "divide" | "rebalance" | "replicas";
@@ -26,11 +31,11 @@ export async function changeShards(url: string, action: ShardAction, wanted: obj
 export interface Waiting {
   readonly read: () => Promise<ShardsStatus>;
   readonly clock: Clock;
-  /** Is given what holds the work up. */
+  /** Called with the problem that is blocking the move. */
   readonly tell: (problem: string) => void;
 }
 
-/** Resolves when nothing moves, and all shards are up. */
+/** Resolves when no move is in progress and all shards are up. */
 export async function whenMoved({ read, clock, tell }: Waiting): Promise<ShardsStatus> {
   const alive = clock.keepAlive();
   let heardAt = clock.monotonic();
@@ -56,7 +61,10 @@ export async function whenMoved({ read, clock, tell }: Waiting): Promise<ShardsS
   }
 }
 
-/** The move of a topic is not stored, so a server that has started again is asked again. */
+/**
+ * Waits for a topic or bucket to move. The server does not persist the request, so it is repeated
+ * in case the server has restarted.
+ */
 export async function whenTopicMoved(
   waiting: Waiting & { readonly again: () => Promise<ShardsStatus> },
 ): Promise<ShardsStatus> {
@@ -68,7 +76,7 @@ export async function whenTopicMoved(
   }
 }
 
-/** A table, one line per shard. */
+/** Formats the status as a table with one line per shard. */
 export function shownShards(status: ShardsStatus): string {
   const { shards, isMoving, problem, drainedNodes, replicas, zones = [] } = status;
   const hasNodes = shards.some(({ leader }) => leader !== undefined);

@@ -1,6 +1,6 @@
 /**
- * A whole cluster on one machine, to try it: three NATS servers, three nodes and a directory that
- * is removed at the end. Each is a process, so that one can be killed to see what the others do.
+ * Implements `cronosdb cluster try`, which runs three NATS servers and three nodes on this machine
+ * with temporary data. Each is a separate process, so users can kill one and watch the failover.
  */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -18,7 +18,7 @@ import { firstSignal } from "../../server/first-signal.ts";
 import { LocalBrokers, natsVersion } from "./local-brokers.ts";
 
 const names = ["n1", "n2", "n3"];
-/** Ports of the first node; the others have the next ones. */
+/** The ports of the first node. The other nodes use the following port numbers. */
 export interface FirstPorts {
   readonly grpc: number;
   readonly http: number;
@@ -26,12 +26,12 @@ export interface FirstPorts {
 }
 
 const AGAIN_MS = 10_000;
-/** The program that runs: bundled or not, it is the file that was started. */
+/** The entry script of this process, which is correct for both bundled and unbundled builds. */
 const program = process.argv[1] ?? "";
 /** Debian puts servers into sbin, which the PATH of an ordinary user does not always have. */
 const moreFolders = ["/usr/sbin", "/usr/local/sbin"];
 
-/** Runs until a signal to end. `flags` are for each node. */
+/** Runs the cluster until a termination signal arrives. `flags` are passed to every node. */
 export async function tryCluster(
   print: (line: string) => void,
   ports: FirstPorts,
@@ -77,7 +77,7 @@ interface NodePlan {
   readonly flags: readonly string[];
 }
 
-/** A node that is started again when it is killed, to see it catch up. */
+/** A node process that restarts after being killed, so that users can watch it catch up. */
 class LocalNode {
   readonly #plan: NodePlan;
   #process: ChildProcess;
@@ -95,7 +95,7 @@ class LocalNode {
     return this.#process.pid;
   }
 
-  /** Resolves when it serves clients; rejects if it ends before. */
+  /** Resolves when the node accepts clients. Rejects if it exits first. */
   async ready(): Promise<void> {
     const { stdout } = this.#process;
     const line = once(createInterface(stdout as Readable), "line").then(() => true);
@@ -123,7 +123,8 @@ class LocalNode {
     });
     const place = ["--cluster", servers.join(","), "--node-id", name, ...flags];
     const args = [program, "serve", ...place, "--data-dir", join(directory, name), ...addresses];
-    // In a group of its own: Ctrl-C must not end the NATS servers before the nodes.
+    // Use a separate process group, so that after Ctrl-C this process controls the shutdown order:
+    // nodes first, then NATS servers.
     const node = spawn(process.execPath, args, {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
@@ -169,7 +170,7 @@ Ctrl-C stops and removes all.
 `);
 }
 
-/** The text of a line of a node's log. */
+/** Returns the message of a JSON log line, or the line itself if it is not JSON. */
 function messageOf(line: string): string {
   try {
     const { msg } = JSON.parse(line) as { readonly msg?: unknown };
@@ -187,7 +188,7 @@ function findBroker(): string {
       accessSync(path, constants.X_OK);
       return path;
     } catch {
-      // In the next folder, perhaps.
+      // Try the next folder.
     }
   }
   throw new CronosError(

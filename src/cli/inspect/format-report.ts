@@ -1,8 +1,8 @@
-/** A report of `cronosdb inspect` for people, and as JSON. */
+/** Formats the report of `cronosdb inspect` as text or JSON. */
 import { formatSize } from "../../server/config/units.ts";
 import type { DataReport } from "./inspect-data.ts";
 
-/** Several lines; the last one is the verdict. */
+/** Formats the report as text. The last line says whether there are faults. */
 export function formatReport(report: DataReport): string {
   const { dataDir, log, store, faults, repairable } = report;
   const extent = report.isNode
@@ -47,7 +47,7 @@ export function formatReport(report: DataReport): string {
   return lines.join("\n");
 }
 
-/** One JSON object. */
+/** Formats the report as a single JSON object. */
 export function reportJson({ store, ...report }: DataReport): string {
   const isSound = report.faults.length === 0;
   if (store === undefined) return JSON.stringify({ ...report, isSound });
@@ -59,7 +59,7 @@ export function reportJson({ store, ...report }: DataReport): string {
   return JSON.stringify({ ...report, store: { ...figures, byModel }, isSound });
 }
 
-/** The first byte of a key says which model the row is of. */
+/** Returns the name of the model that owns the row keys starting with `byte`. */
 function modelName(byte: number): string {
   return modelNames.get(String.fromCharCode(byte)) ?? `0x${byte.toString(16).padStart(2, "0")}`;
 }
@@ -89,7 +89,7 @@ function roundSize(bytes: number): string {
   return formatSize(Math.round(bytes / unit) * unit);
 }
 
-/** Right-aligned columns. */
+/** Formats rows as right-aligned columns. */
 function table(rows: readonly (readonly string[])[]): string[] {
   const columns = Math.max(...rows.map((row) => row.length));
   const widths = Array.from({ length: columns }, (_, at) => {

@@ -23,7 +23,7 @@ const openRows = (directory: string) => openLmdbTree(directory, { readOnly: true
 const parts = { disk, verifyStore: verifyLmdbTree, openRows };
 const segmentBytes = 8 * 1024;
 
-/** A directory with `records` records of 1 KB in the log and a store up to `applied`. */
+/** Creates a directory with `records` log records of 1 KB and a store flushed up to `applied`. */
 async function database(
   context: TestContext,
   { records = 30, applied = 5 }: { readonly records?: number; readonly applied?: number } = {},
@@ -62,7 +62,7 @@ async function flip(file: string, offset: number): Promise<void> {
   await writeFile(file, bytes);
 }
 
-test("inspectData() counts what is in log and store of a sound database", async (context) => {
+test("inspectData() counts the contents of an intact log and store", async (context) => {
   const directory = await database(context);
   const report = await inspectData(directory, parts);
   assert.deepEqual(report.faults, []);
@@ -89,7 +89,7 @@ test("inspectData() counts what is in log and store of a sound database", async 
   assert.deepEqual(json.store.byModel[0], { model: "0x61", rows: 2, bytes: 20 });
 });
 
-test("inspectData() names file and offset of every damage and goes on", async (context) => {
+test("inspectData() reports the file and offset of every fault", async (context) => {
   const directory = await database(context);
   const [first = "", second = ""] = await segments(directory);
   await flip(first, 700);
@@ -127,7 +127,7 @@ test("inspectData() counts the rows in runs, and finds a damaged one", async (co
   assert.match(faults.join(), /\.run: the checksum of the page at 0/);
 });
 
-test("inspectData() finds what the start refuses, in the same words", async (context) => {
+test("inspectData() reports faults that prevent startup with the same message", async (context) => {
   const whole = await database(context);
   const tree = await openFileTree(disk, `${whole}/store`, { warn: assert.fail });
   const block = { kind: "put", key: `Sb${"\0".repeat(12)}`, value: Buffer.from("block") } as const;
@@ -171,7 +171,7 @@ test("inspectData() finds records that neither the store nor the log has", async
   assert.match(faults.join(), /^Records 3 to \d+ are missing in the store and in the log$/);
 });
 
-test("inspectData() misses no records in a store that cannot be opened", async (context) => {
+test("inspectData() does not report missing records if the store cannot be opened", async (context) => {
   const directory = await database(context, { applied: 20 });
   const [first = ""] = await segments(directory);
   await rm(first);
@@ -182,11 +182,11 @@ test("inspectData() misses no records in a store that cannot be opened", async (
   assert.match(faults.join(), /base\.mdb: it has 12288 bytes of \d+\. Copy the whole/);
 });
 
-test("inspectData() calls the torn end of a crash no fault", async (context) => {
+test("inspectData() does not treat a torn tail after a crash as a fault", async (context) => {
   const directory = await database(context);
   const last = (await segments(directory)).at(-1) ?? "";
   const bytes = await readFile(last);
-  // Behind the last whole write: part of a next one, as a power loss leaves it.
+  // Append a partial write after the last complete one, as a power loss would.
   const torn = Buffer.concat([bytes, Buffer.alloc(1_024), Buffer.from("half a write")]);
   await writeFile(last, torn);
   const report = await inspectData(directory, parts);
@@ -214,7 +214,7 @@ test("inspectData() refuses a directory that is open, or holds no database", asy
   await assert.rejects(inspectData(`${directory}/records`, parts), { code: "NOT_FOUND" });
 });
 
-test("inspectData() takes a log that was never flushed", async (context) => {
+test("inspectData() accepts a log that was never flushed", async (context) => {
   const directory = await database(context, { applied: 0 });
   const report = await inspectData(directory, parts);
   assert.deepEqual(report.faults, []);

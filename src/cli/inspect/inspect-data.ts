@@ -1,6 +1,6 @@
 /**
- * `cronosdb inspect`: checks a stopped database: its log, its store, whether the two match, and
- * whether rows contradict one another.
+ * Checks a stopped database for `cronosdb inspect`: its log, its store, whether the two match, and
+ * whether its rows are consistent.
  */
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
@@ -20,9 +20,9 @@ import type { LogReport } from "./inspect-log.ts";
 export interface DataReport {
   readonly dataDir: string;
   readonly log: LogReport;
-  /** It is of a cluster's node: the log is not here. */
+  /** True if the directory belongs to a cluster node, whose log is stored in NATS. */
   readonly isNode: boolean;
-  /** Absent: nothing was ever flushed. */
+  /** The report on the store. It is absent if nothing was ever flushed. */
   readonly store?: LmdbTreeReport;
   /** Faults in the log, in the store and between them; empty if there is no damage. */
   readonly faults: readonly string[];
@@ -30,7 +30,7 @@ export interface DataReport {
   readonly repairable: number;
 }
 
-/** The parts that differ between a disk and a test. */
+/** The storage dependencies, which tests replace. */
 export interface InspectParts {
   readonly disk: Disk;
   readonly verifyStore: (directory: string) => Promise<LmdbTreeReport>;
@@ -61,7 +61,7 @@ export async function inspectData(dataDir: string, parts: InspectParts): Promise
       ...unreportedFaults(store),
       ...(isNode ? [] : gapFaults(log, store)),
     ];
-    // Damaged or incomplete data would only give more contradictions.
+    // Skip the consistency check on damaged data, where it would only report follow-up errors.
     const contradictions =
       faults.length > 0 ? [] : await inspectRows({ dataDir, directory, store }, parts);
     return {
@@ -77,7 +77,10 @@ export async function inspectData(dataDir: string, parts: InspectParts): Promise
   }
 }
 
-/** A running server changes what is read; on a medium that cannot be written none can run. */
+/**
+ * Locks the directory so that no server changes it during the check. A read-only directory is
+ * inspected without the lock.
+ */
 async function lockIfWritable(disk: Disk, dataDir: string): Promise<() => Promise<void>> {
   try {
     return await disk.lockDirectory(dataDir);
@@ -117,7 +120,7 @@ async function inspectRows(
   }
 }
 
-/** The rows of LMDB and of the runs are one store. */
+/** Merges the reports on LMDB and on the run files, which together form the store. */
 function withRuns(main: LmdbTreeReport, runs: RunTreeReport): LmdbTreeReport {
   const byFirstByte = new Map(main.byFirstByte);
   for (const [first, { rows, bytes }] of runs.byFirstByte) {
@@ -139,7 +142,7 @@ function unreportedFaults(store: LmdbTreeReport | undefined): string[] {
   return more === 0 ? [] : [`${more} more faults in ${store?.file ?? "the store"}`];
 }
 
-/** Store and log together must hold every record. */
+/** Returns a fault if the store and the log together do not cover every record. */
 function gapFaults(log: LogReport, store: LmdbTreeReport | undefined): string[] {
   const first = log.segments[0]?.firstIndex;
   const applied = store?.appliedIndex ?? 0;
@@ -147,7 +150,7 @@ function gapFaults(log: LogReport, store: LmdbTreeReport | undefined): string[] 
   if (log.lastIndex < applied && log.faults.length === 0) {
     return [`Log ends at record ${log.lastIndex}, but the store has records up to ${applied}`];
   }
-  // The records in a store that cannot be opened are unknown.
+  // If the store cannot be opened, its applied index is unknown.
   const isUnknown = applied === 0 && (store?.faultCount ?? 0) > 0;
   if (first <= applied + 1 || isUnknown) return [];
   return [`Records ${applied + 1} to ${first - 1} are missing in the store and in the log`];

@@ -1,6 +1,6 @@
 /**
- * Rows of keys that contradict one another in a stopped database (models/keys/check-keys.ts). What
- * is in the base tree is looked at together with the records behind it. Changes nothing.
+ * Finds inconsistent rows of the keys model in a stopped database (see models/keys/check-keys.ts).
+ * Later log records are replayed over the base tree in memory, so nothing on disk changes.
  */
 import { arrivingKind } from "../../engine/layout/rows.ts";
 import type { LogRecord } from "../../log/log.ts";
@@ -13,10 +13,10 @@ import { arrivingPrefixes } from "../../sharding/moves/arriving-fields.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import { Store } from "../../store/store.ts";
 
-/** Faults that are named; there may be more. */
+/** The maximum number of faults to report. */
 const FAULTS_MAX = 100;
 
-/** The first faults, for a sound log in `directory` and the tree `base`. */
+/** Returns up to FAULTS_MAX faults. The log in `directory` must be intact. */
 export async function inspectKeys(
   disk: Disk,
   { directory, base }: { readonly directory: string; readonly base: BaseTree },

@@ -9,7 +9,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
 import { inspectLog } from "./inspect-log.ts";
 
-/** Five records, two in a segment. */
+/** Writes five records, two per segment. */
 async function logOfFive(): Promise<SimulatedDisk> {
   const random = new SeededRandom(1);
   const disk = new SimulatedDisk(random);
@@ -24,7 +24,7 @@ async function logOfFive(): Promise<SimulatedDisk> {
   return disk.kill();
 }
 
-test("inspectLog() tells where the log ends, and what is in it", async () => {
+test("inspectLog() reports the last index and the contents of the log", async () => {
   const { lastIndex, faults, segments } = await inspectLog(await logOfFive(), "/log");
   assert.deepEqual([lastIndex, faults], [5, []]);
   assert.deepEqual(

@@ -1,6 +1,6 @@
 /**
- * The log of a stopped database: every checksum verified (log/segments/verify-segments.ts), and the
- * mutations in its records decoded and counted. Changes nothing.
+ * Inspects the log of a stopped database without changing it. It verifies every checksum
+ * (log/segments/verify-segments.ts), and decodes and counts the mutations.
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { LogRecord } from "../../log/log.ts";
@@ -24,15 +24,15 @@ export type InspectedSegment = SegmentReport & Readonly<SegmentContents>;
 export interface LogReport {
   readonly directory: string;
   readonly segments: readonly InspectedSegment[];
-  /** The newest record; 0 without one. */
+  /** The index of the newest record, or 0 if the log is empty. */
   readonly lastIndex: number;
-  /** What is known to be missing behind it; undefined: nothing. */
+  /** A description of the records known to be missing after `lastIndex`, if any. */
   readonly missingEnd: string | undefined;
-  /** What is wrong, with file and offset. */
+  /** A message for each fault, with its file and offset. */
   readonly faults: readonly string[];
 }
 
-/** Checks the log in `directory`; one without segment files returns an empty report. */
+/** Checks the log in `directory`. Returns an empty report if there are no segment files. */
 export async function inspectLog(disk: Disk, directory: string): Promise<LogReport> {
   const segments: InspectedSegment[] = [];
   const faults: string[] = [];
@@ -55,7 +55,7 @@ export async function inspectLog(disk: Disk, directory: string): Promise<LogRepo
     index: lastIndex,
     hasEnd: segments.some(({ hasEnd }) => hasEnd),
   });
-  // Faults say where it is damaged, and why the end was not found.
+  // Report a missing end only if no other fault already explains it.
   const isCut = missing !== undefined && faults.length === 0;
   if (isCut) faults.push(missing);
   return { directory, segments, lastIndex, missingEnd: isCut ? missing : undefined, faults };

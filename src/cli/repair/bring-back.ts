@@ -1,7 +1,8 @@
 /**
- * Groups store their position in the order in which events fired. If the newest row of that order
- * is lost, its positions are assigned again, and groups beyond them would never get these events:
- * so such groups are moved back to the end of the order.
+ * Rewinds consumer groups after the newest row of a fired log is lost. A group stores its position
+ * as a sequence number in that log. The lost sequence numbers will be assigned again, so a group
+ * that is already past them would miss the new events. Such groups are moved back to the end of the
+ * log.
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, readKeyU16, readKeyU32 } from "../../base/key.ts";
@@ -18,7 +19,10 @@ import type { Transaction } from "../../shard/transaction.ts";
 
 const firedKind = firedLogPrefix(0, 0).slice(0, 2);
 
-/** To be called when `lost` has been deleted; a no-op for rows of other kinds. */
+/**
+ * Call this after deleting the row `lost`. It does nothing unless that was the newest row of a
+ * fired log.
+ */
 export function bringGroupsBack(tx: Transaction, lost: Key): void {
   if (!lost.startsWith(firedKind)) return;
   const topicId = readKeyU32(lost, 2);

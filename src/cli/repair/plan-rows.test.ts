@@ -4,14 +4,14 @@ import { openWithRows, rowsOf } from "../../../test/support/test-shard.ts";
 import { RowCodec } from "../../store/lmdb/row-codec.ts";
 import { findRows, repairRows } from "./plan-rows.ts";
 
-/** As it would be found in the file, with so many wrong bytes. */
+/** Returns a damaged row as it would be found in the file, with the given number of wrong bytes. */
 function damagedRow(key: string, value: string, wrongBytes: number) {
   const stored = new RowCodec("").store(key, Buffer.from(value));
   for (let at = 0; at < wrongBytes; at++) stored[at] = 0x21;
   return { key, stored };
 }
 
-test("repairRows() takes each row from where it can be had", async () => {
+test("repairRows() recovers each row from the best available source", async () => {
   const { shard, log } = await openWithRows("Zzzzza", "Zzzzzb", "Zzzzzc", "Zzzzzd");
   await shard.execute((tx) => tx.delete("Zzzzzb"));
   const rows = await findRows(

@@ -1,10 +1,10 @@
 /**
- * Repairs damaged rows of the store, with the first of these that is possible:
+ * Repairs each damaged row of the store with the first method that applies:
  *
- *   log      the newest value is still in the log
- *   byte     one wrong byte explains the checksum
- *   rebuilt  what the row said follows from others (rebuild-row.ts)
- *   lost     the row goes
+ *   log      restore the newest value from the log
+ *   byte     correct the single wrong byte that explains the checksum mismatch
+ *   rebuilt  derive the value from other rows (rebuild-row.ts)
+ *   lost     delete the row
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -17,7 +17,10 @@ import type { DamagedRow } from "../../store/lmdb/mend-row.ts";
 import { bringGroupsBack } from "./bring-back.ts";
 import { rebuildRow } from "./rebuild-row.ts";
 
-/** The value that each row had; null: there was none, undefined: unknown. */
+/**
+ * The recovered state of each damaged row, or undefined if it is unknown. A null value means that
+ * the row was deleted.
+ */
 export type KnownRows = ReadonlyMap<Key, KnownRow>;
 
 type KnownRow =
@@ -30,14 +33,14 @@ export interface RowRepairs {
   readonly lost: readonly string[];
 }
 
-/** `log` is the log behind the store. */
+/** Recovers the values of damaged rows from the shard's log, or by correcting a single byte. */
 export async function findRows(damaged: readonly DamagedRow[], log: Log): Promise<KnownRows> {
   const found = damaged.map((row) => ({ key: row.key, mended: mendRow(row) }));
   const keys = found.flatMap(({ key, mended }) => (mended ? [key, mended.key] : [key]));
   const logged = await newestInLog(log, new Set(keys));
   return new Map(
     found.map(({ key, mended }): [Key, KnownRow] => {
-      // If the key is damaged, the log has no row under it, or another one.
+      // If the key itself was damaged, look up the corrected key in the log instead.
       if (mended !== undefined && mended.key !== key) {
         const newest = logged.get(mended.key);
         const value = newest === undefined ? mended.value : newest;
@@ -50,7 +53,7 @@ export async function findRows(damaged: readonly DamagedRow[], log: Log): Promis
   );
 }
 
-/** Rewrites or removes all rows; returns a sentence for each. */
+/** Rewrites or deletes each damaged row, and returns a message for each. */
 export function repairRows(tx: Transaction, rows: KnownRows): RowRepairs {
   const names = new Map(
     Array.from(rows, ([key, known]) => {
@@ -59,14 +62,14 @@ export function repairRows(tx: Transaction, rows: KnownRows): RowRepairs {
   );
   const repaired: string[] = [];
   const lost: string[] = [];
-  // A key that changed may have become that of another row, which is sound and stays.
+  // A corrupted key may now equal the key of an intact row, which must be kept.
   const taken = new Set([...rows.keys()].filter((key) => isSound(tx, key)));
   for (const [key, known] of rows) {
     if (!taken.has(key)) tx.delete(key);
     if (known === undefined) continue;
     const isByte = known.source === "byte";
     const right = isByte ? known.key : key;
-    // The row under the right key was written later.
+    // If an intact row exists under the corrected key, it was written later and takes precedence.
     const isOutdated = right !== key && isSound(tx, right);
     if (known.value !== null && !isOutdated) tx.put(right, known.value);
     const how = isByte ? "one wrong byte was corrected" : "its newest value was in the log";
@@ -84,7 +87,7 @@ export function repairRows(tx: Transaction, rows: KnownRows): RowRepairs {
   return { repaired, lost };
 }
 
-/** Whether there is such a row, and it can be read. */
+/** Returns true if the row exists and is not corrupt. */
 function isSound(tx: Transaction, key: Key): boolean {
   try {
     return tx.get(key) !== undefined;
@@ -98,14 +101,14 @@ function capital(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-/** The newest value of each row in the log, as far as it goes back; null: it was deleted. */
+/** Returns the newest value of each key that appears in the log, or null if the key was deleted. */
 async function newestInLog(log: Log, keys: ReadonlySet<Key>): Promise<Map<Key, Uint8Array | null>> {
   const newest = new Map<Key, Uint8Array | null>();
   const noteDeleted = (key: Key): void => void (keys.has(key) && newest.set(key, null));
   if (keys.size === 0) return newest;
   for await (const { body } of log.read(log.first)) {
     decodeMutations(body, {
-      // The body is only valid during this call.
+      // Copy the value, because the record's body is only valid during this call.
       put: (key, value) => void (keys.has(key) && newest.set(key, Buffer.from(value))),
       delete: noteDeleted,
       deleteRange: (start, end) => {

@@ -1,4 +1,4 @@
-/** What a repair needs to work on real files. */
+/** Creates the dependencies that a repair needs to work on the real file system. */
 import { openFileTree } from "../../engine/open/open-file-tree.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";

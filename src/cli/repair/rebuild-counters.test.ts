@@ -15,15 +15,15 @@ import { childKey, encodeNamespace, nextIdKey, TOP } from "../../models/namespac
 import { countersKey as seriesKey, databaseKey } from "../../models/series/catalog/catalog-rows.ts";
 import { rebuildCounters } from "./rebuild-counters.ts";
 
-test("rebuildCounters() gives ids above all that are there, or were", async () => {
+test("rebuildCounters() returns ids above those of all existing and deleted objects", async () => {
   const { shard } = await openTestShard();
   const rows: readonly (readonly [Key, Uint8Array])[] = [
     [topicKey("t"), jsonValue({ id: 3 })],
-    // Its topic is gone.
+    // This row's topic was deleted.
     [`${blocksPrefix(8, 0)}\0\0\0\0\0\0`, Buffer.of(0)],
     [groupKey(3, "g"), jsonValue({ id: 12 })],
     [childKey(TOP, "shop"), encodeNamespace({ id: 2, isRemoved: false })],
-    // So is its namespace.
+    // This row's namespace was deleted.
     [new Keyspace(5).header("k"), Buffer.of(0)],
     [databaseKey("s"), jsonValue({ id: 4, policies: [{ id: 6 }] })],
   ];

@@ -1,6 +1,6 @@
 /**
- * Rebuilds the rows with the next ids to assign. An id must never be assigned twice, even if its
- * owner was deleted: so the new values are far above all ids that are found.
+ * Rebuilds the counter rows that hold the next ids to assign. An id must never be reused, even if
+ * its owner was deleted, so the new values are far above all ids that are found.
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyU32, readKeyU32 } from "../../base/key.ts";
@@ -27,7 +27,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 
 const LEAP = 1_000_000;
 
-/** Undefined for other rows. */
+/** Returns a new value for `row`, or undefined if it is not a counter row. */
 export function rebuildCounters(view: ReadView, row: Key): Uint8Array | undefined {
   if (row === eventsKey) return jsonValue(eventsCounters(view));
   if (row === seriesKey) return jsonValue(seriesCounters(view));
@@ -73,13 +73,15 @@ function newestNamespace(view: ReadView): number {
   return newest;
 }
 
-/** Keys are in the order of the ids that stand at `at` of them. */
+/**
+ * Returns the highest id at offset `at` of the keys with `prefix`. The keys are sorted by that id.
+ */
 function lastIdBehind(view: ReadView, prefix: Key, at: number): number {
   const [last] = view.range(prefix, keyAfterPrefix(prefix), { reverse: true, limit: 1 });
   return last === undefined ? 0 : readKeyU32(last[0], at);
 }
 
-/** The greatest id in rows that are JSON. */
+/** Returns the highest `id` field in the JSON rows with `prefix`. */
 function idIn(view: ReadView, prefix: Key): number {
   let greatest = 0;
   for (const [, value] of view.range(prefix, keyAfterPrefix(prefix))) {

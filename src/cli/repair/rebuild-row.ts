@@ -1,11 +1,11 @@
-/** Rows whose value follows from other rows, by model; for `cronosdb repair`. */
+/** Derives the value of a damaged row from other rows, for `cronosdb repair`. */
 import type { Key } from "../../base/key.ts";
 import { rebuildKeysRow } from "../../models/keys/rebuild-row.ts";
 import { keysPrefix } from "../../models/keys/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { rebuildCounters } from "./rebuild-counters.ts";
 
-/** Undefined: its value cannot be derived. */
+/** Returns the row's value, or undefined if it cannot be derived. */
 export function rebuildRow(view: ReadView, row: Key): Uint8Array | undefined {
   return row.startsWith(keysPrefix) ? rebuildKeysRow(view, row) : rebuildCounters(view, row);
 }

@@ -34,7 +34,10 @@ function inspect(directory: string): ReturnType<typeof inspectData> {
   return inspectData(directory, { disk, verifyStore: verifyLmdbTree, openRows });
 }
 
-/** A database with a key, and fields that a refused command has left; flushed or in the log. */
+/**
+ * Creates a database with a key and with orphaned fields from a rejected command, either flushed or
+ * only in the log.
+ */
 async function database(context: TestContext, isFlushed: boolean): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-repair-"));
   context.after(() => rm(directory, { recursive: true }));
@@ -56,7 +59,7 @@ async function database(context: TestContext, isFlushed: boolean): Promise<strin
 
 for (const isFlushed of [false, true]) {
   const where = isFlushed ? "the store" : "the log";
-  test(`repairData() makes right what inspectData() finds in ${where}`, async (context) => {
+  test(`repairData() repairs the faults that inspectData() finds in ${where}`, async (context) => {
     const directory = await database(context, isFlushed);
     const problem = '1 fields exist without their hash "hs"';
     const report = await inspect(directory);
@@ -80,7 +83,7 @@ test("repairData() refuses a directory that is open, or holds no database", asyn
   await assert.rejects(repairData(`${directory}/records`, parts), { code: "NOT_FOUND" });
 });
 
-/** Of a key's header: all of it is wrong, or one byte. */
+/** Either the key's whole header is wrong, or a single byte of it. */
 const wrongs = {
   "a row": (text: string) => text.toUpperCase(),
   "a byte": (text: string) => `#${text.slice(1)}`,
@@ -128,7 +131,7 @@ test("repairData() names a list with a damaged element, and leaves it usable", a
   await db.close();
 });
 
-test("repairData() makes a hash anew from its fields", async (t) => {
+test("repairData() rebuilds a hash from its fields", async (t) => {
   const directory = await flushedDatabase(t, { isLogged: false });
   const header = Buffer.from([2, ...new Array(6).fill(0), 2, 0, 0, 0]).toString("latin1");
   await overwrite(`${directory}/store/base.mdb`, header, () => "\x09".repeat(header.length));
@@ -145,7 +148,7 @@ test("repairData() makes a hash anew from its fields", async (t) => {
   await db.close();
 });
 
-test("repairData() goes on with a log whose end is missing, when that is accepted", async (t) => {
+test("repairData() recovers a log whose end is missing, if the loss is accepted", async (t) => {
   const directory = await flushedDatabase(t, { isLogged: false });
   const names = (await readdir(`${directory}/records`)).filter((name) => name !== "end");
   await rm(`${directory}/records/${names.at(-1)}`);
@@ -160,7 +163,7 @@ test("repairData() goes on with a log whose end is missing, when that is accepte
 
 for (const isLogged of [true, false]) {
   const what = isLogged ? "and brings back what the log has" : "if that is accepted";
-  test(`repairData() goes on without damaged points, ${what}`, async (t) => {
+  test(`repairData() drops damaged points, ${what}`, async (t) => {
     const directory = await flushedDatabase(t, { isLogged });
     const runs = `${directory}/store/runs`;
     const names = await readdir(runs);
@@ -185,7 +188,7 @@ for (const isLogged of [true, false]) {
 
 for (const isLogged of [true, false]) {
   const where = isLogged ? "and the log has its rows" : "and nothing else has its rows";
-  test(`repairData() goes on without any file of points, ${where}`, async (t) => {
+  test(`repairData() recovers when all files of points are missing, ${where}`, async (t) => {
     const original = await flushedDatabase(t, { isLogged });
     const names = await readdir(`${original}/store/runs`);
     const runs = names.filter((name) => name.endsWith(".run"));
@@ -211,7 +214,7 @@ for (const isLogged of [true, false]) {
   });
 }
 
-/** A database whose rows are in the store, and maybe in the log, too. */
+/** Creates a database whose rows are in the store, and optionally still in the log. */
 async function flushedDatabase(
   context: TestContext,
   { isLogged, list = [] }: { readonly isLogged: boolean; readonly list?: readonly string[] },
@@ -235,7 +238,7 @@ async function flushedDatabase(
   return directory;
 }
 
-/** Damages a text wherever it is in the file: LMDB leaves old pages behind. */
+/** Corrupts every occurrence of a string in the file, because LMDB leaves old pages behind. */
 async function overwrite(file: string, text: string, wrong: (text: string) => string) {
   const bytes = await readFile(file);
   const replacement = Buffer.from(wrong(text), "latin1");

@@ -1,15 +1,15 @@
 /**
- * What `cronosdb repair` does to a stopped database, in this order:
+ * Repairs a stopped database for `cronosdb repair`, in this order:
  *
- *   log     one that cannot be read to its end is cut there (log/segments/cut-log.ts)
- *   runs    damaged pages are mended, or emptied (store/runs/mend-runs.ts)
- *   order   rows that lookups miss are put in order (store/lmdb/rebuild-lmdb-tree.ts)
- *   store   damaged rows are written anew, or go (plan-rows.ts)
- *   keys    rows that contradict one another are made right (models/keys/check-keys.ts)
- *   shard   one of several may end before what the others remember (sharding/links/log-ends.ts)
+ *   log     truncate the log where it becomes unreadable (log/segments/cut-log.ts)
+ *   runs    correct or empty damaged pages (store/runs/mend-runs.ts)
+ *   order   sort misplaced rows, which lookups miss (store/lmdb/rebuild-lmdb-tree.ts)
+ *   store   rewrite or delete damaged rows (plan-rows.ts)
+ *   keys    correct inconsistent rows (models/keys/check-keys.ts)
+ *   shard   accept a log that is shorter than other shards expect (sharding/links/log-ends.ts)
  *
- * Rows are changed by ordinary operations. No background work runs: no event fires, no key expires.
- * Repairs that lose data are done only if that is accepted.
+ * Rows are changed by ordinary transactions. No background work runs, so no event fires and no key
+ * expires. Repairs that lose data run only if the user accepts the loss.
  */
 import { nodeFile } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -45,15 +45,13 @@ export interface RepairParts {
 export interface RepairReport {
   /** The faults that were repaired. */
   readonly repaired: readonly string[];
-  /**
-   * The data that is lost; without `acceptLoss`, the data that would be, and was left unchanged.
-   */
+  /** The data that was lost. Without `acceptLoss`, it lists the data that a repair would lose. */
   readonly lost: readonly string[];
 }
 
 export interface RepairOptions {
   readonly acceptLoss?: boolean;
-  /** A change of rows that only the caller knows of; it runs when the others are done. */
+  /** An extra change from the caller, which runs after the rows have been repaired. */
   readonly amend?: ((tx: Transaction) => void) | undefined;
 }
 
@@ -106,7 +104,8 @@ class DataRepair implements RepairReport {
     const isRunCut = runs.lost.length > 0;
     if (isRunCut && !this.#acceptLoss) return this;
     const isRebuilt = await this.#rebuildStore(store);
-    // Writes made while lookups missed rows are correct in the log.
+    // Replay the whole log, which has the correct values of rows written while the store was
+    // damaged.
     const isRewound = isRunCut || isRebuilt;
     await withStoppedShard(this.#dataDir, { ...this.#parts, isRewound }, async (shard, log) => {
       const rows = await findRows(store?.damaged ?? [], log);
@@ -127,7 +126,7 @@ class DataRepair implements RepairReport {
     }
   }
 
-  /** Returns whether it was necessary. */
+  /** Rebuilds the store if rows are out of order. Returns true if it did. */
   async #rebuildStore(store: LmdbTreeReport | undefined): Promise<boolean> {
     if (store?.misplaced === undefined) return false;
     await this.#parts.rebuildStore(`${this.#dataDir}/store`);
@@ -141,7 +140,8 @@ class DataRepair implements RepairReport {
     const found = await planCut(disk, directory, appliedIndex);
     const node = nodeFile(disk, this.#dataDir);
     const hasLog = (await findLogDirectory(disk, this.#dataDir)) !== undefined;
-    // With an empty store there is nothing to cut, but the cluster may have records all the same.
+    // A cluster node with an empty store has nothing to truncate, but may still lose records that
+    // are only in the cluster's log.
     const loss = hasLog || (await node.read()) === undefined ? found : lossOfNode(appliedIndex);
     if (loss === undefined) return true;
     if (loss.lost !== undefined) this.lost.push(lossText(loss));
@@ -191,8 +191,8 @@ class DataRepair implements RepairReport {
     for (const { problem } of losses) this.lost.push(problem);
     if (losses.length > 0 && !this.#acceptLoss) return;
     const newId = collectionIds(this.#parts.clock, this.#parts.random);
-    // One by one: if this is interrupted, the repairs so far are complete, and the next run finds
-    // the rest.
+    // Apply the repairs one at a time. After an interruption, the finished repairs remain and the
+    // next run finds the rest.
     for (const { problem, steps, isLoss } of faults) {
       for (const step of steps(newId)) await shard.execute(step);
       if (isLoss !== true) this.repaired.push(problem);
@@ -200,7 +200,10 @@ class DataRepair implements RepairReport {
   }
 }
 
-/** The log of a cluster's node is not damaged, but elsewhere; only its owner can do without it. */
+/**
+ * Describes the records that a node loses by leaving its cluster. Its log is in NATS and not
+ * damaged, so only the operator can decide to abandon it.
+ */
 function lossOfNode(appliedIndex: number): Pick<LogCut, "reason" | "lost"> {
   const lost = { first: appliedIndex + 1, last: undefined };
   const reason =

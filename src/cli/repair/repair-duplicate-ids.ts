@@ -1,8 +1,8 @@
 /**
- * Sets aside the documents of divided buckets whose _id is also on a lower shard. They move,
- * unchanged, to the bucket NAME.duplicates.1 on shard 0, or to the next one in which the _id is
- * free. A copy is durable before its original is deleted, so an interrupted repair loses nothing
- * and can be run again.
+ * Resolves duplicate _id values in divided buckets. The document on the lowest shard stays. The
+ * others move unchanged to the bucket NAME.duplicates.1 on shard 0, or to the next numbered bucket
+ * in which the _id is free. A copy is durable before its original is deleted, so an interrupted
+ * repair loses nothing and can be run again.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -24,7 +24,7 @@ import { findSettledDuplicates } from "../../sharding/documents/settled-duplicat
 import type { RepairParts } from "./repair-data.ts";
 import { withStoppedShard } from "./stopped-shard.ts";
 
-/** So many documents share one sync to disk. */
+/** The number of documents that share one fsync. */
 const BATCH_DOCUMENTS = 32;
 
 /** Returns a line for each document that was set aside. */
@@ -83,7 +83,8 @@ class DuplicatesRepair {
     const document = Buffer.from(must(documentAt(source.tip, bucket.id, idKey)));
     const aside = await this.#shard(META).execute((tx) => this.#storeCopy(tx, bucket, document));
     await source.execute((tx) => {
-      // The shard's own definition has the state of its indexes, unless it has missed a move.
+      // Prefer the shard's local bucket definition, which has the state of its indexes. The shard
+      // may lack one if it missed a move.
       const own = [...this.#catalog.list(tx)].find((each) => each.id === bucket.id);
       const writer = this.#writerOf(tx, own ?? bucket);
       writer.delete(document);
@@ -127,7 +128,10 @@ function asideName({ name, id }: Bucket, number: number): string {
   return Buffer.byteLength(name + suffix) <= NAME_BYTES_MAX ? name + suffix : `${id}${suffix}`;
 }
 
-/** A user may have created or changed a bucket of this name, so that it would drop documents. */
+/**
+ * Returns true if the bucket can safely hold the copies. A user may have created a bucket of this
+ * name with options that would drop documents.
+ */
 function canKeepCopies(bucket: Bucket): boolean {
   const isPlain = isMovable(bucket) && bucket.indexes.length === 0;
   return isPlain && !bucket.isRemoved && isOnlyOn(bucket, META);

@@ -10,7 +10,7 @@ import { RealDisk } from "../../ports/real-disk.ts";
 
 const keys = Array.from({ length: 100 }, (_, n) => `key:${n}`);
 
-test("repairNode() ends with a server that runs, whichever store has nothing", async (t) => {
+test("repairNode() produces a working server, whichever store is empty", async (t) => {
   const { folder, dataDir, start, connect } = shardedServers(t);
   const server = await start(["--processes", "2"]);
   assert.equal(await (await connect(server))("MSET", ...keys.flatMap((key) => [key, key])), "OK");
@@ -25,7 +25,7 @@ test("repairNode() ends with a server that runs, whichever store has nothing", a
     ["shards/1", /^[3-6]\d$/],
     [".", /^0$/],
   ] as const) {
-    // As a node leaves it that is killed when only one shard has written to its store.
+    // Simulate a node that was killed after only one shard had flushed its store.
     const node = join(folder, `node${empty.length}`);
     cpSync(dataDir, node, { recursive: true });
     rmSync(join(node, empty, "store"), { recursive: true });

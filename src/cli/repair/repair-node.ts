@@ -1,11 +1,11 @@
 /**
- * `cronosdb repair` on the data directory of a node with several shards, whose NATS servers are
- * lost: each shard goes on alone with what its store has.
+ * Repairs a cluster node with several shards whose NATS servers are lost. Each shard becomes
+ * standalone with the data in its store.
  *
- * After a kill these are of moments that may be far apart, and a server refuses shards that do not
- * fit shard 0. So that one decides: a shard that it needs is made its own, even if nothing of it
- * was on disk, and one that it has not heard of is put aside. Shard 0 comes last, so an
- * interrupted repair can be run again.
+ * After a crash the stores may reflect very different times, and a server rejects shards that do
+ * not match shard 0. Shard 0 is therefore authoritative. A shard that it expects is adopted, even
+ * if the shard has no data on disk, and a shard that it does not know is moved aside. Shard 0 is
+ * repaired last, so an interrupted repair can be run again.
  */
 import { CronosError } from "../../base/errors.ts";
 import { holdersOf } from "../../cluster/assignment.ts";
@@ -50,7 +50,10 @@ export async function repairNode(
   return { repaired, lost: reports.flatMap(({ lost }) => lost) };
 }
 
-/** A shard that is on other nodes must not silently become an empty one. */
+/**
+ * Throws if a shard is stored only on other nodes, so that it is not silently replaced by an empty
+ * shard.
+ */
 async function refusePartial(dataDir: string, parts: RepairParts): Promise<void> {
   const read = (base: BaseTree) => ({ plan: planIn(base), count: storedShards(base) });
   const { plan, count } = await readStore(dataDir, parts, read);
@@ -131,7 +134,7 @@ async function repairShard(
   return { repaired: repaired.map(named), lost: lost.map(named) };
 }
 
-/** Makes the store if it is missing. */
+/** Opens the store, creating it if necessary, and returns the result of `read`. */
 async function readStore<T>(path: string, parts: RepairParts, read: (base: BaseTree) => T) {
   const base = await parts.openStore(`${path}/store`);
   try {

@@ -1,7 +1,7 @@
 /**
- * A base tree that reports an applied index before the log: so the log is replayed from its
- * beginning, which restores the newest values of lost rows. Replaying records that the tree has
- * changes nothing, since mutations are absolute.
+ * Wraps a base tree so that its applied index is before the start of the log. Recovery then replays
+ * the whole log, which restores the newest values of lost rows. Replaying records that the tree
+ * already contains is harmless, because mutations are idempotent.
  */
 import type { LogIndex } from "../../base/ids.ts";
 import { logIndex } from "../../base/ids.ts";

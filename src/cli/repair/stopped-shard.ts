@@ -16,7 +16,7 @@ interface StoppedShardOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly openStore: (directory: string) => Promise<BaseTree>;
-  /** The whole log is replayed, including the records that the store already has. */
+  /** If true, the whole log is replayed, including the records that the store already contains. */
   readonly isRewound?: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** What `cronosdb reset-password` does. */
+/** Resets a user's password in a stopped database, for `cronosdb reset-password`. */
 import { CronosError } from "../../base/errors.ts";
 import { everything } from "../../engine/auth/access.ts";
 import type { AccessState } from "../../engine/auth/access.ts";
@@ -10,19 +10,20 @@ import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 
 const DIGITS = 32;
-/** Fits into the headers of HTTP and gRPC, and into AUTH. */
+/** The maximum password size, chosen to fit into HTTP and gRPC headers and into AUTH. */
 const PASSWORD_BYTES_MAX = 4096;
 
 export interface LetInOptions {
   readonly user: string;
-  /** Binary; undefined: one is generated. */
+  /** The new password as a binary string. If omitted, a password is generated. */
   readonly password?: string | undefined;
   readonly warn: (message: string) => void;
 }
 
 /**
- * Enables a user with this password as its only one; the default user also gets all permissions.
- * Resolves with the password. Rejects with NOT_FOUND without a database or user.
+ * Enables the user, replaces all its passwords with the new one, and returns that password. The
+ * default user also regains all permissions. Rejects with NOT_FOUND if the database or user does
+ * not exist.
  */
 export async function letIn(
   dataDir: string,
@@ -30,7 +31,7 @@ export async function letIn(
 ): Promise<string> {
   const asked = given === undefined ? undefined : checkedPassword(given);
   const disk = new RealDisk();
-  // For the directory of a cluster's node open() says what to do.
+  // For a cluster node's directory, let open() throw its error, which explains what to do.
   const isNode = await disk.exists(`${dataDir}/node`);
   if (!isNode && (await findLogDirectory(disk, dataDir)) === undefined) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
@@ -59,7 +60,10 @@ export async function letIn(
   }
 }
 
-/** Without a byte-order mark. Throws INVALID_ARGUMENT unless one can log in with it. */
+/**
+ * Returns the password without a byte-order mark. Throws INVALID_ARGUMENT if clients could not log
+ * in with it.
+ */
 function checkedPassword(given: string): string {
   if (given.length > PASSWORD_BYTES_MAX) {
     const most = `at most ${PASSWORD_BYTES_MAX} bytes`;

@@ -1,4 +1,4 @@
-/** The server's responses, as the shell reads them. */
+/** Declares the types of the server responses that the shell reads. */
 import type { StoredScheduleBody } from "../../protocols/http/event-json.ts";
 import type { lifeFields, NoticeBody } from "../../protocols/http/monitor/monitor-json.ts";
 import type { Group } from "../../protocols/http/routes/group-routes.ts";
@@ -8,7 +8,7 @@ import type { Topic } from "../../protocols/http/routes/topic-routes.ts";
 import type { Workflow } from "../../protocols/http/routes/workflow-routes.ts";
 import type { ValueOf } from "../../protocols/http/schema.ts";
 
-/** The response of a schema, of which the shell relies only on the fields `Needed`. */
+/** The response type of schema `S`, in which only the fields `Needed` are required. */
 type Answer<S, Needed extends keyof ValueOf<S>> = Partial<ValueOf<S>> & Pick<ValueOf<S>, Needed>;
 
 export type TopicAnswer = Answer<typeof Topic, "topic" | "paused" | "pending">;
@@ -29,7 +29,7 @@ export interface EventAnswer {
   readonly id: string;
   readonly payload?: string;
   readonly payloadBase64?: string;
-  /** Of the whole payload. */
+  /** The size of the whole payload, even if the response has only part of it. */
   readonly payloadBytes?: number;
   readonly meta?: Readonly<Record<string, string>>;
   readonly priority?: number;
@@ -45,7 +45,7 @@ export interface DeadLetterAnswer extends EventAnswer {
   readonly deadAt: number;
 }
 
-/** An entry of an event's history, or of what a topic's watchers are sent. */
+/** An entry in an event's history, or a notification sent to the watchers of a topic. */
 export type NoteAnswer = Omit<ValueOf<typeof NoticeBody>, "id"> & { readonly id?: string };
 
 export interface LifeAnswer extends EventAnswer {

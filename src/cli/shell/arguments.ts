@@ -1,4 +1,4 @@
-/** What was said after a plain word. */
+/** Holds the parsed arguments of a built-in command. */
 import { assert } from "../../base/assert.ts";
 import type { ParameterName } from "./parameters.ts";
 import type { Run } from "./session.ts";
@@ -6,13 +6,16 @@ import type { Token } from "./tokens.ts";
 
 export type WordAction = (run: Run, given: Arguments) => Promise<void>;
 
-/** Times are Unix ms, durations ms, rates per second. */
+/**
+ * A parsed argument. Times are in Unix milliseconds, durations in milliseconds, and rates per
+ * second.
+ */
 export type Value = Token | number | true;
 
 export class Arguments {
   readonly values = new Map<ParameterName, Value>();
   readonly tags = new Map<string, string>();
-  /** Of a word that takes a statement instead. */
+  /** The InfluxQL statement, if the command was given one instead of arguments. */
   query: string | undefined;
 
   has(name: ParameterName): boolean {
@@ -34,7 +37,7 @@ export class Arguments {
     return typeof value === "number" ? value : undefined;
   }
 
-  /** Of a place that cannot be left out. */
+  /** Returns the text of a required positional argument. */
   needed(name: ParameterName): string {
     const text = this.text(name);
     assert(text !== undefined, `The word must have ${name} as a place`);

@@ -1,4 +1,6 @@
-/** The kinds of columns that lists have, and the two shapes of a word's result. */
+/**
+ * Defines the common column types, and prints a command's result as a list or as a single outcome.
+ */
 import { countText, spanText, timeText } from "./people-text.ts";
 import { bytesText, safeJson, safeLine } from "./safe-text.ts";
 import { Table } from "./table.ts";
@@ -26,7 +28,9 @@ export function timeColumn<Row>(name: string, timeOf: Of<Row, number>): Column<R
   };
 }
 
-/** How long ago it was; for programs the time itself. */
+/**
+ * Creates a column that shows the elapsed time in tables, and the timestamp in the other formats.
+ */
 export function ageColumn<Row>(name: string, timeOf: Of<Row, number>): Column<Row> {
   const shown = (row: Row): string => textIf(timeOf(row), (time) => spanText(Date.now() - time));
   return { ...timeColumn(name, timeOf), shown, isRight: true };
@@ -49,20 +53,23 @@ export function tagsText(tags: Readonly<Record<string, string>> = {}): string {
 export interface List<Row> {
   readonly columns: readonly Column<Row>[];
   readonly pages: Iterable<readonly Row[]> | AsyncIterable<readonly Row[]>;
-  /** Default: the row itself. */
+  /** Converts a row for JSON output. By default, the row is printed as it is. */
   readonly jsonOf?: (row: Row) => unknown;
-  /** What people are told instead of no rows. */
+  /** The message to print in table format if there are no rows. */
   readonly empty: string;
 }
 
-/** The next page is asked for when the reader has taken the last one. */
+/** Prints a paged list. Each page is fetched only after the previous page has been written. */
 export async function printList<Row>(view: View, list: List<Row>): Promise<void> {
   const table = new Table(view, list.columns, list.jsonOf);
   for await (const rows of list.pages) await table.add(rows);
   if (table.count === 0 && view.format === "table") await view.screen.print([safeLine(list.empty)]);
 }
 
-/** What was done: the server's answer as JSON, or else a sentence. */
+/**
+ * Prints the result of a change: the server's response in JSON format, or `sentence` in any other
+ * format.
+ */
 export function printOutcome(view: View, answer: object, sentence: string): Promise<void> {
   return view.screen.print([view.format === "json" ? safeJson(answer) : safeLine(sentence)]);
 }

@@ -1,24 +1,27 @@
-/** Puts lines together to commands: only InfluxQL has several, until `;` or an empty one. */
+/**
+ * Assembles input lines into commands. Only InfluxQL spans several lines, up to a `;` or an empty
+ * line.
+ */
 import { wrongUse } from "./failures.ts";
 import { endsQuery, statementOf } from "./statement.ts";
 
-/** A value of 16 MB, with escapes. */
+/** The maximum length of a command, enough for a fully escaped 16 MB value. */
 const COMMAND_CHARS_MAX = 64 * 1024 * 1024;
 
 export class CommandBuffer {
   #text = "";
 
-  /** A statement has begun. */
+  /** True while a multi-line statement is incomplete. */
   get isOpen(): boolean {
     return this.#text !== "";
   }
 
-  /** Its lines so far, each with its end. */
+  /** The lines of the incomplete statement, each with its newline. */
   get text(): string {
     return this.#text;
   }
 
-  /** The command that this line completes. */
+  /** Adds a line, and returns the command if the line completes it. */
   add(line: string): string | undefined {
     if (!this.isOpen && statementOf(line).kind !== "query") return line;
     this.#text += `${line}\n`;
@@ -38,11 +41,11 @@ export class CommandBuffer {
 
 export interface ScriptCommand {
   readonly text: string;
-  /** Where it begins, from 1. */
+  /** The 1-based number of the command's first line. */
   readonly line: number;
 }
 
-/** The commands of a script, each as soon as it is complete. */
+/** Yields each command of a script as soon as it is complete. */
 export async function* commandsIn(
   parts: AsyncIterable<string> | Iterable<string>,
 ): AsyncGenerator<ScriptCommand> {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../test/support/shell-fixture.ts";
 
-test("completeArguments() knows commands, flags, files and the names of the server", async (t) => {
+test("completeArguments() completes commands, flags, files and names from the server", async (t) => {
   const { output, api } = await shellFixture(t);
   await api("PUT", "topics/emails");
   const cases = {

@@ -1,4 +1,6 @@
-/** Completion of a command line of `cronosdb`, from its tree of commands and from the server. */
+/**
+ * Completes a `cronosdb` command line, using the command tree and names fetched from the server.
+ */
 import type { Command, Option } from "commander";
 import { COMPLETION_MS_MAX, completeWord } from "./complete-word.ts";
 import { filesAnswer } from "./completion-scripts.ts";
@@ -11,14 +13,17 @@ import { wordNamed } from "./words.ts";
 
 interface Line {
   readonly command: Command;
-  /** Values of flags, as commander names them. */
+  /** The flag values, keyed by Commander's attribute names. */
   readonly options: Readonly<Record<string, string>>;
   readonly operands: readonly string[];
   /** The flag whose value is being typed. */
   readonly open: Option | undefined;
 }
 
-/** `args` end with the one at the cursor. Never rejects: an error would land in the user's line. */
+/**
+ * Returns the completions for the last of `args`. It never rejects, because an error would be
+ * printed into the user's command line.
+ */
 export async function completeArguments(
   machine: Machine,
   program: Command,
@@ -53,7 +58,7 @@ function readLine(program: Command, args: readonly string[]): Line {
   return { command, options, operands, open };
 }
 
-/** Undefined: files. */
+/** Returns the candidates, or undefined if file names should be completed. */
 async function candidates(
   machine: Machine,
   { command, options, operands, open }: Line,

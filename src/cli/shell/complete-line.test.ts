@@ -4,7 +4,7 @@ import { shellFixture } from "../../../test/support/shell-fixture.ts";
 import { completeLine } from "./complete-line.ts";
 import { Session } from "./session.ts";
 
-test("completeLine() offers commands, keywords and the names of the server", async (t) => {
+test("completeLine() offers commands, keywords and names from the server", async (t) => {
   const { script, machine, bury, prompt } = await shellFixture(t);
   await bury("emails", { "a 1": "no" });
   const data = [

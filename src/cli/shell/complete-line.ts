@@ -1,4 +1,7 @@
-/** Completion at the prompt. What the server does not tell in time, or at all, is left out. */
+/**
+ * Implements Tab completion at the shell prompt. Names that the server does not return in time are
+ * omitted.
+ */
 import { readdir } from "node:fs/promises";
 import type { CompleterResult } from "node:readline";
 import { quoteName } from "../../influxql/quote.ts";
@@ -25,7 +28,7 @@ import { townOf } from "../../base/time-zone.ts";
 
 const CANDIDATES_MAX = 400;
 
-/** By the word before. */
+/** Maps an InfluxQL keyword to the keywords that can follow it. */
 const queryFollowers: Readonly<Record<string, string>> = {
   show: "DATABASES MEASUREMENTS FIELD TAG SERIES RETENTION CONTINUOUS QUERIES USERS STATS SHARDS",
   create: "DATABASE RETENTION CONTINUOUS USER SUBSCRIPTION BINDING",
@@ -40,7 +43,10 @@ const queryFollowers: Readonly<Record<string, string>> = {
 };
 const queryKeywords = "FROM WHERE GROUP ORDER LIMIT AND OR AS INTO FILL DESC ON WITH".split(" ");
 
-/** `earlier` are the lines of a statement that goes on in this one. Never rejects. */
+/**
+ * Returns the completions for `line`, and never rejects. `earlier` holds the previous lines of a
+ * multi-line statement.
+ */
 export async function completeLine(
   session: Session,
   line: string,
@@ -86,7 +92,8 @@ async function inCommand(run: Run, before: string, begun: string): Promise<reado
 
 async function firstWords(run: Run, begun: string): Promise<readonly string[]> {
   const own = [...words.map(({ name }) => name), ...shellCommands.flatMap(({ names }) => names)];
-  // The hundreds of commands of the server would bury them.
+  // Without a prefix, omit the hundreds of Redis commands, which would bury the shell's own
+  // commands.
   if (begun === "" || begun.startsWith("\\")) return own;
   const ofServer = (await commandNames(run).catch(() => [])).filter((name) => !name.includes("|"));
   return [...own, ...inCaseOf(begun, [...queryWords, "insert", ...ofServer])];
@@ -143,7 +150,10 @@ function followersOf(word: string): string[] {
   return Object.hasOwn(queryFollowers, word) ? (queryFollowers[word]?.split(" ") ?? []) : [];
 }
 
-/** Keywords, in small letters if the user has begun so. */
+/**
+ * Returns the keywords in lower case if the typed prefix has a lower-case letter, otherwise in
+ * upper case.
+ */
 function inCaseOf(begun: string, names: readonly string[]): string[] {
   return names.map((name) => (/[a-z]/.test(begun) ? name.toLowerCase() : name.toUpperCase()));
 }

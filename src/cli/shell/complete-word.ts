@@ -1,4 +1,4 @@
-/** What can come next behind a plain word; the same for the prompt and for the user's own shell. */
+/** Completes the arguments of a built-in command, both at the prompt and for bash, zsh and fish. */
 import type { ParameterName } from "./parameters.ts";
 import { ArgumentReader } from "./read-arguments.ts";
 import { valuesOf } from "./server-names.ts";
@@ -7,12 +7,12 @@ import type { Token } from "./tokens.ts";
 import { keywordsOf, parameterOf } from "./word-grammar.ts";
 import type { Word } from "./words.ts";
 
-/** The user waits with a finger on the key. */
+/** The timeout for fetching completions. It is short because the user is waiting. */
 export const COMPLETION_MS_MAX = 2000;
 
 export interface WordBegun {
   readonly word: Word;
-  /** The tokens that are complete. */
+  /** The complete tokens before the one being typed. */
   readonly tokens: readonly Token[];
   readonly begun: string;
 }
@@ -25,7 +25,10 @@ const usual: Readonly<Partial<Record<ParameterName, readonly string[]>>> = {
   to: ["now", "today", "tomorrow", "yesterday"],
 };
 
-/** Candidates, with any beginning. Throws for a wrong line. */
+/**
+ * Returns the candidates, which the caller must filter by prefix. Throws if the earlier arguments
+ * are invalid.
+ */
 export async function completeWord(
   run: Run,
   { word, tokens, begun }: WordBegun,
@@ -34,10 +37,10 @@ export async function completeWord(
   reader.read(tokens);
   const { given, unfinished, freePlaces } = reader;
   const valuesFor = async (name: ParameterName): Promise<readonly string[]> => {
-    // The id of a new event is none that exists.
+    // A new event needs a new id, so do not offer existing ids.
     if (word.name === "publish" && name === "id") return [];
     const known = parameterOf(name).choices ?? usual[name];
-    // Keywords are completed without a server, too.
+    // Ignore errors, so that keywords are completed even without a server.
     return known ?? valuesOf(run, name, { given, begun }).catch(() => []);
   };
   if (unfinished !== undefined) return [...(await valuesFor(unfinished))];
@@ -46,7 +49,8 @@ export async function completeWord(
   if (place?.isOptional === false) return names;
   const mayBeSecond = second && (!second.isOptional || parameterOf(second.name).choices);
   if (mayBeSecond) return [...names, ...(await valuesFor(second.name))];
-  // Names first: among the keywords, even the only topic would not be completed by one Tab.
+  // Offer names without keywords if any name matches, so that a single Tab completes the only
+  // topic.
   const hasName = names.some((name) => name.startsWith(begun));
   const keywords = keywordsOf(word).filter((name) => !given.has(name));
   return hasName ? names : keywords;

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { completionScripts } from "./completion-scripts.ts";
 
-test("the script for bash passes whole words on, and quotes what it offers", () => {
+test("the bash script passes whole words, and quotes its completions", () => {
   const script = `${completionScripts.bash}
     cronosdb() { printf '%s\\n' "\${@: -1} $#" 'mail:$(date)'; }
     COMP_LINE='cronosdb show --server db:8080 a\\ b mail:e'

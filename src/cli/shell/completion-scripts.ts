@@ -1,6 +1,7 @@
 /**
- * Completion for bash, zsh and fish. The scripts know no command: they pass the words up to the
- * cursor to `cronosdb candidates`, and offer its lines; files if it says ":files".
+ * Contains the completion scripts for bash, zsh and fish. Each script passes the words up to the
+ * cursor to `cronosdb candidates` and offers the lines that it prints. The output ":files" requests
+ * file name completion.
  */
 
 export const filesAnswer = ":files";
@@ -57,7 +58,10 @@ end
 complete --command cronosdb --no-files --arguments "(__cronosdb_complete)"
 `;
 
-/** "@{" stands for the "${" of the shells, which a template would take for its own. */
+/**
+ * The scripts are written with "@{" for the shells' "${", which a template literal would
+ * interpolate.
+ */
 export const completionScripts = {
   bash: bash.replaceAll("@{", "${"),
   zsh: zsh.replaceAll("@{", "${"),

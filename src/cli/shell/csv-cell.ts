@@ -1,4 +1,4 @@
-/** A cell of CSV, as `cronosdb export` writes it and `cronosdb import` reads it. */
+/** Formats a CSV cell the way `cronosdb export` writes it and `cronosdb import` reads it. */
 import { markedText } from "../transfer/cell-marks.ts";
 import { quotedCell } from "../transfer/export-documents.ts";
 import { safeText, withoutFormula } from "./safe-text.ts";

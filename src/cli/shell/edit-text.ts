@@ -9,18 +9,21 @@ import { currentPlatform } from "../../ports/platform.ts";
 import { wrongUse } from "./failures.ts";
 import type { Session } from "./session.ts";
 
-/** Throws if the editor fails, which is also how its user says "never mind". */
+/**
+ * Returns the edited text. Throws if the editor exits with an error, which is also how users
+ * cancel.
+ */
 export async function editText({ machine, keyboard }: Session, text: string): Promise<string> {
   const { hasUnixShell } = currentPlatform();
   const usual = hasUnixShell ? "vi" : "notepad";
   const editor = machine.env["VISUAL"] || machine.env["EDITOR"] || usual;
-  // Only its owner may look into it.
+  // mkdtemp() creates a directory that only the current user can read.
   const folder = await mkdtemp(join(tmpdir(), "cronosdb-"));
   const file = join(folder, "command.sql");
   try {
     await writeFile(file, text === "" ? "" : `${text}\n`);
     keyboard.close();
-    // Through a shell, as git does: the variable may have flags.
+    // Run the editor through a shell, as git does, because $EDITOR may include flags.
     const child = hasUnixShell
       ? spawn("/bin/sh", ["-c", `${editor} "$1"`, editor, file], { stdio: "inherit" })
       : spawn(`${editor} "${file}"`, { shell: true, stdio: "inherit" });

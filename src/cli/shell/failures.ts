@@ -1,4 +1,4 @@
-/** The ways in which a command ends early, and the exit status of each. */
+/** Defines the errors that end a shell command, and the exit status of each. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { NoConnection } from "../no-connection.ts";
 
@@ -7,15 +7,15 @@ export const statuses = {
   failed: 1,
   wrongUse: 2,
   noConnection: 3,
-  /** What a shell reports for a process that SIGINT ended. */
+  /** The conventional status of a process that was terminated by SIGINT. */
   interrupted: 130,
 } as const;
 
-/** The server has answered, with an error. */
+/** An error that the server returned. */
 export class Refusal extends Error {
-  /** Of HTTP; 0 for an error in a reply or a result. */
+  /** The HTTP status, or 0 for an error in a RESP reply or a query result. */
   readonly status: number;
-  /** When to come back, if the server says so. */
+  /** The delay from the server's Retry-After header, if there is one. */
   readonly waitMs: number | undefined;
 
   constructor(message: string, status = 0, waitMs?: number) {
@@ -25,13 +25,15 @@ export class Refusal extends Error {
   }
 }
 
-/** No language of the shell has such a command. */
+/** Thrown if the input is not a built-in, Redis or InfluxQL command. */
 export class UnknownCommand extends Error {}
 
-/** The user has ended the command: Ctrl-C, or no to a question. */
+/** Thrown if the user presses Ctrl-C or declines a confirmation. */
 export class Interrupted extends Error {}
 
-/** The reader wants no more: q in the pager, or a pipe that is closed. Not a failure. */
+/**
+ * Thrown if the user quits the pager or the output pipe is closed. It does not count as a failure.
+ */
 export class ReadEnough extends Error {}
 
 export function wrongUse(message: string): CronosError {
@@ -46,12 +48,15 @@ export function statusOf(error: unknown): number {
   return isWrong ? statuses.wrongUse : statuses.failed;
 }
 
-/** ": did you mean …?", if there is a candidate. */
+/** Returns ": did you mean …?", or "" if there is no candidate. */
 export function suggestion(meant: string | undefined): string {
   return meant === undefined ? "" : `: did you mean ${meant}?`;
 }
 
-/** For optional details: ignores that they do not exist, or that the user may not read them. */
+/**
+ * A catch handler for optional data. It returns undefined for HTTP 403 and 404, and rethrows other
+ * errors.
+ */
 export function noneIfUnavailable(error: unknown): undefined {
   if (error instanceof Refusal && (error.status === 403 || error.status === 404)) return undefined;
   throw error;

@@ -1,10 +1,11 @@
 /**
- * How results are written.
+ * Lists the shell's output formats.
  *
- *   table   for people: times in the zone, cut to the terminal; expanded, a column a line
- *   json    an object a line, as the server has it
- *   csv     with a header
- *   raw     tabs between the values, no header; times in UTC as in csv
+ *   table   human-readable, with local times, truncated to the terminal width;
+ *           expanded mode prints one column per line
+ *   json    one object per line, as the server returned it
+ *   csv     comma-separated with a header, times in UTC
+ *   raw     tab-separated without a header, times in UTC
  */
 
 export const formats = ["table", "json", "csv", "raw"] as const;

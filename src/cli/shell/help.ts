@@ -1,4 +1,4 @@
-/** `help`, and `help NAME`. */
+/** Implements the shell's `help` and `help NAME` commands. */
 import { nearestName } from "../../base/nearest-name.ts";
 import { suggestion, wrongUse } from "./failures.ts";
 import { askOverHttp } from "./redis-commands.ts";

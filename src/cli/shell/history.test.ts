@@ -12,7 +12,7 @@ function fileFor(t: TestContext): string {
   return join(folder, "history");
 }
 
-test("History keeps no password, and nothing that others can read", (t) => {
+test("History saves no passwords, and its file is private", (t) => {
   const file = fileFor(t);
   writeFileSync(file, "old\n", { mode: 0o644 });
   const history = new History(file, assert.fail);
@@ -37,7 +37,7 @@ test("History keeps no password, and nothing that others can read", (t) => {
   assert.deepEqual(new History(file, assert.fail).lines, ["SELECT v FROM m;", "GET auth:1", "old"]);
 });
 
-test("History shortens its file, and goes on without one", (t) => {
+test("History trims its file, and works without one", (t) => {
   const file = fileFor(t);
   writeFileSync(file, Array.from({ length: 2500 }, (_, n) => `GET ${n}\n`).join(""));
   assert.equal(new History(file, assert.fail).lines[0], "GET 2499");

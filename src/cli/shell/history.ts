@@ -1,7 +1,7 @@
 /**
- * What was typed, kept for the next start in a file that only its owner can read: a command a line,
- * oldest first. Shells that run side by side append to it. A command that may have a password is
- * kept in memory only.
+ * Saves the command history in a file that only its owner can read, one command per line, oldest
+ * first. Concurrent shells append to the same file. A command that may contain a password is kept
+ * only in memory.
  */
 import {
   appendFileSync,
@@ -21,7 +21,10 @@ const LINES_MAX = 1000;
 const LINE_CHARS_MAX = 10_000;
 const OWNER_ONLY = 0o600;
 
-/** Wide on purpose: a command with a typing error still has its password. */
+/**
+ * Patterns for commands that may contain a password. They are broad, so that they also match
+ * mistyped commands.
+ */
 const secrets: readonly RegExp[] = [
   /^\s*["']?(?:auth|hello|migrate)\b/i,
   /^\s*["']?acl\b.*(?:\bsetuser\b|[<>#!])/is,
@@ -29,7 +32,7 @@ const secrets: readonly RegExp[] = [
   /\b(?:create\s+user|set\s+password|with\s+password)\b/i,
   /:\/\/[^\s/]*@/,
   /--password\b/,
-  // The habit of bash for what is to be forgotten.
+  // As in bash, a leading space keeps a command out of the history file.
   /^ /,
 ];
 
@@ -37,7 +40,7 @@ export function hasSecret(command: string): boolean {
   return secrets.some((pattern) => pattern.test(command));
 }
 
-/** Undefined: the user has no home. */
+/** Returns the path of the history file, or undefined if the user has no home directory. */
 export function historyFile({ env }: Machine): string | undefined {
   const usual = env["HOME"] ? join(env["HOME"], ".local/state") : env["LOCALAPPDATA"];
   const state = env["XDG_STATE_HOME"] || usual;
@@ -47,10 +50,10 @@ export function historyFile({ env }: Machine): string | undefined {
 export class History {
   #file: string | undefined;
   readonly #warn: (text: string) => void;
-  /** Newest first. */
+  /** The commands, newest first. */
   #lines: string[] = [];
 
-  /** A file that cannot be used is no reason to fail: `warn` is told once. */
+  /** If the file cannot be used, `warn` is called once and the history is kept only in memory. */
   constructor(file: string | undefined, warn: (text: string) => void) {
     this.#file = file;
     this.#warn = warn;
@@ -61,7 +64,10 @@ export class History {
     return this.#lines;
   }
 
-  /** `isKnown`: it was a command. What was none may be a password, typed in the wrong window. */
+  /**
+   * Adds a command. Unrecognized input (`isKnown` is false) is not saved to the file, because it
+   * may be a password typed in the wrong window.
+   */
   add(command: string, isKnown: boolean): void {
     const parts = command.split("\n");
     const line =
@@ -75,7 +81,7 @@ export class History {
   #load(path: string): void {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     appendFileSync(path, "", { mode: OWNER_ONLY });
-    // A link to /dev/null is how people switch a history off.
+    // Users disable the history by linking the file to /dev/null.
     if (!statSync(path).isFile()) return;
     chmodSync(path, OWNER_ONLY);
     const all = readFileSync(path, "utf8").split("\n");

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { NoConnection } from "../no-connection.ts";
 import { apiPath, HttpLink } from "./http-link.ts";
 
-test("HttpLink sends a change once, and tells each kind of failure", async (t) => {
+test("HttpLink never retries a write, and distinguishes each kind of failure", async (t) => {
   const seen: string[] = [];
   const server = createServer(({ url = "", method, socket }, answer) => {
     seen.push(`${method} ${url}`);

@@ -1,6 +1,7 @@
 /**
- * The server's HTTP interface. Unlike an import, the shell never sends a change twice: the first
- * INCR may have been done. There is no connection to lose, so a server that comes back is found.
+ * The shell's HTTP client. Unlike an import, the shell never retries a write, because a command
+ * such as INCR may already have run. Requests are independent, so the shell keeps working after a
+ * server restart.
  */
 import { errorIn } from "../http-answer.ts";
 import type { HttpAnswer } from "../http-answer.ts";
@@ -9,30 +10,40 @@ import type { HttpRequest } from "../http-client.ts";
 import { NoConnection } from "../no-connection.ts";
 import { Refusal } from "./failures.ts";
 
-/** Of the routes below /api, which all bound their work. Queries have their limit in the server. */
+/**
+ * The response timeout for the /api routes, which all do bounded work. Queries are limited by the
+ * server instead.
+ */
 const ANSWER_MS_MAX = 60_000;
 const REASON_CHARS_MAX = 2000;
 const SOCKETS_MAX = 8;
-/** Below what proxies allow an idle connection: one that closes as it is used loses a command. */
+/**
+ * The idle timeout of pooled connections. It is shorter than typical proxy timeouts, because a
+ * command is lost if a proxy closes the connection just as it is reused.
+ */
 const IDLE_MS_MAX = 4000;
 
 export interface ShellRequest extends HttpRequest {
-  /** A status that is an answer, too, and no refusal. */
+  /** An error status that should be treated as a successful response. */
   readonly alsoTaken?: number;
   readonly signal: AbortSignal;
 }
 
 export class HttpLink extends HttpClient {
-  /** Throws INVALID_ARGUMENT. */
+  /** Throws INVALID_ARGUMENT if `address` is not a valid HTTP address. */
   constructor(address: string) {
     super(address, { pool: { keepAlive: true, maxSockets: SOCKETS_MAX, timeout: IDLE_MS_MAX } });
     this.shown = this.url.host;
   }
 
-  /** The answer once it has begun well. Throws Refusal, NoConnection and the signal's reason. */
+  /**
+   * Returns the response if its status indicates success. Throws Refusal, NoConnection or the
+   * signal's abort reason.
+   */
   async open(asked: ShellRequest): Promise<HttpAnswer> {
     const answerMs = asked.path === "/query" ? 0 : ANSWER_MS_MAX;
-    // A stream may be silent, and a command may contain a password that no other server may get.
+    // There is no idle timeout, because a stream may be quiet. Redirects are not followed, because
+    // a command may contain a password.
     const answer = await this.send({ ...asked, answerMs, silenceMs: 0, redirects: 0 });
     const { status } = answer;
     const { headers } = answer.message;
@@ -56,7 +67,7 @@ export class HttpLink extends HttpClient {
   }
 }
 
-/** A path with names in it: apiPath`topics/${topic}`. */
+/** A template tag that builds an API path and URL-encodes the values: apiPath`topics/${topic}`. */
 export function apiPath(parts: TemplateStringsArray, ...names: (string | number)[]): string {
   return `/api/v1/${String.raw({ raw: parts }, ...names.map(encodeURIComponent))}`;
 }

@@ -29,7 +29,7 @@ test("a typing error gets a suggestion from all three languages", async (t) => {
   assert.match((await cronosdb("shell -c PSYNC")).stderr, /PSYNC: help lists them/);
 });
 
-test("\\i runs files, but not without end", async (t) => {
+test("\\i runs files, and limits their nesting", async (t) => {
   const { script } = await shellFixture(t);
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-script-"));
   t.after(() => rmSync(folder, { recursive: true }));

@@ -1,4 +1,7 @@
-/** Runs the commands of the prompt and of scripts, each in its language. */
+/**
+ * Runs commands from the prompt and from scripts, and dispatches each to the handler for its
+ * language.
+ */
 import { isError } from "../../base/any-realm.ts";
 import { unreachable } from "../../base/assert.ts";
 import { nearestName, slipFor } from "../../base/nearest-name.ts";
@@ -19,20 +22,20 @@ import type { Statement } from "./statement.ts";
 import { tokensOf } from "./tokens.ts";
 import { words } from "./words.ts";
 
-/** Files that run files. */
+/** The maximum nesting depth of scripts that include other scripts. */
 const LEVELS_MAX = 8;
 
-/** Gives a command of a script its Run. */
+/** Runs one command of a script and supplies it with a `Run`. */
 type Lender = (command: (run: Run) => Promise<void>) => Promise<void>;
 
 export class Interpreter implements ShellControl {
   readonly redis = new RedisCommands();
-  /** What \e starts with. */
+  /** The previous command, which \e opens in the editor. */
   lastCommand = "";
   #isOver = false;
   #level = 0;
 
-  /** After `exit`. */
+  /** True once the user has run `exit`. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -49,7 +52,7 @@ export class Interpreter implements ShellControl {
     if (run.session.isTimed) run.screen.note(`Took ${spanText(performance.now() - begin)}`);
   }
 
-  /** Runs the commands of -c, or else those of standard input. */
+  /** Runs the commands given with -c, or reads commands from standard input if there are none. */
   async runInput(session: Session, commands: readonly string[] | undefined): Promise<void> {
     const lend: Lender = (command) => session.run(command);
     if (commands === undefined) {
@@ -92,7 +95,10 @@ export class Interpreter implements ShellControl {
     this.#isOver = true;
   }
 
-  /** Stops at the first failure, which later commands may depend on; `place` is for its line. */
+  /**
+   * Runs a script and stops at the first failure, because later commands may depend on the failed
+   * one. Errors are prefixed with `place` and the line number.
+   */
   async #runScript(
     parts: AsyncIterable<string> | Iterable<string>,
     place: string | undefined,
@@ -102,7 +108,7 @@ export class Interpreter implements ShellControl {
       try {
         await lend(async (run) => {
           await this.execute(run, text);
-          // Ctrl-C is the ordinary end of a watch, but must end the script around it, too.
+          // Ctrl-C ends a watch without an error, but it must also stop the enclosing script.
           if (run.signal.aborted) throw new ReadEnough();
         });
       } catch (error) {
@@ -134,7 +140,7 @@ export class Interpreter implements ShellControl {
     }
   }
 
-  /** ROLLBACK would not take it back. */
+  /** Throws if a transaction is open, because ROLLBACK would not undo this change. */
   #checkOutside(what: string): void {
     const { transaction } = this.redis;
     if (transaction === undefined) return;
@@ -165,7 +171,8 @@ async function meantCommand(run: Run, name: string): Promise<string | undefined>
     ...others.map((each) => each.toUpperCase()),
   ];
   const letters = (text: string): string => Array.from(text.toLowerCase()).sort().join("");
-  // Redis has so many short names that most are two letters away from another: LPUSH is no FLUSH.
+  // Match short names more strictly. Most short Redis commands are two edits away from another
+  // name, such as LPUSH and FLUSH.
   const near = name.length > 5 ? nearestName(name, known) : slipFor(name, known);
   return known.find((each) => letters(each) === letters(name)) ?? near;
 }

@@ -7,7 +7,7 @@ import { Keyboard } from "./keyboard.ts";
 const size = { columns: 80, rows: 24 };
 const prompt = "> ";
 
-test("Keyboard gives pasted lines to prompts, and none to a question", async () => {
+test("Keyboard passes pasted lines to prompts, but never to a confirmation", async () => {
   const machine = new ShellMachine({ size });
   const keyboard = new Keyboard(machine, assert.fail);
   machine.stdin.write("one\ttab\r\ny\r\n");

@@ -1,8 +1,8 @@
 /**
- * The keys of a terminal. From its first use the terminal is raw, and all keys come here:
+ * Reads key presses from the terminal, which is in raw mode from the first read on:
  *
- *   somebody reads     they go to the line editor, a question or the pager
- *   a command runs     Ctrl-C interrupts it; others wait for the next prompt
+ *   during a read      keys go to the line editor, a confirmation or the pager
+ *   during a command   Ctrl-C interrupts it, and other keys are buffered for the next prompt
  *
  * Keys that were typed or pasted ahead never answer a question that was not on the screen yet.
  */
@@ -14,14 +14,17 @@ import { currentPlatform } from "../../ports/platform.ts";
 import { Interrupted } from "./failures.ts";
 import type { Machine } from "./machine.ts";
 
-/** Keys that wait. Beyond it the terminal is not read, and holds the rest of a paste. */
+/**
+ * The maximum number of buffered keys. Beyond it, reading pauses and the terminal holds the rest of
+ * a paste.
+ */
 const AHEAD_KEYS_MAX = 100_000;
 
 export interface LineOptions {
   readonly prompt: string;
-  /** Newest first. */
+  /** The previous commands, newest first. */
   readonly history?: readonly string[];
-  /** Gets the line up to the cursor, and never rejects. */
+  /** Returns the completions for the line up to the cursor. It must not reject. */
   readonly complete?: (begun: string) => Promise<CompleterResult>;
 }
 
@@ -45,7 +48,7 @@ export class Keyboard {
     this.#interrupt = interrupt;
   }
 
-  /** Undefined at the end of the input. Throws Interrupted for Ctrl-C. */
+  /** Reads a line. Returns undefined at the end of the input, and throws Interrupted on Ctrl-C. */
   async line({ prompt, history = [], complete }: LineOptions): Promise<string | undefined> {
     let completing: Promise<void> | undefined;
     const editor = createInterface({
@@ -80,15 +83,15 @@ export class Keyboard {
     }
   }
 
-  /** A line that is typed after the prompt is shown. */
+  /** Reads a line, ignoring keys that were typed before the prompt appeared. */
   answer(prompt: string): Promise<string | undefined> {
     return this.#afresh(() => this.line({ prompt }));
   }
 
-  /** Likewise, and not shown. */
+  /** Reads a line without echo, ignoring keys that were typed before the prompt appeared. */
   secret(prompt: string, signal: AbortSignal): Promise<string> {
     return this.#afresh(async () => {
-      // First, or the terminal itself would show what is typed at once.
+      // Enter raw mode before printing the prompt, or the terminal would echo the first keys.
       this.#open();
       this.#machine.stderr.write(prompt);
       try {
@@ -106,7 +109,7 @@ export class Keyboard {
     });
   }
 
-  /** The next key that is pressed, as its character or else its name. */
+  /** Waits for a key press. Returns its character, or its name if it is not printable. */
   key(signal: AbortSignal): Promise<string | undefined> {
     return this.#afresh(async () => {
       const press = await this.#next(signal);
@@ -116,14 +119,14 @@ export class Keyboard {
     });
   }
 
-  /** Forgets what was typed ahead; whether there was something. */
+  /** Discards the keys that were typed ahead. Returns true if there were any. */
   dropAhead(): boolean {
     const had = this.#presses.size > 0;
     this.#presses = new Fifo();
     return had;
   }
 
-  /** Gives the terminal back, to another program or for good. The next read takes it again. */
+  /** Leaves raw mode, before exiting or running another program. The next read enters it again. */
   close(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
@@ -142,7 +145,7 @@ export class Keyboard {
   }
 
   readonly #press = (text: string | undefined, key: Key): void => {
-    // Text that is pasted from Windows ends its lines with both.
+    // Text pasted on Windows ends its lines with CRLF, which must count as one key.
     const isSecondHalf = this.#wasReturn && text === "\n";
     this.#wasReturn = text === "\r";
     if (isSecondHalf) return;
@@ -172,16 +175,19 @@ export class Keyboard {
       this.#suspend();
       return editor.prompt(true);
     }
-    // A tab with more behind it is pasted, and asks for no completion.
+    // A tab that is followed by buffered keys was pasted, so it does not trigger completion.
     const isPastedTab = press.text === "\t" && this.#presses.size > 0;
     if (!isPrintable(press) && !isPastedTab) return editor.write(press.text, press.key);
-    // All at once: the editor measures the whole line for each write.
+    // Write all buffered characters together, because the editor measures the whole line on each
+    // write.
     let text = press.text;
     while (isPrintable(this.#presses.peek())) text += this.#presses.shift()?.text;
     editor.write(text);
   }
 
-  /** Ctrl-Z. As the terminal would, it stops the whole job: npx is a process of it, too. */
+  /**
+   * Handles Ctrl-Z. Like the terminal, it suspends the whole process group, which may include npx.
+   */
   #suspend(): void {
     if (!currentPlatform().hasUnixShell) return;
     this.#machine.stdin.setRawMode?.(false);

@@ -1,4 +1,4 @@
-/** What the shell uses of its process. `process` is one; tests bring their own. */
+/** Declares the subset of `process` that the shell uses, so that tests can replace it. */
 import type { Readable, Writable } from "node:stream";
 
 export interface Machine {

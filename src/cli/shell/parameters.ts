@@ -1,8 +1,11 @@
-/** The parameters of the plain words. One that several words have means the same in all of them. */
+/**
+ * Defines the parameters of the built-in commands. A parameter has the same meaning in every
+ * command that accepts it.
+ */
 import { limitDefinitions, limitNames } from "../../engine/limits/limit-names.ts";
 import type { LimitName, SubjectKind } from "../../engine/limits/limit-names.ts";
 
-/** How a value is read; see read-arguments.ts. */
+/** The type of a parameter, which selects its parser in read-arguments.ts. */
 export type ValueKind =
   | "text"
   | "count"
@@ -15,15 +18,15 @@ export type ValueKind =
   | "size";
 
 export interface Parameter {
-  /** Its value in a usage line; without one it is a switch. */
+  /** The placeholder for the value in usage text. A parameter without one is a switch. */
   readonly form?: string;
   readonly kind?: ValueKind;
-  /** The only values that it takes. */
+  /** The allowed values, if they are restricted. */
   readonly choices?: readonly string[];
   readonly help: string;
 }
 
-/** Who can have limits, as it is typed. */
+/** The keyword for each kind of subject that can have limits. */
 export const subjectWords: Readonly<Record<SubjectKind, string>> = {
   users: "user",
   keys: "key",

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { shellFixture } from "../../../test/support/shell-fixture.ts";
 
-test("the prompt greets, remembers, edits and leaves the terminal as it was", async (t) => {
+test("the prompt prints a greeting, keeps history, edits commands and restores the terminal", async (t) => {
   const { prompt } = await shellFixture(t);
   const home = mkdtempSync(join(tmpdir(), "cronosdb-home-"));
   t.after(() => rmSync(home, { recursive: true }));

@@ -1,4 +1,7 @@
-/** The shell at a terminal: the greeting, and one command after the other until the user leaves. */
+/**
+ * Runs the interactive shell: prints the greeting, then reads and runs commands until the user
+ * exits.
+ */
 import { CommandBuffer } from "./commands-in.ts";
 import { completeLine } from "./complete-line.ts";
 import { NoConnection } from "../no-connection.ts";
@@ -13,14 +16,17 @@ import { failureText } from "./tell-failure.ts";
 import { widthOf } from "./text-width.ts";
 
 const PASSWORD_TRIES_MAX = 3;
-/** Who has missed the first one takes the following commands for commands. */
+/**
+ * How often to explain how an InfluxQL statement ends. A user who misses the hint does not realize
+ * that the next lines continue the statement.
+ */
 const HINTS_MAX = 3;
 
 export class Prompt {
   readonly #session: Session;
   readonly #interpreter: Interpreter;
   readonly #buffer = new CommandBuffer();
-  /** Where the user is without NAMESPACE USE. */
+  /** The user's home namespace, which applies until NAMESPACE USE. */
   #home = "";
   #homeOf: unknown;
   #hintsLeft = HINTS_MAX;
@@ -30,7 +36,9 @@ export class Prompt {
     this.#interpreter = interpreter;
   }
 
-  /** Throws if the server is not there at the start, or does not take the user. */
+  /**
+   * Runs until the user exits. Throws if the server is unreachable at startup or rejects the login.
+   */
   async run(): Promise<void> {
     const { machine, screen } = this.#session;
     await this.#session.run((run) => this.#greet(run));
@@ -80,14 +88,14 @@ export class Prompt {
     this.#homeOf = run.session.link.login;
     const ask = askOverHttp(run, ["NAMESPACE", "CURRENT"]);
     const current = await ask.catch((error: unknown) => {
-      // Such a user can still do other things.
+      // A user who is denied this command or is rate-limited can still use the shell.
       if (error instanceof Refusal && [403, 429].includes(error.status)) return "";
       throw error;
     });
     this.#home = String(current);
   }
 
-  /** Undefined: the user has left. */
+  /** Reads the next complete command. Returns undefined at the end of the input. */
   async #read(history: History): Promise<string | undefined> {
     const buffer = this.#buffer;
     for (;;) {
@@ -130,7 +138,8 @@ export class Prompt {
     this.#buffer.take();
     const text = failureText(error, "log in with: AUTH user password");
     if (text !== "") screen.note(text, error instanceof Interrupted ? "dim" : "red");
-    // As a script would: what follows a BEGIN that has failed must not run without it.
+    // Stop at the first failure, as a script does. Commands pasted after a failed BEGIN must not
+    // run outside the transaction.
     if (keyboard.dropAhead()) screen.note("The remaining input was not run");
   }
 

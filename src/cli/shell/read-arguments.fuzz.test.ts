@@ -1,4 +1,4 @@
-/** Arguments: any tokens are read or refused as wrong, and none is lost. */
+/** Checks that arbitrary tokens are either parsed or rejected, and never silently dropped. */
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";

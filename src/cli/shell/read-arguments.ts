@@ -1,13 +1,14 @@
 /**
- * Reads the tokens behind a plain word. Each is the first of these that it can be:
+ * Parses the arguments of a built-in command. Each token is read as the first of these that fits:
  *
- *   --keyword [value]   as without the dashes, for the habits of command lines
- *   a place that cannot be left out
- *   keyword [value]     a time or a duration may have several tokens
+ *   --keyword [value]   the same as without dashes, for users who expect flags
+ *   a required positional argument
+ *   keyword [value]     a time or a duration may span several tokens
  *   name=value          a tag
- *   the next place
+ *   the next optional positional argument
  *
- * Nothing is ignored: a condition that was dropped would make `cancel` take more than was meant.
+ * No token is ignored, because a dropped filter would make `cancel` affect more events than
+ * intended.
  */
 import { isUtf8 } from "node:buffer";
 import { abbreviate, invalid } from "../../base/invalid-argument.ts";
@@ -76,7 +77,7 @@ const rivals: readonly (readonly [ParameterName, ParameterName])[] = [
 const tag = /^([\p{L}\p{N}_.:-]+)=/u;
 const flag = /^--([a-z][a-zA-Z-]*)(?:=(.*))?$/s;
 
-/** Throws INVALID_ARGUMENT. */
+/** Parses the tokens. Throws INVALID_ARGUMENT if they are not valid for the command. */
 export function readArguments(word: Word, tokens: readonly Token[], moment: Moment): Arguments {
   const reader = new ArgumentReader(word, moment);
   reader.read(tokens);
@@ -88,13 +89,15 @@ export class ArgumentReader {
   readonly #word: Word;
   readonly #moment: Moment;
   readonly #keywords: readonly ParameterName[];
-  /** Those that are still free. */
+  /** The positional parameters that have no value yet. */
   #places: readonly Place[];
-  /** In reverse, so that the next one is taken from the end. */
+  /** The remaining tokens in reverse order, so that pop() returns the next one. */
   #tokens: Token[] = [];
-  /** What went to places that may be left out: one of them may be a mistyped keyword. */
+  /**
+   * The tokens that filled optional positional parameters. Any of them may be a mistyped keyword.
+   */
   readonly #doubtful: string[] = [];
-  /** The last token is a keyword, and its value is missing. */
+  /** The keyword at the end of the input whose value is missing, if any. */
   unfinished: ParameterName | undefined;
 
   constructor(word: Word, moment: Moment) {
@@ -142,7 +145,7 @@ export class ArgumentReader {
     const keyword = known.find((each) => each === name);
     if (keyword === undefined) {
       const meant = nearestName(name, known);
-      // Without the value: it may be a password.
+      // The flag's value is omitted because it may be a password.
       throw wrongUse(`Unknown flag --${name}${suggestion(meant && `--${meant}`)}`);
     }
     if (value !== undefined) {
@@ -191,7 +194,7 @@ export class ArgumentReader {
       throw invalid(name, text, choices.join(" or ") + suggestion(nearestName(text, choices)));
     }
     if (kind === "text") {
-      // An empty variable of a script must not widen a filter.
+      // Reject an empty value, so that an unset variable in a script cannot widen a filter.
       if (text === "") throw invalid(name, text, "at least one character");
       return token;
     }
@@ -211,7 +214,7 @@ export class ArgumentReader {
 
   #surplus({ text }: Token): Error {
     const hints = [text, ...this.#doubtful.toReversed()].flatMap((typed) => {
-      // Two wrong letters would make any short word "in" or "at".
+      // Match short words more strictly, because most are within two edits of "in" or "at".
       const known = this.#keywords.filter((each) => typed.length > 3 || isNear(each, typed));
       const meant = nearestName(typed, known);
       return meant === undefined ? [] : [typed === text ? meant : `${meant} instead of ${typed}`];
@@ -222,7 +225,9 @@ export class ArgumentReader {
   }
 }
 
-/** Whether a place that may be left out leaves the token to the one behind it. */
+/**
+ * Returns true if an optional positional parameter is skipped because the token fits the next one.
+ */
 function isPassed({ name, isOptional }: Place, token: Token, next: Place | undefined): boolean {
   if (!isOptional || next === undefined) return false;
   if (next.name === "payload") return !token.isQuoted && /^[{[]/.test(token.text);
@@ -244,7 +249,10 @@ function numberIf(form: RegExp, text: string): number | undefined {
   return form.test(text) ? Number(text) : undefined;
 }
 
-/** 0 stands for "none", and cannot be typed: it would read as "refuse everything". */
+/**
+ * Maps "none" to 0, which means no limit. A typed 0 is rejected, because users would expect it to
+ * allow nothing.
+ */
 function limitOf(text: string, amount: number | undefined): number | undefined {
   return text === "none" ? 0 : amount || undefined;
 }

@@ -45,7 +45,7 @@ test("no command that seems part of a transaction runs outside of it", async (t)
   assert.equal(await shell.enter("BEGIN"), "OK");
 });
 
-test("Ctrl-C ends a subscription and a command that waits, and not the shell", async (t) => {
+test("Ctrl-C ends a subscription or a blocking command, but not the shell", async (t) => {
   const { prompt, output } = await shellFixture(t);
   const shell = await prompt();
   await shell.type("SUBSCRIBE news\r", /subscribe {2}news {2}1\n/);
@@ -59,7 +59,7 @@ test("Ctrl-C ends a subscription and a command that waits, and not the shell", a
   assert.equal(await shell.enter("PING"), "PONG");
 });
 
-test("AUTH changes the user of everything, and a wrong one nothing", async (t) => {
+test("AUTH changes the user for all requests, and a failed AUTH changes nothing", async (t) => {
   const { prompt } = await shellFixture(t);
   const shell = await prompt();
   await shell.enter("NAMESPACE CREATE team");
@@ -72,7 +72,7 @@ test("AUTH changes the user of everything, and a wrong one nothing", async (t) =
   assert.equal(await shell.enter("ACL WHOAMI"), "ann");
 });
 
-test("what destroys asks at a terminal, and needs --yes in a script", async (t) => {
+test("destructive commands ask for confirmation at a terminal, and need --yes in a script", async (t) => {
   const { prompt, script } = await shellFixture(t);
   const shell = await prompt();
   await shell.enter("SET a 1");
@@ -83,7 +83,7 @@ test("what destroys asks at a terminal, and needs --yes in a script", async (t) 
   assert.equal((await script("FLUSHDB\nDBSIZE", "--yes")).stdout, "OK\n0\n");
 });
 
-test("documents are JSON, and their cursors last", async (t) => {
+test("documents are shown as JSON, and their cursors stay open between commands", async (t) => {
   const { script } = await shellFixture(t);
   const lines = [
     'BUCKET.INSERT b DOCS {"a": 1} {"a": 2}',
@@ -97,7 +97,7 @@ test("documents are JSON, and their cursors last", async (t) => {
   );
 });
 
-test("SELECT holds for the following commands", async (t) => {
+test("SELECT applies to the following commands", async (t) => {
   const { script, output } = await shellFixture(t);
   await script(["SELECT 2", "SET a two"].join("\n"));
   assert.match(await output(["shell", "--namespace", "global..db2", "-c", "GET a"]), /two/);

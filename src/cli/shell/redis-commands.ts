@@ -1,10 +1,10 @@
 /**
- * Commands of the Redis protocol. They go over HTTP until one needs a connection; from then on they
- * use that, so that they see its transaction, its WATCH and its cursors. A subscription has a
- * connection of its own, which ends with it.
+ * Runs Redis commands in the shell. Commands are sent over HTTP until one needs a RESP connection.
+ * After that, all commands use the connection, so that they share its transaction, WATCH and
+ * cursors. Each subscription has a separate connection.
  *
- * A connection that is lost is made again. If it held a transaction, the next command is refused
- * instead: the user takes it for a part of that.
+ * A lost connection is reopened. If it had an open transaction, the next command is rejected
+ * instead, because the user expects that command to be part of the transaction.
  */
 import { isUtf8 } from "node:buffer";
 import { databasePath } from "../../models/namespaces/databases.ts";
@@ -20,9 +20,15 @@ import type { Run } from "./session.ts";
 import type { Token } from "./tokens.ts";
 import { reconnecting, untilInterrupted } from "./waiting.ts";
 
-/** These patterns are matched against the first two words, in small letters. */
+/**
+ * The commands that stream messages. The patterns in this file match the first two words in lower
+ * case.
+ */
 const follows = /^(?:[ps]?subscribe|monitor|event\.subscribe|series\.stream) /;
-/** The server runs them over HTTP as well, but forgets at once what they have set or opened. */
+/**
+ * The commands that create session state or cursors. They work over HTTP, but the state would be
+ * lost immediately.
+ */
 const keeps = /^(?:session\.\w+|client setname|bucket\.(?:query|aggregate|update|delete))\b/;
 
 const dangers: readonly (readonly [RegExp, string])[] = [
@@ -63,7 +69,7 @@ export class RedisCommands {
     await run.screen.print(replyLines(reply, run.format));
   }
 
-  /** For all that the shell does from now on, if the server takes it. */
+  /** Switches all later requests to `login`, if the server accepts it. */
   async logIn(run: Run, login: Login): Promise<string> {
     const { link } = run.session;
     const before = link.login;
@@ -81,7 +87,7 @@ export class RedisCommands {
     return "OK";
   }
 
-  /** Rolls back what is open. */
+  /** Closes the connection, which rolls back any open transaction. */
   close(): void {
     this.#connection?.close();
     this.#connection = undefined;
@@ -89,7 +95,7 @@ export class RedisCommands {
     this.#isWatching = false;
   }
 
-  /** What would make the connection and the requests over HTTP differ. */
+  /** Rejects commands that would make the RESP session inconsistent with the HTTP requests. */
   #checkUse(head: string, texts: readonly string[]): void {
     if (head === "client reply")
       throw wrongUse("The shell needs every reply: leave CLIENT REPLY on");
@@ -115,7 +121,8 @@ export class RedisCommands {
     }
     if (this.#connection === undefined && keeps.test(head)) {
       this.#connection = await connect(run).catch((error: unknown) => {
-        // Without that port, the first batch of a query is better than none.
+        // If the RESP port is unreachable, fall back to HTTP, which still returns the query's first
+        // batch.
         if (head.startsWith("bucket.")) return undefined;
         throw error;
       });
@@ -154,7 +161,10 @@ export class RedisCommands {
     }
   }
 
-  /** Follows the state of the connection. COMMIT and EXEC end a transaction also when they fail. */
+  /**
+   * Tracks the connection's transaction and WATCH state. COMMIT and EXEC end a transaction even if
+   * they fail.
+   */
   #note(name: string, isOk: boolean): void {
     const open = this.#transaction;
     const ends = open === "MULTI" ? ["exec", "discard"] : ["commit", "rollback"];
@@ -168,7 +178,7 @@ export class RedisCommands {
     }
   }
 
-  /** Gives the connection up; says what is lost with it. */
+  /** Closes the connection. Returns a message if a transaction or WATCH was lost with it. */
   #drop(): string | undefined {
     const held = this.#transaction === undefined ? this.#isWatching && "WATCH" : "transaction";
     this.close();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replyLines } from "./reply-lines.ts";
 
-test("replyLines() shows people lists, maps and bytes", () => {
+test("replyLines() formats lists, maps and bytes for the terminal", () => {
   const reply = ["a", "", null, 7, [{ name: { base64: "/xs=" }, n: [] }], { base64: "YQ==" }];
   assert.deepEqual(replyLines(reply, "table"), [
     "1) a",
@@ -16,7 +16,7 @@ test("replyLines() shows people lists, maps and bytes", () => {
   assert.deepEqual(replyLines("# Server\r\nport:1\r\n", "table"), ["# Server", "port:1"]);
 });
 
-test("replyLines() gives programs a row for each item", () => {
+test("replyLines() prints one row per item in machine-readable formats", () => {
   assert.deepEqual(replyLines([["a\tb", -1], null, "-5"], "raw"), ["a\\tb\t-1", "", "-5"]);
   assert.deepEqual(replyLines({ a: "=1", "b,c": 2 }, "csv"), ["a,'=1", '"b,c",2']);
   assert.deepEqual(replyLines({ a: "\x9b" }, "json"), ['{"a":"\\u009b"}']);

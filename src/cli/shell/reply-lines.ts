@@ -1,6 +1,6 @@
 /**
- * A reply of the Redis protocol in the four formats. People get numbered lists as in redis-cli.
- * For programs a list has a row for each item, and a map one for each name and value.
+ * Formats a Redis reply in each output format. The table format uses numbered lists, as redis-cli
+ * does. CSV and raw output have one row per list item or map entry.
  */
 import { isUtf8 } from "node:buffer";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
@@ -14,7 +14,7 @@ type ReplyMap = Readonly<Record<string, JsonReply>>;
 export function replyLines(reply: JsonReply, format: Format): string[] {
   if (format === "json") return [safeJson(reply)];
   if (typeof reply === "string" && reply.includes("\n") && format !== "csv") {
-    // INFO and its like.
+    // Print multi-line text, such as the reply to INFO, line by line.
     const lines = reply.replace(/\r?\n$/, "").split(/\r?\n/);
     return lines.map(format === "raw" ? tabCell : safeLine);
   }
@@ -22,7 +22,7 @@ export function replyLines(reply: JsonReply, format: Format): string[] {
   return rowsOf(reply).map((row) => rowLine(row, format));
 }
 
-/** A message of a subscription, in one line. */
+/** Formats a subscription message as a single line. */
 export function pushLine(push: JsonReply, format: Format): string {
   return format === "json" ? safeJson(push) : rowLine(Array.isArray(push) ? push : [push], format);
 }
@@ -62,7 +62,7 @@ function shownLines(reply: JsonReply): string[] {
   return [typeof reply === "boolean" ? `(${reply})` : `"${bytesIn(reply)}"`];
 }
 
-/** Longer labels do not push all values aside. */
+/** The maximum padded width of labels, so that one long label does not indent all values. */
 const LABEL_WIDTH_MAX = 40;
 
 function labelled(items: readonly (readonly [string, JsonReply])[], gap: string): string[] {
@@ -82,7 +82,10 @@ function isMap(reply: JsonReply): reply is ReplyMap {
   return typeof reply === "object" && reply !== null && !isList(reply) && !bytesIn(reply);
 }
 
-/** Of {"base64": …}, which the server sends only for bytes that are no text. */
+/**
+ * Returns the escaped bytes of a {"base64": …} value, or undefined for other replies. The server
+ * uses that form only for bytes that are not UTF-8.
+ */
 function bytesIn(reply: JsonReply): string | undefined {
   if (typeof reply !== "object" || reply === null || !("base64" in reply)) return undefined;
   const { base64, ...others } = reply;

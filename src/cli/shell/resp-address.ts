@@ -1,6 +1,6 @@
 /**
- * Where the server's port of the Redis protocol is. It is not guessed beyond the defaults:
- * another database there would get the password, and the transaction.
+ * Finds the server's RESP address. Only the default port is ever assumed, because a wrong guess
+ * could send the password and the transaction to another database.
  */
 import { shownTarget, targetUrl } from "../http-target.ts";
 import { Refusal, wrongUse } from "./failures.ts";
@@ -11,7 +11,10 @@ import type { Run } from "./session.ts";
 const HTTP_PORT = 8080;
 const RESP_PORT = 5484;
 
-/** As the server listens: "host:port"; null or missing if it does not. */
+/**
+ * The server's "host:port" listen addresses. An address is null or absent if its protocol is
+ * disabled.
+ */
 export interface OwnAddresses {
   readonly http?: string | null;
   readonly resp?: string | null;
@@ -24,13 +27,13 @@ export async function findResp(run: Run): Promise<RespAddress> {
     const { addresses } = await run.get<{ addresses: OwnAddresses }>(apiPath`server`);
     return respBeside(link.url, addresses);
   } catch (error) {
-    // Not every user may ask that.
+    // The user may lack permission to read the server's addresses.
     if (error instanceof Refusal) return respBeside(link.url, undefined);
     throw error;
   }
 }
 
-/** Of --resp: host:port, redis://host:port or rediss://host:port. */
+/** Parses the value of --resp: host:port, redis://host:port or rediss://host:port. */
 export function givenResp(text: string, http: URL): RespAddress {
   const hasScheme = text.includes("://");
   const url = targetUrl(hasScheme ? text : `redis://${text}`);
@@ -46,7 +49,8 @@ export function respBeside(http: URL, own: OwnAddresses | undefined): RespAddres
   const port = Number(http.port || (isTls ? 443 : 80));
   const needs = "This command needs the Redis protocol";
   if (own !== undefined && !own.resp) throw wrongUse(`${needs}, which the server has switched off`);
-  // Behind a proxy, a tunnel or a container's ports, the server's own numbers mean nothing.
+  // Behind a proxy, tunnel or container port mapping, the ports that the server reports are not
+  // usable.
   if (port !== (own === undefined ? HTTP_PORT : portOf(own.http))) {
     throw wrongUse(`${needs}: start the shell with --resp HOST:PORT`);
   }

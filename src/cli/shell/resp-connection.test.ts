@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { NoConnection } from "../no-connection.ts";
 import { RespConnection } from "./resp-connection.ts";
 
-test("RespConnection tells pushes from replies, and is over after an abort", async (t) => {
+test("RespConnection distinguishes pushes from replies, and closes on abort", async (t) => {
   const answers = [
     "%0\r\n",
     "+OK\r\n",

@@ -1,6 +1,6 @@
 /**
- * A session of RESP3, for the commands that HTTP cannot carry. Its replies are the same JSON as
- * those of HTTP.
+ * A RESP3 connection for commands that cannot run over HTTP. Replies are converted to the same JSON
+ * that the HTTP interface returns.
  */
 import { jsonReply } from "../../protocols/resp/json-reply.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
@@ -23,7 +23,7 @@ export interface RespStart extends RespAddress {
 const ERROR = 0x2d;
 const PUSH = 0x3e;
 
-/** Documents would be BSON otherwise. */
+/** The session attributes that make documents use JSON, as over HTTP, instead of BSON. */
 const asOverHttp = [
   ["reply_type", "json"],
   ["input_type", "json"],
@@ -37,7 +37,10 @@ export class RespConnection {
     this.#link = link;
   }
 
-  /** Logged in and in its namespace. Throws NoConnection, Refusal and the signal's reason. */
+  /**
+   * Connects, logs in and selects the namespace. Throws NoConnection, Refusal or the signal's abort
+   * reason.
+   */
   static async open(start: RespStart, signal: AbortSignal): Promise<RespConnection> {
     const { host, port, login, namespace } = start;
     const link = await RespLink.open(start, { isRaw: true, signal }).catch((error: unknown) => {
@@ -52,7 +55,7 @@ export class RespConnection {
       if (namespace !== undefined) await connection.ask(["NAMESPACE", "USE", namespace], signal);
       for (const attribute of asOverHttp) {
         await connection.ask(["SESSION.ATTRIBUTE", "SET", ...attribute], signal).catch((error) => {
-          // A user who may not say so can still do the rest.
+          // A user who may not set session attributes can still run other commands.
           if (!(error instanceof Refusal)) throw error;
         });
       }
@@ -70,7 +73,10 @@ export class RespConnection {
     return this.#link.isOpen;
   }
 
-  /** The reply; pushes before it go to `onPush`. An error reply is thrown as a Refusal. */
+  /**
+   * Sends a command and returns its reply. Earlier push messages go to `onPush`. An error reply is
+   * thrown as a Refusal.
+   */
   async ask(
     command: readonly (Buffer | string)[],
     signal: AbortSignal,
@@ -88,7 +94,7 @@ export class RespConnection {
     this.#link.send([command]);
   }
 
-  /** The next reply or push. */
+  /** Returns the next reply or push message. */
   async next(signal: AbortSignal): Promise<JsonReply> {
     return replyOf(await this.#take(signal));
   }
@@ -97,7 +103,10 @@ export class RespConnection {
     this.#link.close();
   }
 
-  /** An abort closes the connection: the reply would come later, as that of another command. */
+  /**
+   * Reads the next frame. An abort closes the connection, because a late reply would be mistaken
+   * for the next command's reply.
+   */
   async #take(signal: AbortSignal): Promise<Buffer> {
     const close = (): void => this.close();
     signal.addEventListener("abort", close);

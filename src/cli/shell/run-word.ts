@@ -1,4 +1,4 @@
-/** Runs a plain word, from the prompt or from the command line, and explains its failures. */
+/** Runs a built-in command from the prompt or the command line, and adds hints to its errors. */
 import { isCronosError } from "../../base/errors.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { Arguments } from "./arguments.ts";
@@ -26,7 +26,7 @@ export async function runWord(
     if (error.status === 400) throw wrongUse(error.message);
     if (error.status !== 404) throw error;
     const meant = await meantName(run, given).catch(() => undefined);
-    // The server's own hint goes on with advice for programs.
+    // Drop the server's own suggestion, which continues with advice meant for API users.
     const message = meant === undefined ? error.message : error.message.split(": did you mean")[0];
     throw new Refusal(message + (suggestion(meant) || redisHint(word, typed)), error.status);
   }
@@ -45,7 +45,7 @@ function argumentsOf({ zone }: Run, word: Word, typed: string | readonly string[
   }
 }
 
-/** The topic, group or schedule whose name is near to one that is not there. */
+/** If a given topic, group or schedule does not exist, returns the most similar existing name. */
 async function meantName(run: Run, given: Arguments): Promise<string | undefined> {
   const { valuesOf } = await import("./server-names.ts");
   for (const name of ["topic", "group", "schedule"] as const) {
@@ -58,7 +58,7 @@ async function meantName(run: Run, given: Arguments): Promise<string | undefined
 }
 
 function redisHint({ name }: Word, typed: string | readonly string[]): string {
-  // publish says so itself, in the one case in which its line is that of Redis.
+  // `publish` prints its own hint when its arguments look like a Redis PUBLISH.
   const isDoubtful = typeof typed === "string" && sharedWords.includes(name) && name !== "publish";
   return isDoubtful ? ` (${name.toUpperCase()} in capitals is the command of Redis)` : "";
 }

@@ -1,4 +1,7 @@
-/** Whatever others have written, no format has a control character or a formula. */
+/**
+ * Checks that untrusted text never produces a control character or a spreadsheet formula in any
+ * format.
+ */
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,7 +18,7 @@ const harmful = /[\p{Cc}\p{Cs}\u202e\u2028]/u;
 const formula = /^[\s"]*[=+@＝]|^[\s"]*-(?!\d+$)/;
 
 for (const seed of seeds(1, 20)) {
-  test(`texts are harmless in every format, seed ${seed}`, () => {
+  test(`text is escaped in every format, seed ${seed}`, () => {
     const isHarmless = (text: string, other: string): void => {
       for (const line of [safeLine(text), tabCell(text), safeJson(text)])
         assert.doesNotMatch(line, harmful);

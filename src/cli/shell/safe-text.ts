@@ -1,32 +1,38 @@
 /**
- * Text that others have written, made harmless. What a terminal would obey, or what turns the
- * direction of a line round, is written as an escape; what a spreadsheet would run gets an
- * apostrophe. This holds in pipes as well: many of them end at a terminal.
+ * Escapes untrusted text for output. Terminal control characters and bidirectional controls are
+ * written as escape sequences, and spreadsheet formulas are prefixed with an apostrophe. This also
+ * applies to piped output, which often ends up on a terminal.
  */
 
 const controls = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 const shortEscapes: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
-/** Spreadsheets look behind blanks and quotes, and also take wide signs. */
+/**
+ * Matches the start of a formula. Spreadsheets skip leading spaces and quotes, and accept
+ * full-width signs.
+ */
 const formula = /^[\s"]*[=+\-@＝＋－＠]/;
 const negativeNumber = /^-\d+(?:\.\d+)?$/;
 
-/** The text as one line. */
+/** Escapes all control characters, so that the text is a single line. */
 export function safeLine(text: string): string {
   return text.replace(controls, escapeOf);
 }
 
-/** The text with its line feeds and tabs. */
+/** Escapes all control characters except newlines and tabs. */
 export function safeText(text: string): string {
   return text.replace(controls, (char) => (char === "\n" || char === "\t" ? char : escapeOf(char)));
 }
 
-/** JSON of the same value; a bigint has all its digits. */
+/** Serializes a value as JSON with control characters escaped. A bigint keeps all its digits. */
 export function safeJson(value: unknown): string {
   return jsonOf(value).replace(controls, unicodeEscapeOf);
 }
 
-/** A cell between tabs. Backslashes are doubled, so that the escapes can be undone. */
+/**
+ * Escapes a cell of tab-separated output. Backslashes are doubled, so that the escaping is
+ * reversible.
+ */
 export function tabCell(text: string): string {
   return withoutFormula(safeLine(text.replaceAll("\\", "\\\\")));
 }
@@ -35,7 +41,7 @@ export function withoutFormula(text: string): string {
   return formula.test(text) && !negativeNumber.test(text) ? `'${text}` : text;
 }
 
-/** Bytes that are no text, as they are typed between double quotes. */
+/** Formats binary data with the escapes that the shell accepts inside double quotes. */
 export function bytesText(bytes: Buffer): string {
   return bytes.toString("latin1").replace(/[^ -[\]-~]/g, escapeOf);
 }

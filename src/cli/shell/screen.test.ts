@@ -7,7 +7,7 @@ import { Session } from "./session.ts";
 const lines = Array.from({ length: 20 }, (_, n) => `line ${n}`);
 const size = { columns: 80, rows: 5 };
 
-test("Screen shows a page, and more as the reader asks", async () => {
+test("Screen shows one page, and more when the user asks", async () => {
   const machine = new ShellMachine({ size });
   const session = new Session(machine, {});
   const printing = session.run(({ screen }) => screen.print(lines));
@@ -21,7 +21,7 @@ test("Screen shows a page, and more as the reader asks", async () => {
   assert.equal(machine.isRaw, false);
 });
 
-test("Screen has neither pages nor colours in a pipe, and no colours with NO_COLOR", async () => {
+test("Screen uses no paging or colours in a pipe, and no colours with NO_COLOR", async () => {
   for (const [options, count] of [
     [{}, 20],
     [{ size, env: { NO_COLOR: "1" } }, 2],

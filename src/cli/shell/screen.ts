@@ -1,7 +1,6 @@
 /**
- * Everything that the shell writes passes here, and is made harmless on the way (safe-text.ts).
- * Results go to standard output, notes and errors to standard error. Colour, pages and questions
- * are for a person at a terminal only.
+ * Writes all output of the shell and escapes it (safe-text.ts). Results go to standard output, and
+ * notes and errors to standard error. Colours, paging and questions are used only on a terminal.
  */
 import { once } from "node:events";
 import { ReadEnough } from "./failures.ts";
@@ -20,7 +19,7 @@ export class Screen {
   readonly #machine: Machine;
   readonly #keyboard: Keyboard;
   #signal = new AbortController().signal;
-  /** Rows that may be written before the pager asks. */
+  /** The number of rows that can be written before the pager pauses. */
   #rowsLeft = Infinity;
   #hasProgress = false;
   #isWhole = false;
@@ -30,12 +29,12 @@ export class Screen {
     this.#keyboard = keyboard;
   }
 
-  /** Somebody reads standard output at a terminal, and can answer. */
+  /** True if both standard input and standard output are terminals. */
   get hasPerson(): boolean {
     return this.#machine.stdin.isTTY === true && this.#machine.stdout.isTTY === true;
   }
 
-  /** Infinity in a pipe. */
+  /** The terminal width, or Infinity if the output is piped. */
   get columns(): number {
     const { isTTY, columns } = this.#machine.stdout;
     return isTTY === true ? columns || 80 : Infinity;
@@ -45,7 +44,7 @@ export class Screen {
     return this.#machine.stdout.rows || 24;
   }
 
-  /** For each command. */
+  /** Resets the pager and the abort signal at the start of a command. */
   begin(signal: AbortSignal): void {
     this.#signal = signal;
     this.#rowsLeft = this.hasPerson ? this.rows - 1 : Infinity;
@@ -57,12 +56,15 @@ export class Screen {
     this.#isWhole = false;
   }
 
-  /** For what has no end. */
+  /** Disables paging for the current command, for output that streams indefinitely. */
   stopPaging(): void {
     this.#rowsLeft = Infinity;
   }
 
-  /** Resolves when the reader takes more. Throws ReadEnough, and the signal's reason. */
+  /**
+   * Prints lines, waiting for the pager and for backpressure. Throws ReadEnough or the signal's
+   * abort reason.
+   */
   async print(lines: readonly string[], style?: Style): Promise<void> {
     const { stdout } = this.#machine;
     this.progress(undefined);
@@ -82,19 +84,19 @@ export class Screen {
     await this.#write(text);
   }
 
-  /** Something beside the result. */
+  /** Writes a message that is not part of the result to standard error. */
   note(text: string, style: Style = "dim"): void {
     const { stderr } = this.#machine;
     this.progress(undefined);
     stderr.write(`${this.#styled(stderr, safeText(text), style)}\n`);
   }
 
-  /** A note that only a person needs. */
+  /** Writes a note only if the session is interactive. */
   tell(text: string): void {
     if (this.hasPerson) this.note(text);
   }
 
-  /** A line that the next output replaces; undefined removes it. */
+  /** Shows a progress line that the next output replaces. Pass undefined to remove it. */
   progress(text: string | undefined): void {
     const { stdout, stderr } = this.#machine;
     if (stdout.isTTY !== true || stderr.isTTY !== true) return;
@@ -103,7 +105,7 @@ export class Screen {
     stderr.write(eraseLine + cutTo(safeLine(text ?? ""), this.columns - 1));
   }
 
-  /** Replaces all that the terminal shows, until the command ends. */
+  /** Redraws the terminal's alternate screen, which stays active until the command ends. */
   paint(lines: readonly (readonly [text: string, style?: Style])[]): void {
     const { stdout } = this.#machine;
     const shown = lines.slice(0, this.rows).map(([text, style]) => {
@@ -122,7 +124,7 @@ export class Screen {
     const { stdout } = this.#machine;
     this.#signal.throwIfAborted();
     if (text === "" || stdout.write(text)) return;
-    // The session turns an error of the stream into the signal's reason.
+    // Stream errors can be ignored here, because the session aborts the signal when they occur.
     await once(stdout, "drain", { signal: this.#signal }).catch(() => {});
     this.#signal.throwIfAborted();
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../test/support/shell-fixture.ts";
 
-test("InfluxQL runs over several lines, in the database of use", async (t) => {
+test("InfluxQL can span several lines, and runs in the database selected with use", async (t) => {
   const { prompt } = await shellFixture(t);
   const shell = await prompt();
   assert.match(await shell.enter("SELECT v FROM cpu;"), /run use NAME first/);

@@ -1,4 +1,4 @@
-/** InfluxQL, and INSERT of the shell of InfluxDB. */
+/** Runs InfluxQL statements, and the INSERT command known from InfluxDB's shell. */
 import { changesSomething } from "../../influxql/changes-something.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
@@ -16,7 +16,10 @@ interface Chunk {
   readonly error?: string;
 }
 
-/** `beforeChange` throws if nothing may be changed now. */
+/**
+ * Runs a query and prints its results. `beforeChange` is called before a write, and can throw to
+ * prevent it.
+ */
 export async function runQuery(run: Run, q: string, beforeChange: () => void): Promise<void> {
   const statements = statementsIn(q);
   const isChange = statements?.some(changesSomething) === true;
@@ -34,7 +37,7 @@ export async function runQuery(run: Run, q: string, beforeChange: () => void): P
     await run.screen.print([isChange ? "OK" : "No rows"]);
 }
 
-/** The results as they come. Throws the error of a statement. */
+/** Yields a query's results as they arrive. Throws if a statement fails. */
 export async function* results(run: Run, q: string): AsyncGenerator<ResultAnswer> {
   const { session, signal } = run;
   const { link, database: db, policy: rp } = session;
@@ -52,7 +55,7 @@ export async function* results(run: Run, q: string): AsyncGenerator<ResultAnswer
   }
 }
 
-/** The first column of what a SHOW statement lists. */
+/** Runs a SHOW statement and returns the values in its first column. */
 export async function namesShown(run: Run, q: string): Promise<string[]> {
   const names: string[] = [];
   for await (const { series = [] } of results(run, q)) {
@@ -77,7 +80,10 @@ export async function insertPoints(run: Run, body: string): Promise<void> {
   if (run.format === "table") await run.screen.print(["OK"]);
 }
 
-/** Undefined: it is none that this version knows. The server has the last word on that. */
+/**
+ * Parses the statements. Returns undefined on a syntax error, because a newer server may still
+ * accept them.
+ */
 function statementsIn(text: string): readonly Statement[] | undefined {
   try {
     return parseQuery(text);

@@ -20,7 +20,7 @@ async function written(output: "json" | "csv"): Promise<string[]> {
   return machine.written.stdout.split("\n");
 }
 
-test("SeriesTables gives programs every digit, and name and tags in each row", async () => {
+test("SeriesTables keeps all digits, and puts name and tags in each row of machine-readable output", async () => {
   const rest =
     '"time":"2020-01-31T12:00:00.000000001Z","v":9223372036854775807,' +
     '"series":"[1234567890123456789]"';

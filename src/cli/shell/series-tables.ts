@@ -1,6 +1,7 @@
 /**
- * Results of InfluxQL, which come in parts. People get a table for each series, below its name and
- * tags. For programs, and in a stream where series take turns, those are columns of each row.
+ * Prints InfluxQL results as their chunks arrive. The table format prints one table per series,
+ * headed by its name and tags. In other formats, and in streams where series are interleaved, the
+ * name and tags are columns of each row.
  */
 import type { ResultAnswer, SeriesAnswer } from "./answers.ts";
 import { tagsText } from "./columns.ts";
@@ -18,7 +19,9 @@ const textOrLarge = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[,[])(-?\d{16,})(?=[,\]])/g;
 export class SeriesTables {
   readonly #view: View;
   readonly #hasHeadings: boolean;
-  /** What the rows of the open table have in common. */
+  /**
+   * Identifies the columns and heading of the current table. A new table starts when they change.
+   */
   #shape = "";
   #table: Table<Row> | undefined;
 
@@ -59,10 +62,13 @@ export class SeriesTables {
   }
 }
 
-/** Like JSON.parse(), but the large integers in lists keep their digits. */
+/**
+ * Like JSON.parse(), but returns large integers in arrays as bigints so that no digits are lost.
+ */
 export function exactJson(text: string): unknown {
   if (!/[,[]-?\d{16,}[,\]]/.test(text)) return JSON.parse(text);
-  // A row has no objects of its own.
+  // Wrap each large integer in a marker object. This is unambiguous because rows never contain
+  // objects.
   const marked = text.replace(textOrLarge, (all, digits?: string) => {
     return digits === undefined ? all : `{"":"${digits}"}`;
   });
@@ -95,7 +101,7 @@ function exactTimeText(time: string, zone: Zone): string {
   return timeText(Date.parse(time), zone) + (rfc3339.exec(time)?.[1] ?? "");
 }
 
-/** A tag or a field may be called like another column: the last one keeps its name. */
+/** Makes column names unique by prefixing underscores to all but the last of each duplicate. */
 function distinct(names: readonly string[]): string[] {
   return names.map((name, at) => {
     const later = names.slice(at + 1).filter((other) => other === name);

@@ -4,7 +4,7 @@ import { shellFixture } from "../../../test/support/shell-fixture.ts";
 import { keyNames, measurementNames, NAMES_MAX } from "./server-names.ts";
 import { Session } from "./session.ts";
 
-test("names are asked for by their beginning, which is no pattern, and are few", async (t) => {
+test("names are fetched by a literal prefix, and their number is limited", async (t) => {
   const { script, machine } = await shellFixture(t);
   const many = Array.from({ length: 500 }, (_, n) => `key:${n} x`).join(" ");
   await script(
