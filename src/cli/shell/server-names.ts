@@ -1,4 +1,7 @@
-/** The names that the server has, for completion and for "did you mean". */
+/**
+ * Fetches the names of topics, keys and other objects from the server, for completion and
+ * suggestions.
+ */
 import { quoteName } from "../../influxql/quote.ts";
 import type { EventAnswer, SearchAnswer } from "./answers.ts";
 import type { Arguments } from "./arguments.ts";
@@ -10,10 +13,15 @@ import { readJobs } from "./words/jobs.ts";
 import { readGroups, readSchedules, readTopics } from "./words/lists.ts";
 import { readWorkflows } from "./words/workflows.ts";
 
-/** Of the kinds that can have millions. */
+/**
+ * The maximum number of names to fetch for objects that can number in the millions, such as keys.
+ */
 export const NAMES_MAX = 50;
 
-/** The values that a parameter can have after what is given; at least those with this beginning. */
+/**
+ * Returns possible values of a parameter, given the earlier arguments. The result may include
+ * values that do not start with `begun`.
+ */
 export async function valuesOf(
   run: Run,
   name: ParameterName,
@@ -43,12 +51,14 @@ export async function valuesOf(
   }
 }
 
-/** In small letters; those with a second word also as "client|list". */
+/**
+ * Returns the server's Redis command names in lower case. Subcommands have the form "client|list".
+ */
 export function commandNames(run: Run): Promise<string[]> {
   return listed(run, ["COMMAND", "LIST"]);
 }
 
-/** Of the level that `begun` ends in. */
+/** Returns the namespaces at the level of the partly typed path `begun`. */
 export async function namespaceNames(run: Run, begun: string): Promise<string[]> {
   const parent = begun.slice(0, begun.lastIndexOf(".") + 1);
   const names = await listed(run, ["NAMESPACE", "LIST", ...(parent ? [parent.slice(0, -1)] : [])]);
@@ -70,7 +80,7 @@ export function measurementNames(run: Run, begun: string): Promise<string[]> {
   return shown(run, `SHOW MEASUREMENTS WITH MEASUREMENT =~ /^${pattern}/ LIMIT ${NAMES_MAX}`);
 }
 
-/** Fields and tags, of one measurement or of the first ones. */
+/** Returns the field and tag keys of `measurement`, or of any measurement if it is undefined. */
 export function columnNames(run: Run, measurement: string | undefined): Promise<string[]> {
   const from = measurement === undefined ? "" : ` FROM ${quoteName(measurement)}`;
   return shown(run, `SHOW FIELD KEYS${from} LIMIT 1000; SHOW TAG KEYS${from} LIMIT 1000`);

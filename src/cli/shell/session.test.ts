@@ -29,7 +29,7 @@ test("Session takes the user from flags, the URL and the environment", (t) => {
   assert.throws(() => loginOf({ server: "redis://ann:a@localhost" }), /URL redis:\/\/localhost: /);
 });
 
-test("Run.get() asks again when a limit says so, but not without end", async (t) => {
+test("Run.get() retries a rate-limited request a bounded number of times", async (t) => {
   let refusals = 2;
   const server = createServer((_request, answer) => {
     if (refusals-- > 0) answer.writeHead(429, { "retry-after": "0" });

@@ -1,6 +1,6 @@
 /**
- * What lasts from one command to the next: the server, the user, the namespace, how results are
- * shown. A Run is one command in it, which Ctrl-C ends.
+ * `Session` holds the state that lasts between shell commands: the server, user, namespace and
+ * output settings. `Run` is the context of a single command, which Ctrl-C aborts.
  */
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
@@ -43,7 +43,7 @@ export class Session {
   readonly link: HttpLink;
   readonly keyboard: Keyboard;
   readonly screen: Screen;
-  /** Undefined: the home of the user. */
+  /** The current namespace, or undefined for the user's home namespace. */
   namespace: string | undefined;
   database: string | undefined;
   policy: string | undefined;
@@ -51,13 +51,16 @@ export class Session {
   format: Format;
   isExpanded = false;
   isTimed = false;
-  /** What stands before a plain word where the user types it. */
+  /**
+   * The prefix for commands suggested in messages: "cronosdb " on the command line, and empty at
+   * the prompt.
+   */
   wordPrefix = "";
-  /** Standard input has the script, and no payload. */
+  /** True if standard input supplies the commands, so it cannot supply a payload. */
   isInputTaken = false;
   #running: AbortController | undefined;
 
-  /** Throws INVALID_ARGUMENT. */
+  /** Throws INVALID_ARGUMENT if the URL, password file or time zone is invalid. */
   constructor(machine: Machine, options: SessionOptions) {
     const { server = machine.env["CRONOS_URL"] || "http://127.0.0.1:8080", tz, json } = options;
     this.machine = machine;
@@ -74,11 +77,11 @@ export class Session {
     this.format = json ? "json" : (options.output ?? (machine.stdout.isTTY ? "table" : "raw"));
   }
 
-  /** Runs one command. One that starts others, as \i does, lends them its Run. */
+  /** Runs one command. Nested commands, such as those in a file run by \i, share its `Run`. */
   async run<Result>(command: (run: Run) => Promise<Result>): Promise<Result> {
     const running = new AbortController();
     const closed = (): void => running.abort(new ReadEnough());
-    // Each request that waits for a socket listens to it.
+    // Every request that is waiting for a socket adds a listener to the signal.
     setMaxListeners(0, running.signal);
     this.#running = running;
     this.machine.on("SIGINT", this.#interrupt);
@@ -87,7 +90,8 @@ export class Session {
     try {
       return await command(new Run(this, running.signal));
     } catch (error) {
-      // Whatever was waiting has failed in its own way.
+      // After an abort, report its reason instead of the error that the interrupted operation
+      // threw.
       throw running.signal.aborted && !(error instanceof ReadEnough)
         ? running.signal.reason
         : error;
@@ -96,7 +100,7 @@ export class Session {
       this.machine.off("SIGINT", this.#interrupt);
       this.machine.stdout.off("error", closed);
       this.#running = undefined;
-      // Ends the answers that were not read to their end.
+      // Close any responses that were not read completely.
       running.abort(new ReadEnough());
     }
   }
@@ -109,7 +113,7 @@ export class Session {
   readonly #interrupt = (): void => this.#running?.abort(new Interrupted());
 }
 
-/** What a single command says differently from its session. */
+/** The flags with which a single command overrides the session's settings. */
 export interface RunFlags {
   readonly isJson?: boolean;
   readonly isSure?: boolean;
@@ -142,12 +146,15 @@ export class Run implements View {
     return this.session.zone;
   }
 
-  /** Nothing is asked. */
+  /** True if --yes was given, so confirmations are skipped. */
   get isSure(): boolean {
     return this.#flags.isSure === true || this.session.options.yes === true;
   }
 
-  /** Keeps to the rate that the user is allowed: a list must not end at its second page. */
+  /**
+   * Sends a GET request and retries it if it is rate-limited, so that a paged list is not cut
+   * short.
+   */
   async get<Body>(path: string, query: Query = {}): Promise<Body> {
     for (let tries = 1; ; tries++) {
       try {
@@ -164,13 +171,16 @@ export class Run implements View {
     return this.ask({ method: "POST", path, body });
   }
 
-  /** A route below /api, in the session's namespace. */
+  /** Sends a request to an /api route in the session's namespace, and returns the parsed JSON. */
   ask<Body>(request: Omit<ShellRequest, "signal">): Promise<Body> {
     const { link, namespace } = this.session;
     return link.json({ ...request, query: { namespace, ...request.query }, signal: this.signal });
   }
 
-  /** Returns if the user agrees to what the sentence says. Without a terminal nobody can. */
+  /**
+   * Asks the user to confirm an action, unless --yes was given. Throws if the user declines or
+   * there is no terminal.
+   */
   async confirm(sentence: string): Promise<void> {
     if (this.isSure) return;
     if (!this.screen.hasPerson) throw wrongUse(`${sentence} Nothing was done: add --yes to run it`);

@@ -17,7 +17,7 @@ test("the backslash commands change how results are shown", async (t) => {
   assert.match(await shell.enter("\\y"), /^Unknown command \\y/);
 });
 
-test("help has every word, and asks the server about its commands", async (t) => {
+test("help covers every built-in command, and asks the server about Redis commands", async (t) => {
   const { output } = await shellFixture(t);
   const help = (name: string): Promise<string> => output(["shell", "-c", `help ${name}`]);
   const all = await help("");

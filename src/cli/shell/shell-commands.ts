@@ -1,4 +1,7 @@
-/** The commands about the shell itself. With their backslash they hide none of the server. */
+/**
+ * Defines the meta-commands, which control the shell itself. Most start with a backslash, so they
+ * cannot conflict with server commands.
+ */
 import { invalid, oneOfNames } from "../../base/invalid-argument.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { Refusal, suggestion, wrongUse } from "./failures.ts";
@@ -10,7 +13,7 @@ import { formats } from "./formats.ts";
 import { tokensOf } from "./tokens.ts";
 import { Zone } from "./zone.ts";
 
-/** What these commands need of the interpreter. */
+/** The interpreter methods that meta-commands call. */
 export interface ShellControl {
   runFile(run: Run, file: string): Promise<void>;
   editLast(run: Run): Promise<void>;
@@ -22,7 +25,7 @@ export interface ShellCommand extends Helped {
   run(run: Run, rest: string, control: ShellControl): Promise<void> | void;
 }
 
-/** SHOW DATABASES leaves it out. */
+/** The server's internal database, which SHOW DATABASES does not list. */
 const serverDatabase = "_server";
 
 export const shellCommands: readonly ShellCommand[] = [

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { shellFixture } from "../../../test/support/shell-fixture.ts";
 import { TcpRelay } from "../../../test/support/tcp-relay.ts";
 
-test("subcommands exit with 0 done, 1 failed, 2 wrong use, 3 no connection", async (t) => {
+test("subcommands exit with 0 on success, 1 on failure, 2 on a usage error and 3 without a connection", async (t) => {
   const { cronosdb, server } = await shellFixture(t, { requirepass: "secret" });
   const env = { CRONOS_PASSWORD: "secret" };
   const told = async (line: string): Promise<string> => {

@@ -1,4 +1,6 @@
-/** What `cronosdb shell` and the subcommands do. Each resolves with the exit status. */
+/**
+ * The entry points of `cronosdb shell` and the built-in subcommands. Each returns the exit status.
+ */
 import { NoConnection } from "../no-connection.ts";
 import { statuses, statusOf } from "./failures.ts";
 import type { Machine } from "./machine.ts";
@@ -9,7 +11,7 @@ import { failureText } from "./tell-failure.ts";
 import type { Word } from "./words.ts";
 
 export interface ShellOptions extends SessionOptions {
-  /** Run instead of what standard input has. */
+  /** The commands given with -c, which run instead of reading standard input. */
   readonly command?: readonly string[] | undefined;
 }
 

@@ -33,7 +33,7 @@ const lines = {
 };
 
 for (const [kind, all] of Object.entries(lines)) {
-  test(`statementOf() knows lines of the kind ${kind}`, () => {
+  test(`statementOf() recognizes lines of the kind ${kind}`, () => {
     for (const line of all) assert.equal(statementOf(line).kind, kind, line);
   });
 }
@@ -44,7 +44,7 @@ test("statementOf() leaves a semicolon where it may be data", () => {
   assert.equal(Reflect.get(statementOf("publish a b c;"), "rest"), "a b c;");
 });
 
-test("endsQuery() sees no end in a string, a pattern or a comment", () => {
+test("endsQuery() ignores a semicolon in a string, a pattern or a comment", () => {
   for (const line of ["a;", "a; -- b", "", "a =~ /it's--/;", "a / b;", "show databases"]) {
     assert.ok(endsQuery(line), line);
   }

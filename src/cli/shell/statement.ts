@@ -1,10 +1,10 @@
 /**
- * Tells by its first words which language a line is in.
+ * Determines the language of an input line from its first words.
  *
- *   \…  help  use  exit        the shell itself
- *   a plain word               in any letter case; PUBLISH, WATCH and MOVE in capitals are Redis's
- *   SELECT, SHOW, DROP …       InfluxQL; SELECT with a number alone is Redis's
- *   anything else              a command of the Redis protocol
+ *   \…  help  use  exit     a meta-command
+ *   a name in words.ts      a built-in command; upper-case PUBLISH, WATCH and MOVE are Redis
+ *   SELECT, SHOW, DROP …    InfluxQL; SELECT with only a number is Redis
+ *   anything else           a Redis command
  */
 import { wordNamed } from "./words.ts";
 import type { Word } from "./words.ts";
@@ -17,16 +17,16 @@ export type Statement =
   | { readonly kind: "query"; readonly text: string }
   | { readonly kind: "redis"; readonly text: string };
 
-/** Of the shell's own commands, those that need no backslash. */
+/** The meta-commands that need no backslash. */
 export const bareCommands: readonly string[] = ["help", "use", "exit", "quit", "clear"];
 
-/** Plain words that the Redis protocol has, too. */
+/** The built-in commands whose names are also Redis commands. */
 export const sharedWords: readonly string[] = ["publish", "watch", "move"];
 
 export const queryWords: readonly string[] =
   "select show explain create alter drop delete grant revoke kill run".split(" ");
 
-/** What SHOW takes as its second word: with a third one, and alone. */
+/** The keywords after SHOW that need another keyword. `shownAlone` matches those that do not. */
 const shownPairs = /^(?:api|continuous|field|measurement|retention|shard|standing|tag)$/i;
 const shownAlone = new RegExp(
   "^(?:bindings|databases|diagnostics|grants|measurements|queries|series|shards|stats|" +
@@ -40,7 +40,7 @@ export function statementOf(line: string): Statement {
   const first = /^(?:\\(?:[a-z]+|\?)?|[^\s;*]+)/i.exec(text)?.[0] ?? "";
   const name = first.toLowerCase();
   const rest = text.slice(first.length).trim();
-  // People who come from SQL end every line so.
+  // Ignore a trailing semicolon, which SQL users add out of habit.
   const bareRest = rest.replace(/;$/, "").trimEnd();
   if (name === "?") return { kind: "shell", name: "help", rest: bareRest };
   if (name.startsWith("\\") || bareCommands.includes(name)) {
@@ -50,7 +50,7 @@ export function statementOf(line: string): Statement {
   if (isQuery(first, bareRest)) return { kind: "query", text };
   const word = wordNamed(name);
   if (word !== undefined && !(sharedWords.includes(name) && first === name.toUpperCase())) {
-    // The last token of publish may be a payload.
+    // Keep the semicolon for `publish`, where it may be part of the payload.
     return { kind: "word", word, rest: name === "publish" ? rest : bareRest };
   }
   return { kind: "redis", text: bareRest === "" ? first || text : text };
@@ -61,7 +61,7 @@ function isQuery(first: string, rest: string): boolean {
     case "select":
       return !/^-?\d+$/.test(rest);
     case "set":
-      // To Redis, this would be a value with an option that it does not have.
+      // SET PASSWORD FOR is InfluxQL. As a Redis SET, it would have an invalid option.
       return /^password\s+for\s/i.test(rest);
     case "show":
       return first === "SHOW" || isShowQuery(rest.split(/[\s;]+/, 4));
@@ -70,7 +70,10 @@ function isQuery(first: string, rest: string): boolean {
   }
 }
 
-/** `show users` is InfluxQL, `show users ann` an event of the topic users. */
+/**
+ * Distinguishes InfluxQL's `show users` from `show users ann`, which shows an event of the topic
+ * "users".
+ */
 function isShowQuery([second = "", third, fourth]: readonly string[]): boolean {
   if (shownPairs.test(second)) return true;
   if (!shownAlone.test(second)) return false;
@@ -78,7 +81,9 @@ function isShowQuery([second = "", third, fourth]: readonly string[]): boolean {
   return third === undefined || fourth !== undefined || /^(?:on|for|cardinality)$/i.test(third);
 }
 
-/** A line of InfluxQL without its comment. Strings and quoted names end with their line. */
+/**
+ * Removes the trailing comment from a line of InfluxQL. Strings and quoted names cannot span lines.
+ */
 export function withoutComment(line: string): string {
   let closing = "";
   for (let at = 0; at < line.length; at++) {
@@ -101,7 +106,8 @@ function beginsRegex(line: string, at: number): boolean {
 }
 
 export function endsQuery(line: string): boolean {
-  // Nothing can follow these, and the first is what a newcomer types first.
+  // These statements take no further clauses, and new users often type SHOW DATABASES without a
+  // semicolon.
   if (/^\s*show\s+(?:databases|users|queries)\s*$/i.test(line)) return true;
   return line.trim() === "" || withoutComment(line).trimEnd().endsWith(";");
 }

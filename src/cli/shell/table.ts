@@ -1,6 +1,6 @@
 /**
- * Rows in each format. They are written as they come, so the columns of a table are as wide
- * as its first rows need, and grow with later ones.
+ * Prints rows in each output format. Rows are streamed, so column widths are set by the first rows
+ * and grow if later rows need more space.
  */
 import { unreachable } from "../../base/assert.ts";
 import { csvCell } from "./csv-cell.ts";
@@ -17,21 +17,27 @@ export interface View {
   readonly zone: Zone;
 }
 
-/** `time` is RFC 3339, which a spreadsheet may read as one. */
+/**
+ * A cell value. `time` is an RFC 3339 timestamp, which is not escaped so that spreadsheets can
+ * parse it.
+ */
 export type Cell = string | number | bigint | boolean | undefined | { readonly time: string };
 
 export interface Column<Row> {
   readonly name: string;
-  /** For programs. Without it the column is for people only. */
+  /**
+   * Returns the machine-readable value. A column without this function appears only in the table
+   * format.
+   */
   readonly value?: (row: Row) => Cell;
-  /** For people, if that differs. */
+  /** Returns the text for the table format, if it differs from `value`. */
   readonly shown?: (row: Row, zone: Zone) => string;
   readonly isRight?: boolean;
-  /** Of rows that come one by one. */
+  /** The minimum width, which keeps the column stable when rows arrive one at a time. */
   readonly widthMin?: number;
 }
 
-/** Narrower columns are not cut, and no column is cut below it. */
+/** No column is truncated to less than this width. */
 const CUT_WIDTH_MIN = 20;
 
 export class Table<Row> {
@@ -68,7 +74,7 @@ export class Table<Row> {
     await screen.print(lines);
   }
 
-  /** The rows as lines for people; the header that suits them is known afterwards. */
+  /** Formats rows as aligned lines. It updates the column widths, so call header() afterwards. */
   aligned(rows: readonly Row[]): string[] {
     const cells = rows.map((row) => this.#shown(row).map(safeLine));
     this.#widths = this.#widths.map((width, at) => {
@@ -126,7 +132,10 @@ export class Table<Row> {
   }
 }
 
-/** Names and values below each other. A value of several lines is indented, so it is no pair. */
+/**
+ * Formats name-value pairs, one per line. Continuation lines are indented, so they cannot be
+ * mistaken for pairs.
+ */
 export function pairLines(pairs: readonly (readonly [string, string])[]): string[] {
   const width = pairs.reduce((widest, [name]) => Math.max(widest, widthOf(safeLine(name))), 0);
   return pairs.flatMap(([name, value]) => {
@@ -142,7 +151,9 @@ export function cellText(cell: Cell, quoted: (text: string) => string): string {
   return typeof cell === "object" ? cell.time : String(cell ?? "");
 }
 
-/** The widest columns give way until a line fits; if none can, it is wrapped. */
+/**
+ * Narrows the widest columns until a line fits the terminal. If that is not enough, the line wraps.
+ */
 function fitted(widths: readonly number[], columns: number): readonly number[] {
   const room = columns - 2 * (widths.length - 1);
   const sumWith = (most: number): number => {

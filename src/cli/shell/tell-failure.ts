@@ -1,12 +1,15 @@
-/** A failure in one line, with what to do about it where that is known. */
+/** Formats an error as a single line, with advice if authentication failed. */
 import { toCronosError } from "../../base/errors.ts";
 import { Refusal } from "./failures.ts";
 import { safeLine } from "./safe-text.ts";
 
-/** Of a message that repeats what was typed or stored. */
+/** The maximum length of a message, which may quote long input or stored data. */
 const CHARS_MAX = 3000;
 
-/** Empty if there is nothing to say. `login` is how to log in where the user is. */
+/**
+ * Returns the error's message, which may be empty. The `login` advice is appended for HTTP status
+ * 401.
+ */
 export function failureText(error: unknown, login: string): string {
   const { message } = toCronosError(error);
   const text = message.length > CHARS_MAX ? `${message.slice(0, CHARS_MAX)}…` : message;

@@ -1,8 +1,10 @@
-/** How many columns of a terminal a text takes. The text has no control characters. */
+/**
+ * Measures and truncates text in terminal columns. The text must not contain control characters.
+ */
 
 const narrow = /^[ -~]*$/;
 const invisible = /[\p{Mn}\p{Me}\p{Cf}]/u;
-/** The blocks of East Asia, and emoji. */
+/** The double-width characters: East Asian blocks here, and emoji in `wideBeyond`. */
 const wide =
   /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6]/;
 const wideBeyond = /[\p{Emoji_Presentation}\u{20000}-\u{3fffd}]/u;
@@ -14,7 +16,7 @@ export function widthOf(text: string): number {
   return width;
 }
 
-/** The text if it fits, otherwise its beginning and "…". */
+/** Truncates the text to `widthMax` columns, ending it with "…" if it does not fit. */
 export function cutTo(text: string, widthMax: number): string {
   let width = 0;
   let fitting = 0;

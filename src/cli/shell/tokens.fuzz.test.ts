@@ -1,4 +1,7 @@
-/** Lines: what is quoted comes back, and anything else is read as Redis would, or refused. */
+/**
+ * Checks that quoted values round-trip, and that other input is either split as Redis would or
+ * rejected.
+ */
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,7 +17,7 @@ const lineOf = (signs: string) => fc.string({ unit: fc.constantFrom(...signs), m
 for (const seed of seeds(1, 20)) {
   const options = { seed, numRuns: rounds(1000, 20_000) };
 
-  test(`tokensOf() gives back texts, bytes and JSON as they were, seed ${seed}`, () => {
+  test(`tokensOf() round-trips strings, bytes and JSON, seed ${seed}`, () => {
     const texts = fc.array(fc.oneof(fc.string({ unit: "binary" }), lineOf(` "'\\{[]}ax`)));
     const isSame = (all: string[], bytes: Uint8Array, value: unknown): void => {
       const json = JSON.stringify([value], null, 1).replaceAll("\n", "");
@@ -41,7 +44,7 @@ for (const seed of seeds(1, 20)) {
     fc.assert(fc.property(lineOf(` \t"'\\xn4é`), agrees), options);
   });
 
-  test(`any line is read or refused as wrong, seed ${seed}`, () => {
+  test(`any line is either parsed or rejected with a usage error, seed ${seed}`, () => {
     const isHandled = (line: string): void => {
       assert.ok(statementOf(line).kind);
       assert.ok(line.startsWith(withoutComment(line)));

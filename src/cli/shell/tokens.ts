@@ -1,11 +1,11 @@
 /**
- * Cuts a line into tokens, as redis-cli does:
+ * Splits a line into tokens with the quoting rules of redis-cli:
  *
- *   "…"   takes \n \r \t \b \a \xHH, and \ before any other character
- *   '…'   takes \'
+ *   "…"   supports \n \r \t \b \a \xHH, and \ before any other character
+ *   '…'   supports \'
  *
- * A quote may begin inside a token (name="a b"), and ends it. Beyond redis-cli, a JSON object or
- * array needs no quotes and stays as it is typed.
+ * A quote may open inside a token (name="a b"), and the closing quote ends the token. Unlike in
+ * redis-cli, a JSON object or array needs no quotes and is kept verbatim.
  */
 import { parsePart } from "../../base/plain-json.ts";
 import { placeIn } from "../../base/plain-text.ts";
@@ -15,15 +15,18 @@ import { wrongUse } from "./failures.ts";
 export interface Token {
   readonly bytes: Buffer;
   readonly text: string;
-  /** It begins with a quote, and so is neither a keyword nor a tag. */
+  /** True if the token starts with a quote, so it is neither a keyword nor a tag. */
   readonly isQuoted: boolean;
 }
 
 const blanks = " \t\n\v\f\r\0";
-/** What can only be meant as JSON: {user}:1 is a key, and [ab]* a pattern. */
+/**
+ * Matches text that can only be intended as JSON. It excludes keys such as {user}:1 and patterns
+ * such as [ab]*.
+ */
 const jsonBegin = /^(?:\[\s*)*(?:\{\s*|\[\s*)["“]/;
 
-/** Throws INVALID_ARGUMENT. */
+/** Splits a line into tokens. Throws INVALID_ARGUMENT for invalid quoting or JSON. */
 export function tokensOf(line: string): Token[] {
   const tokens: Token[] = [];
   for (let at = 0; at < line.length; at++) {
@@ -39,12 +42,14 @@ export function tokensOf(line: string): Token[] {
   return tokens;
 }
 
-/** An argument of the command line: the user's shell has taken the quotes. */
+/**
+ * Creates a token from a command-line argument, whose quotes the user's shell has already removed.
+ */
 export function tokenOf(text: string): Token {
   return { bytes: Buffer.from(text), text, isQuoted: false };
 }
 
-/** The text as it is typed to be one token. */
+/** Quotes the text if necessary, so that it parses as a single token. */
 export function typedAs(text: string): string {
   return /^[^\s\p{Cc}"'{[]+$/u.test(text) ? text : `"${text.replaceAll(/["\\]/g, "\\$&")}"`;
 }
@@ -62,7 +67,7 @@ function endOfToken(line: string, from: number): number {
   return line.length;
 }
 
-/** Behind the closing quote, or the end of the line. */
+/** Returns the index after the closing quote, or the line's length if the quote is not closed. */
 function endOfQuote(line: string, from: number): number {
   const quote = line[from];
   for (let at = from + 1; at < line.length; at++) {
@@ -72,7 +77,7 @@ function endOfQuote(line: string, from: number): number {
   return line.length;
 }
 
-/** The JSON object or array that is the token at `from`. */
+/** Returns the token at `from` if it is a JSON object or array. */
 function jsonAt(line: string, from: number): string | undefined {
   if (line[from] !== "{" && line[from] !== "[") return undefined;
   const isMeant = jsonBegin.test(line.slice(from, from + 100));
@@ -88,7 +93,10 @@ function jsonAt(line: string, from: number): string | undefined {
   }
 }
 
-/** So far does the search for the end of `[1, 2 …` go: each token of a line may start one. */
+/**
+ * Limits the search for the closing bracket of text that may not be JSON, because every token can
+ * start such a search.
+ */
 const UNSURE_CHARS_MAX = 65_536;
 const UNSURE_LEVELS_MAX = 64;
 

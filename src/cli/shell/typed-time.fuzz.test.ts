@@ -1,4 +1,7 @@
-/** Times: what the shell shows it also reads, in any zone, and no text gives a wild one. */
+/**
+ * Checks that the shell can parse the times that it prints in any zone, and that no input gives an
+ * out-of-range time.
+ */
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -34,14 +37,14 @@ for (const seed of seeds(1, 20)) {
       assert.equal(typedTime(new Date(time).toISOString(), setting), time);
       const wall = new Date(zone.wallOf(time)).toISOString().slice(0, 19);
       const read = typedTime(wall, setting) ?? 0;
-      // Of an hour that comes twice it is the first.
+      // An hour that repeats at the end of daylight saving time resolves to its first occurrence.
       assert.ok(read <= time && zone.wallOf(read) === zone.wallOf(time));
       assert.ok(timeText(time, zone).endsWith(wall.slice(11)));
     };
     fc.assert(fc.property(times, zones, isRead), options);
   });
 
-  test(`typedTime() takes a time of day for the next one, seed ${seed}`, () => {
+  test(`typedTime() resolves a time of day to its next occurrence, seed ${seed}`, () => {
     const isNext = (now: number, zone: Zone, minute: number): void => {
       const text = `${Math.floor(minute / 60)}:${String(minute % 60).padStart(2, "0")}`;
       const time = typedTime(text, { now, zone, isAhead: true }) ?? 0;
@@ -50,7 +53,7 @@ for (const seed of seeds(1, 20)) {
     fc.assert(fc.property(times, zones, fc.nat(1439), isNext), options);
   });
 
-  test(`any text is a time in range or none, seed ${seed}`, () => {
+  test(`any text is either a time in range or rejected, seed ${seed}`, () => {
     const isSane = (text: string, now: number, zone: Zone): void => {
       for (const value of [typedTime(text, { now, zone, isAhead: true }), typedDuration(text)]) {
         assert.ok(

@@ -7,7 +7,7 @@ const zone = new Zone("Europe/Berlin");
 /** A Saturday; in the following night the clocks go from 2:00 to 3:00. */
 const now = Date.parse("2030-03-30T12:00:00+01:00");
 
-test("typedDuration() reads units, and nothing without one", () => {
+test("typedDuration() parses units, and rejects a number without a unit", () => {
   const texts = ["90s", "1h30m", "1h 30m", "2 Hours", "1.5d", "2w", "5ms"];
   assert.deepEqual(texts.map(typedDuration), [9e4, 54e5, 54e5, 72e5, 1296e5, 12_096e5, 5]);
   for (const text of ["", "5", "h", "-1h", "1x", "1h 2", "1M", "1e3s", `${"9".repeat(20)}d`]) {
@@ -40,7 +40,7 @@ for (const [text, expected] of cases) {
   });
 }
 
-test("typedTime() guesses nothing", () => {
+test("typedTime() rejects ambiguous input", () => {
   const wrong = [
     "9",
     "24:00",
@@ -60,7 +60,7 @@ test("typedTime() guesses nothing", () => {
   assert.equal(typedTime("monday", inRange), undefined);
 });
 
-test("Zone.named() knows towns, and no abbreviations", () => {
+test("Zone.named() accepts city names but not abbreviations", () => {
   assert.equal(Zone.named("new york").name, "America/New_York");
   assert.equal(Zone.named("utc").town, "UTC");
   assert.throws(() => Zone.named("Berln"), /did you mean Berlin\?/);

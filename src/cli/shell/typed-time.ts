@@ -1,11 +1,11 @@
 /**
- * Times and durations as people type them.
+ * Parses the times and durations that users type.
  *
  *   duration  2h   1h30m   1h 30m   90 minutes   1.5d   2w
  *   time      18:00   6pm   tomorrow 9:00   friday 9   2030-01-31   2030-01-31 9:00
  *             now   2h ago   -2h   +2h   2030-01-31T09:00:00+01:00   Unix ms
  *
- * Nothing is guessed: 1/2/2030 and a number without a unit are no times.
+ * Ambiguous input, such as 1/2/2030 or a number without a unit, is rejected.
  */
 import { DAY_MS } from "../../base/calendar.ts";
 import type { Zone } from "./zone.ts";
@@ -33,14 +33,14 @@ const withOffset = /^(.*?:\d\d(?:\.\d+)?) ?(?:z|utc|([+-])([01]\d|2[0-3]):?([0-5
 export interface TimeSetting {
   readonly now: number;
   readonly zone: Zone;
-  /** A time without a day is the next one; otherwise it is today's. */
+  /** If true, a time without a date means its next occurrence. Otherwise it means today. */
   readonly isAhead: boolean;
 }
 
-/** Milliseconds; undefined if the text is no duration. */
+/** Returns the duration in milliseconds, or undefined if the text is not a duration. */
 export function typedDuration(text: string): number | undefined {
   if (text.length > TEXT_CHARS_MAX) return undefined;
-  // As written: in InfluxQL 1M is a month.
+  // Reject an upper-case M instead of reading it as minutes, because 1M is a month in InfluxQL.
   if (/\dM\b/.test(text)) return undefined;
   const plain = text.trim().toLowerCase();
   let total = 0;
@@ -52,7 +52,7 @@ export function typedDuration(text: string): number | undefined {
   return end > 0 && end === plain.length && total <= TIME_MAX ? Math.round(total) : undefined;
 }
 
-/** Unix ms; undefined if the text is no time. */
+/** Returns the time in Unix milliseconds, or undefined if the text is not a time. */
 export function typedTime(text: string, setting: TimeSetting): number | undefined {
   if (text.length > TEXT_CHARS_MAX) return undefined;
   const given = text.trim().replaceAll(/\s+/g, " ");
@@ -61,8 +61,8 @@ export function typedTime(text: string, setting: TimeSetting): number | undefine
 }
 
 /**
- * Whether `word` continues the time or duration that `last` is the last word of so far. It need
- * only look so: "tomorrow 25:00" is a mistake, and not midnight and a payload.
+ * Returns true if `word` continues the time or duration whose previous word is `last`. The word
+ * need not be valid: "tomorrow 25:00" must be an error, not midnight followed by a payload.
  */
 export function continuesTime(last: string, word: string): boolean {
   const before = last.toLowerCase();
@@ -82,7 +82,7 @@ function unitOf(name: string): number | undefined {
 
 function relativeTime(text: string, now: number): number | undefined {
   if (/^now$/i.test(text)) return now;
-  // Ten digits are seconds, which the server does not take either.
+  // A ten-digit number would be Unix seconds, which the server does not accept either.
   if (/^\d{12,15}$/.test(text)) return Number(text);
   const [, sign, signed, past] = /^(?:([+-])(.+)|(.+) ago)$/i.exec(text) ?? [];
   const duration = typedDuration(signed ?? past ?? "");
@@ -107,7 +107,7 @@ function calendarTime(text: string, { now, zone, isAhead }: TimeSetting): number
   if (day === undefined) return isAhead ? firstAhead(today, DAY_MS) : timeOf(today + sinceMidnight);
   if (weekdayOf(day) >= 0) {
     const days = (weekdayOf(day) - new Date(today).getUTCDay() + 7) % 7;
-    // In a range it could be the last one as well as the next.
+    // In a time range a weekday is ambiguous, because it could mean last week or next week.
     return isAhead ? firstAhead(today + days * DAY_MS, 7 * DAY_MS) : undefined;
   }
   const near = nearDays.indexOf(day);
@@ -121,11 +121,14 @@ function weekdayOf(word: string): number {
 
 function dateOf(text: string): number | undefined {
   const time = /^\d/.test(text) ? Date.parse(`${text}T00:00:00Z`) : Number.NaN;
-  // Date.parse() takes the 31st of any month.
+  // Date.parse() accepts the 31st of any month, so check that the day exists.
   return !Number.isNaN(time) && new Date(time).toISOString().startsWith(text) ? time : undefined;
 }
 
-/** Since midnight. A number alone is an hour only behind a day. */
+/**
+ * Parses a time of day to milliseconds since midnight. A bare number counts as an hour only after a
+ * date.
+ */
 function clockOf(text: string, hasDay: boolean): number | undefined {
   const [, hourText, minute, second = "0", fraction = ".", half] = clock.exec(text) ?? [];
   if (hourText === undefined || !(hasDay || minute !== undefined || half !== undefined)) {

@@ -1,4 +1,4 @@
-/** Waiting for the server: until it has counted, or until it is back. */
+/** Polls the server for results that are not ready, and reconnects interrupted streams. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { NoConnection } from "../no-connection.ts";
 import { Refusal } from "./failures.ts";
@@ -6,10 +6,13 @@ import type { Run } from "./session.ts";
 
 const POLL_MS = 100;
 const PAUSE_MS_MAX = 2000;
-/** Long enough for a restart, or for another node to lead. */
+/** How long to keep reconnecting. It is long enough for a restart or a failover. */
 const AWAY_MS_MAX = 60_000;
 
-/** Asks until the answer is final; `progressOf` says what goes on, or undefined if it is. */
+/**
+ * Repeats `ask` until its response is final. `progressOf` returns the progress text, or undefined
+ * for a final response.
+ */
 export async function polled<Answer>(
   { screen, signal }: Run,
   ask: () => Promise<Answer>,
@@ -28,14 +31,14 @@ export function whileCounting({ complete }: { readonly complete: boolean }): str
   return complete ? undefined : "The server is still counting";
 }
 
-/** The server is not there, or is starting or stopping. */
+/** Returns true if the server is unreachable, starting or shutting down. */
 export function isAway(error: unknown): error is Error {
   return error instanceof NoConnection || (error instanceof Refusal && error.status > 501);
 }
 
 /**
- * Runs what follows a stream, and again whenever the server is lost. `follow` calls `begun` once it
- * is connected: what fails before the first time is an ordinary failure.
+ * Runs `follow`, which reads a stream, and restarts it whenever the connection is lost. `follow`
+ * must call `begun` once it is connected. Errors before the first connection are not retried.
  */
 export async function reconnecting(
   { screen, signal }: Run,
@@ -62,7 +65,7 @@ export async function reconnecting(
   }
 }
 
-/** For what has no end of its own, Ctrl-C is the ordinary one. */
+/** Waits for a command that runs indefinitely, and treats Ctrl-C as its normal end. */
 export async function untilInterrupted(run: Run, following: Promise<void>): Promise<void> {
   try {
     await following;

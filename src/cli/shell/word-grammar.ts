@@ -1,9 +1,11 @@
-/** What follows from a word's row: its places, its keywords, and its help. */
+/**
+ * Derives a built-in command's positional parameters, keywords and help text from its definition.
+ */
 import { parameters } from "./parameters.ts";
 import type { Parameter, ParameterName } from "./parameters.ts";
 import type { Word } from "./words.ts";
 
-/** More would push the summaries of the help off the screen. */
+/** The maximum number of choices in a usage line. More would push the summaries off the screen. */
 const CHOICES_SHOWN_MAX = 3;
 const PLACES_WITH_CHOICES_MAX = 3;
 
@@ -22,7 +24,10 @@ export function placesOf({ places }: Word): Place[] {
   });
 }
 
-/** Its clauses, and the places that may be left out: `dead topic error` names the topic "error". */
+/**
+ * Returns the command's keywords. They include optional positional parameters, so `dead topic
+ * error` selects the topic "error".
+ */
 export function keywordsOf(word: Word): ParameterName[] {
   const named = placesOf(word).filter(({ name, isOptional }) => {
     return isOptional && parameterOf(name).choices === undefined;
@@ -34,7 +39,7 @@ function fitsUsage({ places }: Word, choices: readonly string[]): boolean {
   return choices.length <= CHOICES_SHOWN_MAX && places.length <= PLACES_WITH_CHOICES_MAX;
 }
 
-/** "TOPIC [GROUP]" */
+/** Formats the positional parameters, such as "TOPIC [GROUP]". */
 export function placesText(word: Word): string {
   const forms = placesOf(word).map(({ name, isOptional }) => {
     const { form, choices } = parameterOf(name);
@@ -44,13 +49,13 @@ export function placesText(word: Word): string {
   return forms.join(" ");
 }
 
-/** "retry TOPIC [GROUP] …" */
+/** Returns the usage line, such as "retry TOPIC [GROUP] …". */
 export function usageOf(word: Word): string {
   const more = word.clauses.length > 0 ? "…" : "";
   return [word.name, placesText(word), more].filter((part) => part !== "").join(" ");
 }
 
-/** A line for each thing that may follow the places. */
+/** Returns one help line for each argument that the usage line does not explain. */
 export function clauseLines(word: Word): string[] {
   const rows = word.clauses.map((name): readonly [string, string] => {
     const { form, choices, help } = parameterOf(name);

@@ -6,7 +6,7 @@ import { tokensOf } from "./tokens.ts";
 import { words } from "./words.ts";
 import { Zone } from "./zone.ts";
 
-test("each word has an example that the prompt takes, and an action", async () => {
+test("each built-in command has an action and an example that parses", async () => {
   const moment = { now: Date.parse("2030-01-31T12:00:00Z"), zone: new Zone("UTC") };
   for (const word of words) {
     const statement = statementOf(word.example);

@@ -1,7 +1,7 @@
 /**
- * The plain words. The prompt, the subcommands, help and completion all read this table, so they
- * cannot differ. It is loaded at every start of the program: what a word does is loaded when it
- * runs.
+ * Defines the built-in commands, which are single words such as `publish` and `status`. The prompt,
+ * the subcommands, help and completion all use this table, so they stay consistent. The table is
+ * loaded at every program start, so the implementations in words/ are imported lazily.
  */
 import { limitNames } from "../../engine/limits/limit-names.ts";
 import type { WordAction } from "./arguments.ts";
@@ -10,15 +10,20 @@ import type { ParameterName } from "./parameters.ts";
 export interface Word {
   readonly name: string;
   readonly summary: string;
-  /** Values that need no keyword, in their order. Those that may be left out also have one. */
+  /**
+   * The positional parameters, in order. Optional ones end in "?" and can also be given by keyword.
+   */
   readonly places: readonly (ParameterName | `${ParameterName}?`)[];
-  /** Keywords with their values, in any order. */
+  /** The keyword parameters, which can be given in any order. */
   readonly clauses: readonly ParameterName[];
-  /** It takes name=value. */
+  /** Set if the command accepts name=value tags. */
   readonly hasTags?: true;
-  /** It also takes a SELECT statement instead of all that. */
+  /** Set if the command accepts a SELECT statement instead of its arguments. */
   readonly hasQuery?: true;
-  /** It changes events or their delivery, which no transaction of the shell would take back. */
+  /**
+   * Set if the command changes events or their delivery, which a shell transaction could not roll
+   * back.
+   */
   readonly isChange?: true;
   readonly example: string;
   load(): Promise<WordAction>;

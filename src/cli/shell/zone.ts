@@ -13,12 +13,15 @@ export class Zone {
   #name: string | undefined;
   #rules: TimeZone | undefined;
 
-  /** Without a name: that of the machine, which is looked up when it is first needed. */
+  /** Without a name, the machine's time zone is used. It is looked up on first use. */
   constructor(name?: string) {
     this.#name = name;
   }
 
-  /** "Europe/Berlin", "berlin", "new york", "UTC". Throws INVALID_ARGUMENT. */
+  /**
+   * Finds a zone by name or city, such as "Europe/Berlin", "new york" or "UTC". Throws
+   * INVALID_ARGUMENT if it is unknown.
+   */
   static named(text: string): Zone {
     const given = text.trim().replaceAll(" ", "_");
     const zones = Intl.supportedValuesOf("timeZone");
@@ -27,7 +30,7 @@ export class Zone {
     });
     if (found !== undefined) return new Zone(found);
     if (/^(?:utc|gmt|z)$/i.test(given)) return new Zone("UTC");
-    // Abbreviations are not what people think: BST is Bangladesh.
+    // Abbreviations are rejected because they mislead: BST resolves to Bangladesh, not Britain.
     if (given.includes("/") && namedZone(given) !== undefined) return new Zone(given);
     const meant = suggestion(nearestName(townOf(given), zones.map(townOf)));
     throw wrongUse(
@@ -37,13 +40,13 @@ export class Zone {
 
   get name(): string {
     if (this.#name !== undefined) return this.#name;
-    // With a TZ that it does not know, Node has no name or one that it refuses.
+    // If TZ is invalid, Node reports no zone or an unusable one, so fall back to UTC.
     const own: string | undefined = new Intl.DateTimeFormat().resolvedOptions().timeZone;
     this.#name = own !== undefined && namedZone(own) !== undefined ? own : "UTC";
     return this.#name;
   }
 
-  /** "Berlin" */
+  /** The city part of the zone's name, such as "Berlin". */
   get town(): string {
     return townOf(this.name).replaceAll("_", " ");
   }

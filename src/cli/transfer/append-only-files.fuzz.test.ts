@@ -8,7 +8,7 @@ import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { dumpOf } from "./append-only-files.ts";
 
 const message = /append-only file.*redis-server --appendonly yes/;
-/** One key, and a checksum of 0. */
+/** A dump with one key and a checksum of 0. */
 const dump = `REDIS0010\xfa\x08aof-base\xc0\x01\0\x01k\x01v\xff${"\0".repeat(8)}`;
 
 test("dumpOf() accepts the base of an append-only file only if no commands follow", async (t) => {
@@ -24,7 +24,7 @@ test("dumpOf() accepts the base of an append-only file only if no commands follo
   );
   const property = fc.asyncProperty(fc.array(command, { maxLength: 2 }), async (commands) => {
     written(".2.incr.aof", commands.join(""));
-    // Since Redis 7, and before.
+    // Cover the formats of Redis 7 and of earlier versions.
     for (const file of [written(".2.base.rdb", dump), written("", dump + commands.join(""))]) {
       if (commands.length === 0) assert.equal(await dumpOf(file), file);
       else await assert.rejects(dumpOf(file), message);

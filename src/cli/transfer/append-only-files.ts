@@ -1,7 +1,7 @@
 /**
- * Append-only files of Redis. Their commands are not replayed, so a source that has any is refused
- * before a key is written. Since Redis 7 they are a folder: a base file, files of later commands,
- * and a manifest that names them.
+ * Detects Redis append-only files. The import does not replay their commands, so it rejects a
+ * source that contains any before writing a key. Since Redis 7, such a source is a directory with a
+ * base file, incremental command files and a manifest.
  */
 import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -9,7 +9,10 @@ import { hasCommands } from "./rdb-bytes.ts";
 import { readRdb } from "./read-rdb.ts";
 import { sourceBytes } from "./source-bytes.ts";
 
-/** The dump to read for this source. Throws INVALID_ARGUMENT if commands belong to it. */
+/**
+ * Returns the path of the dump to read. Throws INVALID_ARGUMENT if the source includes logged
+ * commands.
+ */
 export async function dumpOf(source: string): Promise<string> {
   const found = source === "-" ? undefined : await stat(source).catch(() => undefined);
   if (found?.isDirectory() === true) {
@@ -17,7 +20,7 @@ export async function dumpOf(source: string): Promise<string> {
     const isAppendOnly = names.some((name) => /\.manifest$|^appendonly/.test(name));
     if (isAppendOnly) throw hasCommands();
   }
-  // A pipe can be read only once. readRdb() fails when it reaches the commands.
+  // A pipe cannot be checked in advance, so readRdb() fails later when it reaches the commands.
   if (found?.isFile() !== true) return source;
   if (source.endsWith(".manifest")) throw hasCommands();
   const [, stem] = /^(.+)\.\d+\.base\.rdb$/.exec(basename(source)) ?? [];
@@ -26,7 +29,7 @@ export async function dumpOf(source: string): Promise<string> {
     if ((await stat(join(dirname(source), name))).size > 0) throw hasCommands();
   }
   if (await isPreamble(source)) {
-    // No database is wanted, so the first step reads to the end.
+    // No database matches -1, so the first next() scans the whole file.
     const keys = readRdb(sourceBytes(source), { wanted: -1, onOther: () => {} });
     await keys[Symbol.asyncIterator]().next();
   }

@@ -13,7 +13,7 @@ export function bucketPath(bucket: string): string {
   return `/api/v1/buckets/${encodeURIComponent(bucket)}`;
 }
 
-/** Undefined: the bucket does not exist, or the user may not read it. */
+/** Returns the bucket's rules, or undefined if it does not exist or the user may not read it. */
 export async function bucketRules(
   link: ServerLink,
   { bucket, namespace }: { readonly bucket: string; readonly namespace?: string | undefined },
@@ -43,7 +43,7 @@ export async function bucketRules(
       if (line !== "") yield encodeDocument(parseStored(line));
     }
   }
-  // It loads the query language, which a real run does not need.
+  // The module is imported lazily because it loads the query language, which only a dry run needs.
   const { DocumentRules } = await import("./document-rules.ts");
   const place = `${namespace ?? "global"}.${bucket}`;
   return new DocumentRules({ place, options: parse(text), indexes, stored });

@@ -1,10 +1,13 @@
-/** What a job of BullMQ has besides its data and due time, and what an import does with it. */
+/**
+ * Reads a BullMQ job's extra state, such as child results and logs, and reports the state that an
+ * import cannot preserve.
+ */
 import { META_BYTES_MAX, PRIORITY_MAX } from "../../models/events/messages/event-error.ts";
 import { counted } from "./counted.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespLink } from "./resp-link.ts";
 
-/** The summary's line for each change. JOBS stands for "2 jobs of mails". */
+/** The summary line for each kind of loss. JOBS is replaced by text such as "2 jobs of mails". */
 const lossTexts = {
   clamped: `JOBS had a priority above ${PRIORITY_MAX}, which becomes the lowest, -${PRIORITY_MAX}`,
   retried: "JOBS: the count of attempts restarts",
@@ -36,14 +39,16 @@ export class JobLosses {
 }
 
 export interface JobState {
-  /** The results and errors of its children, as JSON objects by the keys of the children. */
+  /**
+   * The results and errors of the job's children, as JSON objects keyed by each child's Redis key.
+   */
   readonly meta?: Readonly<Record<string, string>>;
   readonly hasLogs: boolean;
   /** Why the job cannot be copied. */
   readonly fault?: string;
 }
 
-/** `jobs` are the keys of their hashes. */
+/** Returns the state of each job. `jobs` are the Redis keys of the job hashes. */
 export async function statesOf(from: RespLink, jobs: readonly string[]): Promise<JobState[]> {
   const replies = await from.run(
     jobs.flatMap((key) => [

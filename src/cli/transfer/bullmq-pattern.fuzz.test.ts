@@ -31,7 +31,7 @@ const fields = fc.tuple(
   field(0, 7, ["?", "MON-FRI", "sun", "5L", "friL", "2#3", "Sat#1", "1,3L"]),
 );
 
-/** Undefined: BullMQ refuses the pattern, for example because it repeats a value. */
+/** Returns undefined if BullMQ rejects the pattern, for example because it repeats a value. */
 function nextInBullmq(pattern: string, after: number): number | undefined {
   try {
     return defaultRepeatStrategy(after, { pattern, tz: "UTC" });
@@ -40,7 +40,7 @@ function nextInBullmq(pattern: string, after: number): number | undefined {
   }
 }
 
-test("cronOfPattern() has the run times of BullMQ 6", () => {
+test("cronOfPattern() produces the same run times as BullMQ 6", () => {
   const property = fc.property(fields, fc.nat(2), (words, omitted) => {
     const pattern = words.slice(omitted).join(" ");
     const rule = { cron: cronOfPattern(pattern, false), timeZone: "UTC" };

@@ -4,7 +4,7 @@ import { cronOfPattern } from "./bullmq-pattern.ts";
 
 test("cronOfPattern() combines days and weekdays as each version of BullMQ does", () => {
   const cases = [
-    // The pattern; before BullMQ 6; since.
+    // Each case lists the pattern, the result before BullMQ 6, and the result since BullMQ 6.
     ["0 0/5 * * * ?", "0 0-59/5 * * * *", "0 0-59/5 * * * *"],
     ["0 9 1-31 * MON", "0 9 * * MON", "0 9 1-31 * MON"],
     ["0 9 1-30 4 MON", "0 9 * 4 MON", "0 9 1-30 4 MON"],

@@ -1,6 +1,7 @@
 /**
- * Patterns of BullMQ as cron expressions with the same run times. BullMQ 4 and 5 read them with
- * cron-parser 4, BullMQ 6 with cron-parser 5. The two differ in how days and weekdays combine:
+ * Converts BullMQ repeat patterns to cron expressions with the same run times. BullMQ 4 and 5 parse
+ * patterns with cron-parser 4, and BullMQ 6 with cron-parser 5. The parsers differ in how they
+ * combine days and weekdays:
  *
  *                                cron-parser 4                  cron-parser 5
  *   unrestricted field           one that lists every value     `*` or `?`
@@ -36,13 +37,13 @@ interface Range {
   readonly from: number;
   readonly to: number;
   readonly step: number;
-  /** Whether it is one value, written without `-` and `/`. */
+  /** True if the range is a single value, written without `-` or `/`. */
   readonly isSingle: boolean;
 }
 
 /**
- * What is not understood stays as it is, for checkCronRule() to report. Throws INVALID_ARGUMENT if
- * no cron expression has the run times of the pattern.
+ * Converts a pattern. Unrecognized parts are left unchanged for checkCronRule() to report. Throws
+ * INVALID_ARGUMENT if no cron expression has the same run times.
  */
 export function cronOfPattern(pattern: string, isBefore6: boolean): string {
   if (pattern.startsWith("@")) return nicknames.get(pattern) ?? pattern;
@@ -60,7 +61,10 @@ export function cronOfPattern(pattern: string, isBefore6: boolean): string {
   return fields.slice(given.length === bounds.length ? 0 : 1).join(" ");
 }
 
-/** The day and weekday fields with which cron-parser 5 would have the same days. */
+/**
+ * Rewrites the day and weekday fields of a cron-parser 4 pattern so that cron-parser 5 selects the
+ * same days.
+ */
 function daysBefore6(words: readonly string[], pattern: string): [string, string] {
   const [day = "", month = "", weekday = ""] = words.slice(DAY);
   const parts = weekday.split(",").flatMap((part) => {
@@ -104,7 +108,7 @@ function partOf(part: string, at: number): string {
   return part.startsWith("*") && at !== WEEKDAY ? part : `${from}-${to}/${step}`;
 }
 
-/** Undefined: the part has `L` or `#`, or is invalid. */
+/** Parses one part of a field. Returns undefined if it contains `L` or `#`, or is invalid. */
 function rangeOf(part: string, at: number): Range | undefined {
   const [min, max] = bounds[at] ?? [0, 0];
   const numbered = part.toLowerCase().replaceAll(/[a-z]{3}/g, (name) => {

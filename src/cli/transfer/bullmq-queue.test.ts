@@ -7,7 +7,7 @@ import { openRedis } from "./redis-links.ts";
 
 const hourMs = 3_600_000;
 
-test("BullmqQueue adds jobs that a worker runs, and schedulers that it goes on with", async (t) => {
+test("BullmqQueue adds jobs and schedulers that a BullMQ worker runs", async (t) => {
   const port = await startRedisServer(t);
   if (port === undefined) return;
   const link = await openRedis(`redis://127.0.0.1:${port}`);

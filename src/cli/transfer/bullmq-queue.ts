@@ -1,16 +1,16 @@
 /**
- * Adds jobs and job schedulers to a queue of BullMQ 5 or 6, in the keys that import-bullmq.ts
- * describes. Every job is a delayed one: a worker moves those that are due to where they wait, by
- * their priority. A scheduler comes with the job of its next run, and the worker that takes it adds
- * the one after. `marker` wakes workers up.
+ * Adds jobs and job schedulers to a BullMQ 5 or 6 queue, using the Redis keys described in
+ * import-bullmq.ts. Every job is added as delayed, and workers promote due jobs according to their
+ * priority. A scheduler is added with the job for its next run, and the worker that takes that job
+ * schedules the following run. The `marker` key wakes the workers.
  */
 import { SCORES_PER_MS } from "./import-bullmq.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespCommand, RespLink } from "./resp-link.ts";
 
 /**
- * Adds a job unless it is there, and with it a scheduler unless that is there. Jobs of the same
- * millisecond get scores in their order.
+ * Adds a job, or a scheduler with its next job, unless it already exists. Jobs that are due in the
+ * same millisecond get increasing scores.
  *
  *   KEYS  job, delayed, marker, meta; for a scheduler also its hash, repeat
  *   ARGV  job id, due time, fields of the job; for a scheduler also its name, its fields
@@ -45,15 +45,15 @@ end`;
 export interface BullJob {
   readonly id: string;
   readonly name: string;
-  /** JSON. */
+  /** The job's data as JSON text. */
   readonly data: string;
-  /** 0: none, which comes first; then 1, 2, … */
+  /** The BullMQ priority. Jobs with 0 (no priority) run first, then 1, 2 and so on. */
   readonly priority: number;
-  /** When it is due, Unix ms. */
+  /** The due time in Unix milliseconds. */
   readonly at: number;
 }
 
-/** As BullMQ names them. */
+/** The repeat options of a scheduler, under BullMQ's names. */
 export interface RepeatOptions {
   readonly pattern?: string;
   readonly tz?: string;
@@ -63,7 +63,7 @@ export interface RepeatOptions {
   readonly endDate?: number;
 }
 
-/** True: added; false: it was there; or why Redis refuses it. */
+/** True if the job was added, false if it already existed, or the error message from Redis. */
 export type Added = boolean | string;
 
 export class BullmqQueue {
@@ -89,7 +89,7 @@ export class BullmqQueue {
     await this.#link.ask(["EVAL", pauseScript, keys.length, ...keys]);
   }
 
-  /** Of the jobs with these ids; undefined where there is none. */
+  /** Returns the data of each job, or undefined for a job that does not exist. */
   async dataOf(ids: readonly string[]): Promise<(string | undefined)[]> {
     const replies = await this.#link.run(ids.map((id) => ["HGET", `${this.#keys}${id}`, "data"]));
     return replies.map((reply) => (Buffer.isBuffer(reply) ? reply.toString() : undefined));
@@ -104,7 +104,7 @@ export class BullmqQueue {
     );
   }
 
-  /** `next` is its next run, with the id of the scheduler. */
+  /** Adds a scheduler. `next` is the job for its next run, and `next.id` is the scheduler's id. */
   async addScheduler(next: BullJob, repeat: RepeatOptions): Promise<Added> {
     const { id, name, data, priority, at } = next;
     const job = { ...next, id: `repeat:${id}:${at}` };
@@ -136,7 +136,7 @@ function jobFields({ id, name, data, priority, at }: BullJob, options = {}, more
   return flat({ name, data, opts, timestamp, delay, priority, ...more });
 }
 
-/** Names and values as texts, for HSET. */
+/** Encodes fields as a JSON array of alternating names and values, for HSET. */
 function flat(fields: Readonly<Record<string, string | number>>): string {
   return JSON.stringify(Object.entries(fields).flat().map(String));
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { JobRetries } from "./bullmq-retries.ts";
 
-test("JobRetries chooses the most common options, and counts the jobs with others", () => {
+test("JobRetries chooses the most common options, and counts the jobs that differ", () => {
   const retries = new JobRetries();
   const usual = { attempts: 3, backoff: { type: "exponential", delay: 1000 } };
   const others = [{ attempts: 3, backoff: 1000 }, {}, { attempts: 3, backoff: 3_600_000 }];

@@ -1,17 +1,20 @@
-/** BullMQ has retry options per job, CronosDB per topic: chooses them, and counts the rest. */
+/**
+ * Chooses a topic's retry settings during a BullMQ import. BullMQ has retry options per job and
+ * CronosDB per topic, so the most common options are used and jobs that differ are reported.
+ */
 import type { JobOptions } from "./bullmq-schedule.ts";
 import type { Retries } from "./bullmq-target.ts";
 import { counted } from "./counted.ts";
 
-/** The largest settings of a topic. */
+/** The upper limits of a topic's retry settings. */
 const ATTEMPTS_MAX = 1_000_000;
 const BACKOFF_MS_MAX = 2 ** 40;
 
 export class JobRetries {
-  /** Numbers of jobs, by value. */
+  /** The number of jobs for each value of `attempts`. */
   readonly #attempts = new Map<number, number>();
   readonly #delays = new Map<number, number>();
-  /** By delay, as above, but without fixed and custom backoffs. */
+  /** The number of jobs for each backoff delay, excluding fixed and custom backoffs. */
   readonly #exponentialDelays = new Map<number, number>();
   #retrying = 0;
 
@@ -24,7 +27,7 @@ export class JobRetries {
     increment(this.#attempts, own);
     if (own === 1) return;
     this.#retrying++;
-    // The options of a scheduler's job have a backoff as it was given, which may be a number.
+    // BullMQ does not normalize the backoff of a scheduler's job, so it may be a plain number.
     const given = typeof backoff === "number" ? { type: "fixed", delay: backoff } : backoff;
     const delay = Math.max(0, Math.round(Number(given?.delay)) || 0);
     increment(this.#delays, delay);
@@ -39,7 +42,7 @@ export class JobRetries {
     return { maxAttempts, retryBackoffMs: Math.min(mostCommon(this.#delays) ?? 0, BACKOFF_MS_MAX) };
   }
 
-  /** Lines for the summary, given the settings that the topic has. */
+  /** Returns summary lines that compare the jobs' options with the topic's actual settings. */
   notes(topic: string, { maxAttempts, retryBackoffMs = 0 }: Retries): string[] {
     const start = `Topic ${topic} has maxAttempts ${maxAttempts}`;
     const others = [...this.#attempts].filter(([attempts]) => attempts !== maxAttempts);
@@ -57,7 +60,7 @@ function increment(counts: Map<number, number>, value: number): void {
   counts.set(value, (counts.get(value) ?? 0) + 1);
 }
 
-/** The smallest of equally common values. */
+/** Returns the most common value, or the smallest one in case of a tie. */
 function mostCommon(counts: ReadonlyMap<number, number>): number | undefined {
   return [...counts].sort((a, b) => b[1] - a[1] || a[0] - b[0])[0]?.[0];
 }

@@ -1,6 +1,7 @@
 /**
- * A job scheduler or repeatable job of BullMQ as a schedule. Schedulers keep their settings in a
- * hash. For `{ repeat }` jobs only the job of the next run has all of them, and the data.
+ * Converts a BullMQ job scheduler or repeatable job to a schedule. A scheduler stores its settings
+ * in a hash. For a `{ repeat }` job, only the job for the next run has all the settings and the
+ * data.
  */
 import { createHash } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
@@ -13,7 +14,7 @@ import { NAME_CHARACTERS_MAX } from "../../models/events/schedules/schedule.ts";
 import { cronOfPattern } from "./bullmq-pattern.ts";
 import { counted } from "./counted.ts";
 
-/** Runs of a pattern that are computed to find the last one. */
+/** The maximum number of runs that are computed to convert a pattern's run limit to an end time. */
 const LIMIT_MAX = 10_000;
 
 export type Fields = ReadonlyMap<string, string>;
@@ -29,11 +30,11 @@ export interface Repeater {
   readonly own: Fields;
   /** The job of the next run. */
   readonly job: Fields | undefined;
-  /** The time of that run, Unix ms. */
+  /** The time of the next run, in Unix milliseconds. */
   readonly next: number;
-  /** Whether that job is imported as an event, so that the schedule starts after it. */
+  /** True if the next run's job is imported as an event, so the schedule must start after it. */
   readonly isNextTaken: boolean;
-  /** When that job is due, if its delay was changed. */
+  /** The due time of the next run's job, if its delay was changed. */
   readonly movedTo?: number | undefined;
   readonly isBefore6: boolean;
   readonly timeZone: string | undefined;
@@ -58,7 +59,10 @@ export function scheduleName(key: string): string {
   return `${key.slice(0, 60)}-${createHash("sha256").update(key).digest("hex").slice(0, 32)}`;
 }
 
-/** The rule and what was assumed or converted; or why there is none. Undefined: it has ended. */
+/**
+ * Returns the cron rule with a note on any assumptions, a message if conversion is impossible, or
+ * undefined if no runs remain.
+ */
 export function ruleOf(repeater: Repeater): { rule: CronRule; note: string } | string | undefined {
   try {
     return checkedRule(repeater);
@@ -100,9 +104,9 @@ function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
   if (left > LIMIT_MAX && left < Infinity && pattern !== undefined) {
     return `it has ${left} runs left: expected at most ${LIMIT_MAX}, or no limit`;
   }
-  // BullMQ has a run at its end date, a schedule has none at endAt.
+  // Add 1 because BullMQ's end date is inclusive, while a schedule's endAt is exclusive.
   const end = Math.min(lastRun(open, { after, left }, repeater), timeOf(get("endDate"))) + 1;
-  // A job that BullMQ has added runs even after that date.
+  // A job that BullMQ has already added runs even after the end date.
   const endAt = isNextTaken || job === undefined ? end : Math.max(end, next + offset + 1);
   if (endAt <= (startAt ?? 0) || (isNextTaken && left <= 0)) return undefined;
   const isOff = pattern !== undefined && next % 1000 === 0 && !hasRunAt({ cron, timeZone }, next);
@@ -122,7 +126,8 @@ function lastRun(
 ): number {
   if (left === Infinity) return Infinity;
   const now = Date.now();
-  // The runs are counted from the first import on: the schedule has made some of them since.
+  // Keep the end time from the first import, because the schedule has used some of the runs since
+  // then.
   if (now >= after && imported?.cron === rule.cron && imported.endAt !== undefined) {
     return imported.endAt - 1;
   }
@@ -140,18 +145,21 @@ function hasRunAt(rule: CronRule, time: number): boolean {
   return nextInstant(rule, time - 1) === time;
 }
 
-/** BullMQ uses the local time of its workers, which often run in UTC. */
+/**
+ * Guesses the zone of a pattern without `tz`. BullMQ uses its workers' local time, which is often
+ * UTC.
+ */
 function likelyZone(cron: string, next: number, isNextTaken: boolean): string | undefined {
   const local = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const fitting = [local, "UTC"].find((timeZone) => {
     checkCronRule({ cron, timeZone });
     return hasRunAt({ cron, timeZone }, next);
   });
-  // With `immediately` the first run is at no time of the pattern.
+  // With the option `immediately`, the first run does not match the pattern.
   return fitting ?? (isNextTaken && next % 1000 !== 0 ? local : undefined);
 }
 
-/** Unix ms, or a date as its user wrote it. */
+/** Parses Unix milliseconds or a date string. Returns Infinity if the text is empty or invalid. */
 function timeOf(text = ""): number {
   return (/^\d+$/.test(text) ? Number(text) : Date.parse(text)) || Infinity;
 }

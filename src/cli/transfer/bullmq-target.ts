@@ -1,6 +1,6 @@
 /**
- * The server that `import bullmq` writes to. A dry run makes the same reads and no writes, so it
- * finds the same topics, events and schedules there.
+ * Writes the topics, events and schedules of `import bullmq` to the server. A dry run performs the
+ * same reads but no writes, so it detects the same existing data.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
@@ -48,7 +48,9 @@ export class BullmqTarget {
     this.#tally = tally;
   }
 
-  /** Creates the topic with these retries unless it exists. Resolves with those that it has. */
+  /**
+   * Creates the topic with `retries` unless it exists. Returns the topic's actual retry settings.
+   */
   async openTopic(topic: string, retries: Retries): Promise<Retries> {
     const found = await this.#find<Retries>(pathOf(topic));
     if (found !== undefined) this.#oldTopics.add(topic);
@@ -94,7 +96,10 @@ export class BullmqTarget {
     throw this.#link.refusal(answer.status, text);
   }
 
-  /** Queues count their ids from 1, so an event with the id of a job may be another job. */
+  /**
+   * Returns the events that are not stored yet. Every queue numbers its jobs from 1, so a stored
+   * event with the same id may be a different job.
+   */
   async #missing(topic: string, events: readonly JobEvent[]): Promise<JobEvent[]> {
     const missing: JobEvent[] = [];
     for (let start = 0; start < events.length; start += LOOKUPS_MAX) {
@@ -110,7 +115,10 @@ export class BullmqTarget {
     return missing;
   }
 
-  /** Undefined: it does not exist, the user may only write, or a dry run has no server. */
+  /**
+   * Fetches a resource. Returns undefined if it does not exist, the user may not read it, or a dry
+   * run has no server.
+   */
   async #find<Found>(path: string, query = {}): Promise<Found | undefined> {
     try {
       const answer = await this.#link.ask(path, { query });
@@ -126,7 +134,10 @@ export class BullmqTarget {
   }
 }
 
-/** A waiting job has no due time. An export gives unnamed events the name of their topic. */
+/**
+ * Compares a stored event with a job. A waiting job has no due time to compare, and a missing name
+ * defaults to the topic, as in an export.
+ */
 function isSameJob(stored: JobEvent, job: JobEvent, topic: string): boolean {
   const hasSameName = (stored.meta?.["name"] ?? topic) === (job.meta?.["name"] ?? topic);
   return hasSameName && stored.payload === job.payload && stored.at === (job.at ?? stored.at);

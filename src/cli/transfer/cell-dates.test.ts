@@ -41,7 +41,7 @@ for (const [text, expected] of cases) {
   });
 }
 
-test("readDate() takes the order that is known, and keeps nanoseconds", () => {
+test("readDate() uses the given day and month order, and keeps nanoseconds", () => {
   assert.deepEqual(dateIn("01/02/2024", "dmy"), { ms: Date.UTC(2024, 1, 1), ns: 0 });
   assert.deepEqual(dateIn("01/02/2024", "mdy"), { ms: Date.UTC(2024, 0, 2), ns: 0 });
   assert.deepEqual(dateIn("1970-01-01T00:00:00.123456789Z"), { ms: 123, ns: 456_789 });

@@ -1,9 +1,9 @@
 /**
- * Dates as people and spreadsheets write them. Without a zone they are in the zone that the user
- * names, or else in UTC, whatever the zone of this machine is.
+ * Parses dates in the formats that people and spreadsheets use. A date without a zone is read in
+ * the zone that the user specifies, or in UTC. The machine's zone is never used.
  *
  *   2024-01-31 10:30:00.5+01:00    2024/01/31    31.01.2024 10:30    31 Jan 2024    Jan 31, 2024
- *   31/01/2024 or 1/31/2024 1:05 PM: the order must be known
+ *   31/01/2024 or 1/31/2024 1:05 PM, if the order of day and month is known
  */
 import { DAY_MS, daysInMonth, daysOf } from "../../base/calendar.ts";
 import { timeOfLocal } from "../../base/time-zone.ts";
@@ -14,13 +14,13 @@ import type { Conversion } from "./conversions.ts";
 export type DayOrder = "dmy" | "mdy";
 
 export interface Instant {
-  /** Unix time. */
+  /** The Unix time in milliseconds. */
   readonly ms: number;
-  /** Nanoseconds behind the millisecond. */
+  /** The nanoseconds within the millisecond. */
   readonly ns: number;
 }
 
-/** A date that keeps what documents leave out, for time series. */
+/** A BSON date that also keeps nanoseconds, which time series store but documents do not. */
 export class ExactDate extends BsonDate {
   readonly ns: number;
 
@@ -34,7 +34,7 @@ export interface DateForm {
   readonly dates?: DayOrder | undefined;
   /** Whether `dates` is inferred from dates that are written differently. */
   readonly isOrderAssumed?: boolean | undefined;
-  /** Of dates without one; default: UTC. */
+  /** The time zone for dates that do not specify one. Default: UTC. */
   readonly zone?: TimeZone | undefined;
 }
 
@@ -49,7 +49,8 @@ const months = `january february march april may june july august september octo
   december`.split(/\s+/);
 
 const time = String.raw`(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?`;
-// PostgreSQL writes only the hours of a zone. Without seconds, 10:00-12 is rather a span of time.
+// Matches a zone. An hours-only offset, as PostgreSQL writes it, must follow seconds, because
+// 10:00-12 is more likely a time range.
 const zone = String.raw`(Z|UTC|GMT|[+-]\d\d:?\d\d|(?<=:\d\d:[\d.,]+)[+-]\d\d)?`;
 const clock = String.raw`(?:(?:,?\s+|T)${time}\s*([ap]m)?\s*${zone})?$`;
 const yearFirst = new RegExp(String.raw`^(\d{4})([-/.])(\d\d?)\2(\d\d?)${clock}`, "i");
@@ -57,12 +58,15 @@ const yearLast = new RegExp(String.raw`^(\d\d?)([-/.])(\d\d?)\2(\d{4}|\d\d)${clo
 const dayAndName = new RegExp(String.raw`^(\d\d?)[. -]+([a-z]{3,9})[., -]+(\d{4})${clock}`, "i");
 const nameAndDay = new RegExp(String.raw`^([a-z]{3,9})\.? (\d\d?),? (\d{4})${clock}`, "i");
 
-/** Years of two digits are from 1970 to 2069. */
+/** Two-digit years are mapped to 1970 through 2069. */
 const PIVOT = 70;
 
-/** "order": day and month could be either way round. Undefined: it is no date. */
+/**
+ * Parses a date. Returns "order" if day and month are ambiguous, or undefined if the text is not a
+ * date.
+ */
 export function readDate(text: string, form: DateForm = {}): CellDate | "order" | undefined {
-  // Quicker than the patterns, for cells that are something else.
+  // Reject most non-dates cheaply before trying the patterns.
   if (text.length < 6 || text.length > 45 || !/\d/.test(text)) return undefined;
   const { zone: timeZone } = form;
   let found = yearFirst.exec(text);
@@ -82,7 +86,7 @@ export function readDate(text: string, form: DateForm = {}): CellDate | "order" 
 function dateWithYearLast(found: RegExpExecArray, form: DateForm): CellDate | "order" | undefined {
   const [, first = "", mark, second = "", year = ""] = found;
   const isShort = year.length === 2;
-  // Such as 1.2.24, which may be a version.
+  // Text such as 1.2.24 may be a version number.
   if (isShort && mark !== "/" && form.dates === undefined) return undefined;
   const full = isShort ? String(Number(year) + (Number(year) < PIVOT ? 2000 : 1900)) : year;
   const order = form.dates ?? orderOf(first, second);
@@ -103,26 +107,29 @@ function dateWithYearLast(found: RegExpExecArray, form: DateForm): CellDate | "o
 
 const digitsOnly = /^((?:19|20)\d\d)(\d\d)(\d\d)(?:(\d\d)(?:(\d\d)(\d\d)?)?)?$/;
 
-/** 20240131, also with hours, minutes and seconds, where a date is expected and no number. */
+/** Parses YYYYMMDD[HH[MM[SS]]]. Use it only where a date is expected instead of a number. */
 export function dateInDigits(text: string, timeZone?: TimeZone): CellDate | undefined {
   const found = digitsOnly.exec(text);
   return found === null ? undefined : instant(found.slice(1, 4), found.slice(4), timeZone);
 }
 
-/** Of a text such as 10:30 or 1:05 PM: the time since midnight. 24:00 is the end of the day. */
+/** Parses text such as 10:30 or 1:05 PM to the time since midnight. 24:00 is the end of the day. */
 export function timeOfDayIn(text: string): CellDate | undefined {
   const isEnd = /^24:00(?::00(?:[.,]0+)?)?(?![\d:.,])/.test(text);
   const found = readDate(isEnd ? `1970-01-02 00${text.slice(2)}` : `1970-01-01 ${text}`);
   return found === "order" ? undefined : found;
 }
 
-/** The order that a date with the year at its end must have; undefined: either, or no such date. */
+/**
+ * Returns the day and month order that a date such as 31/01/2024 implies, or undefined if it is
+ * ambiguous or has another format.
+ */
 export function dayOrderIn(text: string): DayOrder | undefined {
   const found = yearLast.exec(text);
   return found === null ? undefined : orderOf(found[1], found[3]);
 }
 
-/** The sign between the parts of a date with the year at its end. */
+/** Returns the separator of a date that ends with the year. */
 export function dateSignIn(text: string): string | undefined {
   return yearLast.exec(text)?.[2];
 }
@@ -136,7 +143,7 @@ function monthNamed(name = ""): string {
   return String(months.findIndex((month) => month.startsWith(name.toLowerCase())) + 1);
 }
 
-/** Undefined for a date or time that does not exist, such as the 31st of February. */
+/** Builds a date from its parts. Returns undefined if it does not exist, such as February 31. */
 function instant(
   date: readonly (string | undefined)[],
   parts: readonly (string | undefined)[],
@@ -164,14 +171,14 @@ function instant(
   return { ms: wall - ahead, ns, conversions: ahead === 0 ? [] : ["offset"], hasZone: true };
 }
 
-/** Of +01, +0130 or -01:30; undefined: it is no offset from UTC. */
+/** Parses a UTC offset such as +01, +0130 or -01:30. Returns undefined if it is invalid. */
 export function offsetMs(text: string): number | undefined {
   const [, sign, hours, minutes = 0] = /^([+-])([01]\d|2[0-3]):?([0-5]\d)?$/.exec(text) ?? [];
   if (sign === undefined) return undefined;
   return (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
 }
 
-/** The instant at which the clocks of a zone show a wall time. */
+/** Converts a wall-clock time in `timeZone` to an instant. */
 export function inZone({ ms: wall, ns }: Instant, timeZone: TimeZone): CellDate {
   const ms = timeOfLocal(timeZone, wall);
   const date = { ms, ns, hasZone: false };

@@ -1,23 +1,24 @@
 /**
- * The apostrophe that marks a cell as text. Exports write it before texts that a spreadsheet would
- * run as a formula or turn into a value, and before texts that an import would convert. Imports
- * remove it from exactly those texts, so `'tis` keeps its apostrophe.
+ * Handles the leading apostrophe that marks a cell as text. Exports add it to strings that a
+ * spreadsheet would run as a formula or convert to a value, and to strings that an import would
+ * convert. Imports remove it from exactly those strings, so `'tis` keeps its apostrophe.
  *
- * The rule must not depend on the machine, and must only grow: older exports are still imported.
+ * The set of marked strings must not depend on the machine and may only grow, so that older exports
+ * still import correctly.
  */
 import { readCell } from "./cell-values.ts";
 
 /** Spreadsheets skip blanks before a formula, and also accept full-width signs. */
 const formula = /^\s*[=+\-@＝＋－＠]|^[\t\r\n]/;
 
-/** Error values, and booleans in the languages of spreadsheets. */
+/** Matches spreadsheet error values and localized booleans. */
 const constants = new RegExp(
   String.raw`^(?:#[\p{L}\d/_]+[!?]|#n/a|#nv|true|false|wahr|falsch|vrai|faux|verdadero|` +
     "verdadeiro|falso|vero|waar|onwaar|prawda|fałsz|sant|falskt|истина|ложь)$",
   "iu",
 );
 
-/** Spreadsheets accept these names from their first three letters on. */
+/** Month and weekday names. Spreadsheets accept any prefix of at least three letters. */
 const calendarNames = `january february march april may june july august september october november
   december monday tuesday wednesday thursday friday saturday sunday januar jänner februar märz mrz
   mai juni juli oktober dezember janvier février mars avril juin juillet août septembre octobre
@@ -39,10 +40,13 @@ const valueWords: ReadonlySet<string> = new Set([
 /** Letters that belong to a value only next to a digit or currency sign: 1E5, 5 p, 3rd, R$. */
 const affixes = /(?<=\d\.?)(?:e|t|z|st|nd|rd|th| ?[ap](?:\.m)?)(?!\p{L})|^\p{L}{1,2}(?=\$)/gu;
 const valueSigns = /^[\p{L}\p{Nd}\p{Sc}\s.,:/'’%‰()+\-−٫٬]*$/u;
-/** Longer texts with letters are no dates or amounts. */
+/** A longer string that contains letters cannot be a date or an amount. */
 const VALUE_CHARACTERS_MAX = 64;
 
-/** Whether a spreadsheet may read it as a number, amount, date or time: 50%, (5), 3 May, SEPT2. */
+/**
+ * Returns true if a spreadsheet may read the text as a number, amount, date or time: 50%, (5), 3
+ * May, SEPT2.
+ */
 function looksLikeValue(text: string): boolean {
   if (!/\p{Nd}/u.test(text)) return constants.test(text);
   if (text.length > VALUE_CHARACTERS_MAX) return valueSigns.test(text) && !/\p{L}/u.test(text);
@@ -63,7 +67,7 @@ export function markedText(text: string): string {
   return needsMark(text) ? `'${text}` : text;
 }
 
-/** The text of a cell with such an apostrophe; undefined: it has none. */
+/** Returns the cell without its marking apostrophe, or undefined if it is not marked. */
 export function unmarkedText(cell: string): string | undefined {
   return cell.startsWith("'") && needsMark(cell) ? cell.slice(1) : undefined;
 }

@@ -1,14 +1,16 @@
-/** Numbers as they are written in tables: with a decimal point or comma, and grouped digits. */
+/**
+ * Parses numbers in table cells, which may have a decimal point or comma and thousands separators.
+ */
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { numberIn } from "../../bson/json-parser.ts";
 import type { BsonValue } from "../../bson/types.ts";
 
 export interface WrittenNumber {
-  /** The number as JSON would have it. */
+  /** The number in JSON notation. */
   readonly digits: string;
   /** The thousands separator, or "". */
   readonly separator: string;
-  /** The digits behind the decimal mark. */
+  /** The digits after the decimal mark. */
   readonly fraction: string;
   readonly hasExponent: boolean;
 }
@@ -19,7 +21,7 @@ const DECIMAL_DIGITS_MAX = 34;
 /** A float holds every number of `min` digits; toExponential() gives at most `max`. */
 const floatDigits = { min: 15, max: 101 } as const;
 
-// Leading zeros do not match: 00123 is a code.
+// The number pattern for each decimal mark. Leading zeros do not match, because 00123 is a code.
 const patterns = {
   ".": /^(-?)([1-9]\d{0,2}([ ,'’])\d{3}(?:\3\d{3})*|0|[1-9]\d*|(?=\.\d))(?:\.(\d+))?(e[+-]?\d+)?$/i,
   ",": /^(-?)([1-9]\d{0,2}([ .'’])\d{3}(?:\3\d{3})*|0|[1-9]\d*|(?=,\d))(?:,(\d+))?(e[+-]?\d+)?$/i,
@@ -28,7 +30,10 @@ const patterns = {
 /** An integer that is exact as a float, and the same with either decimal mark. */
 export const shortInteger = /^(?:0|-?[1-9]\d{0,14})$/;
 
-/** Undefined: the text is no number with this decimal mark, or has too many digits to be stored. */
+/**
+ * Parses a number. Returns undefined if it is invalid with this decimal mark or has too many digits
+ * to store.
+ */
 export function writtenNumber(text: string, mark: "." | ","): WrittenNumber | undefined {
   const found = text.length > CHARACTERS_MAX ? null : patterns[mark].exec(asciiOf(text));
   if (found === null) return undefined;
@@ -37,7 +42,7 @@ export function writtenNumber(text: string, mark: "." | ","): WrittenNumber | un
   const integer = separator === "" ? whole || "0" : whole.replaceAll(separator, "");
   const digits = `${sign}${integer}${fraction === "" ? "" : "."}${fraction}${exponent}`;
   const number = { digits, separator, fraction, hasExponent: exponent !== "" };
-  // Longer integers are identifiers, such as the numbers of cards.
+  // Integers beyond 64 bits are treated as identifiers, such as card numbers.
   if (isInteger(number)) return isInt64(digits) ? number : undefined;
   return fitsFloat(digits) || fitsDecimal(digits) ? number : undefined;
 }
@@ -58,17 +63,20 @@ export function isInt64(digits: string): boolean {
   return digits.length < 19 || BigInt.asIntN(64, BigInt(digits)) === BigInt(digits);
 }
 
-/** Whether it is an integer from 2^63 to 2^64 - 1. */
+/** Returns true if the text is an integer from 2^63 to 2^64 - 1. */
 export function isUnsignedOnly(text: string): boolean {
   return /^[1-9]\d{18,19}$/.test(text) && BigInt(text) >> 63n === 1n;
 }
 
-/** Whether a float would print fewer places. 5.0 is how a float prints. */
+/**
+ * Returns true if converting to a float would drop trailing zeros. 5.0 does not count, because
+ * floats are printed that way.
+ */
 export function hasTrailingZeros({ fraction, hasExponent }: WrittenNumber): boolean {
   return fraction.length > 1 && fraction.endsWith("0") && !hasExponent;
 }
 
-/** An integer, a float, or a decimal if a float would lose digits. */
+/** Converts the number to an integer or a float, or to a decimal if a float would lose digits. */
 export function numberValue(number: WrittenNumber): BsonValue {
   const { digits } = number;
   if (isInteger(number)) return numberIn(digits);
@@ -78,7 +86,10 @@ export function numberValue(number: WrittenNumber): BsonValue {
   return numberIn(isShortened ? String(Number(digits)) : digits);
 }
 
-/** Whether these are the digits of a float. Programs print many more than a float needs. */
+/**
+ * Returns true if a float reproduces all significant digits. Some programs print far more digits
+ * than a float needs.
+ */
 export function fitsFloat(text: string): boolean {
   if (text.length <= floatDigits.min && !/e/i.test(text)) return true;
   const value = Number(text);

@@ -30,7 +30,7 @@ test("readCell() reads numbers as they are written in many countries", () => {
   }
 });
 
-test("readCell() does not guess what can be read in two ways", () => {
+test("readCell() does not guess the meaning of ambiguous cells", () => {
   for (const text of ["1.234", "1,234", "1/2/2024"]) {
     assert.equal(Reflect.get(readCell(text) ?? {}, "kind"), "unclear", text);
   }
@@ -42,7 +42,7 @@ test("readCell() leaves codes, versions and words as they are", () => {
   }
 });
 
-test("no text of an export runs as a formula or is read as something else", () => {
+test("no exported string runs as a formula or is imported as another type", () => {
   const parts = [
     "'",
     "=",

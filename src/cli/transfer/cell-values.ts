@@ -1,6 +1,6 @@
 /**
- * The value that a single cell of a table can be read as. Whether it is read so depends on the rest
- * of its column: see column-profile.ts.
+ * Parses a single table cell into a typed value. Whether that value is used depends on the rest of
+ * the column (see column-profile.ts).
  */
 import { orUndefined } from "../../base/or-undefined.ts";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
@@ -16,7 +16,10 @@ export interface CellForm extends DateForm {
   readonly isMarkAssumed?: boolean | undefined;
 }
 
-/** A cell that is no plain text, or why it cannot be read. Undefined: it is text. */
+/**
+ * The result of parsing a cell: a value, a missing-value marker, an ambiguity, or undefined for
+ * plain text.
+ */
 export type CellReading =
   | { readonly value: BsonValue }
   | { readonly kind: "missing" }
@@ -25,10 +28,15 @@ export type CellReading =
 
 const missing: ReadonlySet<string> = new Set(["", "n/a", "na", "#n/a", "nan", "null", "\\n", "-"]);
 
-/** 1.234 and 1,234: the sign may be a decimal mark or a thousands separator. */
+/**
+ * Matches numbers such as 1.234 and 1,234, where the punctuation may be a decimal mark or a
+ * thousands separator.
+ */
 export const ambiguousNumber = /^[-−]?[1-9]\d{0,2}[.,]\d{3}$/;
 
-/** Null as PostgreSQL and MySQL write it. Unlike `null`, it is also recognized among texts. */
+/**
+ * The null marker of PostgreSQL and MySQL. Unlike `null`, it is also recognized in text columns.
+ */
 export const NULL_CELL = "\\N";
 
 export function readCell(text: string, form: CellForm = {}): CellReading {
@@ -45,23 +53,24 @@ export function readCell(text: string, form: CellForm = {}): CellReading {
   return { kind: "unclear", hint: "say --dates dmy or mdy" };
 }
 
-/** The values that are written alike in all countries. */
+/** Parses values that do not depend on the locale, such as JSON, ObjectIds, booleans and null. */
 export function readLiteral(text: string): CellReading {
   const first = text.charCodeAt(0);
   if (first === 0x7b || first === 0x5b || first === 0x22) return jsonIn(text);
-  // Before numbers: some have only digits and an e.
+  // Check for ObjectIds before numbers, because some consist only of digits and an "e".
   if (text.length === 24 && /^[0-9a-f]{24}$/.test(text)) return { value: new ObjectId(text) };
   if (text.length > 9 || (first >= 0x30 && first <= 0x39)) return undefined;
   if (text === "null") return { value: null };
   if (missing.has(text.toLowerCase())) return { kind: "missing" };
   if (/^(?:true|false)$/i.test(text)) return { value: text.length === 4 };
-  // As pandas and PostgreSQL write it.
+  // pandas writes "inf" and PostgreSQL writes "Infinity".
   if (/^-?(?:inf|Infinity)$/.test(text)) return { value: first === 0x2d ? -Infinity : Infinity };
   return undefined;
 }
 
 function jsonIn(text: string): CellReading {
-  // Errors are slow, and many texts begin with a bracket.
+  // Check the last character first, because parse errors are slow and many strings start with a
+  // bracket.
   if (!/[\]}"]\s*$/.test(text.slice(-16))) return undefined;
   return orUndefined(() => ({ value: parseExtendedJson(text) }));
 }

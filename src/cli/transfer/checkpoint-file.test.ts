@@ -28,7 +28,7 @@ function makePlace(t: TestContext) {
   return { folder, file, directory, time, open };
 }
 
-test("CheckpointFile saves marks each second, for --resume alone", (t) => {
+test("CheckpointFile saves positions every second, and uses them only with --resume", (t) => {
   const { file, directory, time, open } = makePlace(t);
   const first = open(file);
   assert.equal(first.save(), false);
@@ -45,7 +45,7 @@ test("CheckpointFile saves marks each second, for --resume alone", (t) => {
   assert.deepEqual(readdirSync(directory), []);
 });
 
-test("CheckpointFile has no marks for another source, server or flag", (t) => {
+test("CheckpointFile ignores the positions of another source, server or flag", (t) => {
   const { folder, file, open } = makePlace(t);
   for (const source of [file, join(folder, "dump")]) {
     const first = open(source);
@@ -59,7 +59,7 @@ test("CheckpointFile has no marks for another source, server or flag", (t) => {
   }
 });
 
-test("CheckpointFile does without a directory that it can write", (t) => {
+test("CheckpointFile works without a writable directory", (t) => {
   const { file, directory, open } = makePlace(t);
   writeFileSync(directory, "");
   const checkpoint = open(file);

@@ -1,7 +1,7 @@
 /**
- * The checkpoint of an import in a file of the user's state directory. Its name is a digest of all
- * that makes the import this one: source, server and flags. So marks are never used for a file that
- * was changed, or for another server. The file is removed when the import has ended.
+ * Stores an import's checkpoint in a file in the user's state directory. The file name is a hash of
+ * the source, the server and the flags, so a checkpoint is never applied to a modified source file
+ * or another server. The file is removed when the import finishes.
  */
 import { createHash } from "node:crypto";
 import {
@@ -20,12 +20,12 @@ import type { Checkpoint } from "./checkpoint.ts";
 import { serverUrl } from "./server-link.ts";
 import type { ServerPlace } from "./server-link.ts";
 
-/** So much work is lost when the process is killed. */
+/** The interval between saves, which bounds the work to repeat if the process is killed. */
 const SAVE_MS = 1_000;
-/** The part that is present once something was refused. */
+/** The checkpoint entry that records that some item was rejected. */
 const REFUSED_PART = "has refusals";
 
-/** Flags that may differ in a run that resumes. */
+/** The flags that are excluded from the hash, because they may differ when an import is resumed. */
 const otherFlags: ReadonlySet<string> = new Set([
   "server",
   "user",
@@ -38,7 +38,7 @@ export interface ImportRun {
   readonly format: string;
   /** A file, a folder or a URL. */
   readonly source: string;
-  /** All flags. */
+  /** All command-line flags of the import. */
   readonly given: ServerPlace & { readonly resume?: boolean };
 }
 
@@ -48,9 +48,12 @@ export interface CheckpointParts {
 }
 
 export class CheckpointFile implements Checkpoint {
-  /** Whether an interrupted run has left marks. */
+  /** True if an interrupted run left a checkpoint. */
   readonly wasFound: boolean;
-  /** Asked before each save: a resumed run must not report success for what was left out. */
+  /**
+   * Returns whether any item was rejected. The result is saved, so that a resumed run does not
+   * report full success.
+   */
   hasRefused: () => boolean = () => false;
   readonly #path: string;
   readonly #now: () => number;
@@ -58,7 +61,7 @@ export class CheckpointFile implements Checkpoint {
   readonly #marks: Map<string, string>;
   #savedAt: number;
 
-  /** Without `--resume`, marks that are found are not used. */
+  /** An existing checkpoint is used only with `--resume`. */
   constructor(run: ImportRun, { directory, now }: CheckpointParts) {
     this.#path = join(directory, `${digestOf(run)}.json`);
     this.#now = now;
@@ -69,7 +72,7 @@ export class CheckpointFile implements Checkpoint {
     this.#marks = new Map(this.#before);
   }
 
-  /** Whether the run that is resumed has refused something. */
+  /** True if the interrupted run rejected any item. */
   get hadRefusals(): boolean {
     return this.#before.has(REFUSED_PART);
   }
@@ -83,7 +86,10 @@ export class CheckpointFile implements Checkpoint {
     if (this.#now() - this.#savedAt >= SAVE_MS) this.save();
   }
 
-  /** Whether another run could go on from here. An import also works without a place for it. */
+  /**
+   * Writes the checkpoint and returns true if the import can be resumed from it. A write error does
+   * not fail the import.
+   */
   save(): boolean {
     this.#savedAt = this.#now();
     if (this.#marks.size === 0) return false;
@@ -102,7 +108,7 @@ export class CheckpointFile implements Checkpoint {
     try {
       rmSync(this.#path);
     } catch {
-      // It was never written, or could not be.
+      // The file may never have been written.
     }
   }
 }
@@ -112,7 +118,10 @@ export function checkpointDirectory(): string {
   return join(state, "cronosdb", "imports");
 }
 
-/** Empty without a file, and for one that a loss of power has torn. */
+/**
+ * Reads the saved positions. Returns an empty map if the file is missing or was torn by a power
+ * loss.
+ */
 function readMarks(path: string): ReadonlyMap<string, string> {
   try {
     return new Map(JSON.parse(readFileSync(path, "utf8")) as [string, string][]);
@@ -128,7 +137,7 @@ function digestOf({ format, source, given }: ImportRun): string {
   return createHash("sha256").update(JSON.stringify(all)).digest("hex").slice(0, 32);
 }
 
-/** Name, size and time of a file, or of those in a folder and its folders, as a dump has them. */
+/** Returns the path, size and modification time of a file, or of each file in a dump directory. */
 function statesOf(path: string, depth = 2): readonly unknown[] {
   try {
     const found = statSync(path);
@@ -137,7 +146,7 @@ function statesOf(path: string, depth = 2): readonly unknown[] {
       .sort()
       .map((name) => statesOf(join(path, name), depth - 1));
   } catch {
-    // The import tells what is wrong with it.
+    // The import itself reports why the source cannot be read.
     return [path];
   }
 }

@@ -1,4 +1,4 @@
-/** Each kind of import goes on where it was interrupted, and leaves nothing out. */
+/** Checks that each kind of import resumes where it was interrupted and skips nothing. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -29,7 +29,7 @@ async function countOf(server: string): Promise<unknown> {
   return table?.values?.[0]?.[1];
 }
 
-test("rows that are resumed get the ids of an import that was not interrupted", async (t) => {
+test("resumed rows get the same ids as in an uninterrupted import", async (t) => {
   const { http: server } = await wholeServer(t);
   const file = fileOf(t, 1_200, (at) => `{"n": ${at}}`);
   const given = { server, bucket: "b" };
@@ -38,7 +38,7 @@ test("rows that are resumed get the ids of an import that was not interrupted", 
   assert.match(await summaryOf(run), /^0 items written, 1200 skipped/);
 });
 
-test("rows as points are resumed", async (t) => {
+test("an import of rows as points can be resumed", async (t) => {
   const { http: server } = await wholeServer(t);
   const file = fileOf(t, 20_101, (at) => (at === 0 ? "time,v" : `${1_700_000_000 + at},1`));
   const given = { server, series: "d.m" };
@@ -46,11 +46,11 @@ test("rows as points are resumed", async (t) => {
   assert.deepEqual([...sent, await countOf(server)], [20_000, 100, 20_100]);
 });
 
-test("line protocol is resumed, of a file and of a server", async (t) => {
+test("a line protocol import can be resumed, from a file and from a server", async (t) => {
   const source = await wholeServer(t);
   const target = await wholeServer(t);
   const text = "x".repeat(10_000);
-  // A point each hour: a copy reads a day, then 16 days, then the rest.
+  // With one point per hour, the copy reads one day, then 16 days, then the rest.
   const file = fileOf(t, 500, (at) => `m v=1,s="${text}" ${at}`);
   const given = { server: source.http, db: "d", precision: "h" };
   const [first, rest] = await interruptedAndResumed((tally) => importInflux(file, given, tally));
@@ -61,7 +61,7 @@ test("line protocol is resumed, of a file and of a server", async (t) => {
   assert.deepEqual([again, await countOf(target.http)], [500 - 17 * 24, 500]);
 });
 
-test("keys are resumed, of a dump and of a server", async (t) => {
+test("a key import can be resumed, from a dump and from a server", async (t) => {
   const { resp } = await wholeServer(t);
   const link = await openOwnResp({ resp }, { createsNamespace: false });
   t.after(() => link.close());

@@ -1,24 +1,28 @@
 /**
- * How far an import has come, so that `--resume` can go on there. An import has parts, such as a
- * file or a collection. The mark of a part tells up to where the server has acknowledged it; what
- * the mark means is known only to the import. A mark may be old: writing twice does no harm.
+ * Tracks the progress of an import for `--resume`. An import consists of parts, such as files or
+ * collections. Each part has a *mark*: an opaque position up to which the server has acknowledged
+ * the data. A stale mark is safe, because writing the same data twice is harmless.
  *
- * Not here: where marks outlive the process (checkpoint-file.ts).
+ * checkpoint-file.ts saves the marks to disk.
  */
 
-/** The mark of a part that is complete. */
+/** The checkpoint position of a file or collection that has been imported completely. */
 export const END_MARK = "end";
 
 export interface Checkpoint {
-  /** How far the interrupted run came with this part; undefined: nowhere. */
+  /**
+   * Returns the position that the interrupted run reached in `part`, or undefined if there is none.
+   */
   markOf(part: string): string | undefined;
   reach(part: string, mark: string): void;
 }
 
-/** For exports, dry runs and standard input. */
+/** A checkpoint that records nothing, used for exports, dry runs and standard input. */
 export const noCheckpoint: Checkpoint = { markOf: () => undefined, reach: () => {} };
 
-/** A part whose items come in the same order each time: its mark is their count. */
+/**
+ * Tracks a source whose items always come in the same order, using the item count as its position.
+ */
 export class CountedPart {
   readonly #checkpoint: Checkpoint;
   readonly #part: string;
@@ -31,13 +35,13 @@ export class CountedPart {
     this.#stored = Number(checkpoint.markOf(part) ?? 0);
   }
 
-  /** Counts the next items. True: the interrupted run has stored all of them. */
+  /** Advances by `count` items. Returns true if the interrupted run already stored all of them. */
   skips(count = 1): boolean {
     this.#count += count;
     return this.#count <= this.#stored;
   }
 
-  /** Returns what is to be called when the items so far are stored. */
+  /** Returns a callback to call once the items counted so far are stored. */
   whenStored(): () => void {
     const mark = String(Math.max(this.#count, this.#stored));
     return () => this.#checkpoint.reach(this.#part, mark);

@@ -1,6 +1,6 @@
 /**
- * What all cells of a column contain, in constant memory. Numbers are recorded for both decimal
- * marks, because the mark is known only at the end. column-types.ts draws the conclusions.
+ * Summarizes the cells of a column in constant memory, so that column-types.ts can choose its type.
+ * Numbers are recorded for both decimal marks, because the correct mark is known only at the end.
  */
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -24,7 +24,7 @@ export interface Example {
   readonly line: number;
 }
 
-/** What a cell can show about its column. */
+/** A property of a cell that affects the choice of its column's type. */
 export type Trait =
   // Kinds of values
   | "text"
@@ -37,20 +37,20 @@ export type Trait =
   | "infinity"
   | "null"
   | "marker"
-  // Numbers
+  // Properties of numbers
   | "code"
   | "codeWithE"
   | "ambiguousNumber"
   | "negative"
   | "address"
-  // Dates
+  // Properties of dates
   | DayOrder
   | "ambiguousDate"
   | "century"
   | "nanoseconds"
   | "version";
 
-/** What a number shows if it is read with a certain decimal mark. */
+/** A property of a number when it is parsed with a particular decimal mark. */
 export type NumberTrait =
   | "misfit"
   | "fraction"
@@ -68,25 +68,25 @@ export type NumberTrait =
 /** The first cell with each trait. */
 export type Examples<Name extends string> = Partial<Record<Name, Example>>;
 
-/** A column with so many more texts than values is not examined further. */
+/** Profiling stops once a column has this many more text cells than typed values. */
 const TEXTS_DECISIVE = 1000;
 
 const address = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d)(?:\.|$)){4}$/;
-/** 2024.1.5 is rather a version, and 4711-1-2 a part number. */
+/** Matches date-like text that is more likely a version (2024.1.5) or a part number (4711-1-2). */
 const version = /^(?:\d{4}\.(?:\d\.\d\d?|\d\d\.\d)|(?!19|20)\d{4}[-/](?:\d\D\d\d?|\d\d\D\d))$/;
 
 export class ColumnProfile {
   readonly traits: Examples<Trait> = {};
   readonly numbers: Readonly<Record<"." | ",", Examples<NumberTrait>>> = { ".": {}, ",": {} };
-  /** The signs between the parts of its dates with the year at the end. */
+  /** The separators seen in the column's dates that end with the year. */
   readonly dateSigns = new Set<string>();
   texts = 0;
-  /** The texts that are integers which only an unsigned field holds. */
+  /** The number of text cells that are integers which fit only an unsigned 64-bit field. */
   unsigned = 0;
   values = 0;
   readonly #places = { ".": 0, ",": 0 };
 
-  /** `cell` is not empty. */
+  /** Adds a cell, which must not be empty. */
   add(cell: string, line: number, isQuoted = false): void {
     if (this.texts - this.unsigned - this.values > TEXTS_DECISIVE) return;
     const example = { cell, line };

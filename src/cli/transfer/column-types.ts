@@ -14,7 +14,7 @@ export interface ColumnOptions {
   readonly dates?: DayOrder | undefined;
   readonly zone?: TimeZone | undefined;
   readonly types?: ReadonlyMap<string, ColumnType> | undefined;
-  /** Whether the rows become points, which have no decimals and no JSON. */
+  /** True if the rows become time-series points, which cannot store decimals or JSON. */
   readonly isSeries?: boolean | undefined;
 }
 
@@ -22,7 +22,7 @@ export interface ColumnOptions {
 interface Obstacle {
   readonly example: Example;
   readonly problem: string;
-  /** The flag that converts the column nevertheless. */
+  /** The flag that forces the conversion. */
   readonly flag: string;
 }
 
@@ -65,13 +65,16 @@ export function csvColumns(
   });
 }
 
-/** The one value that all have which have any. */
+/** Returns the common value if all defined values are equal, otherwise undefined. */
 function agreed<T>(values: readonly (T | undefined)[]): T | undefined {
   const found = new Set(values.filter((value) => value !== undefined));
   return found.size === 1 ? [...found][0] : undefined;
 }
 
-/** The decimal mark that the column's own numbers require; of two, the one that comes first. */
+/**
+ * Returns the decimal mark that the column's numbers require. If they conflict, the earlier line
+ * decides.
+ */
 function markOf({ numbers }: ColumnProfile): "." | "," | undefined {
   return earlier([".", numbers[","].misfit], [",", numbers["."].misfit]);
 }
@@ -112,7 +115,9 @@ function columnOf(candidate: Candidate): CsvColumn {
   return { ...text, reason, isMeasured, isAmbiguous };
 }
 
-/** Whether the column is a field of points with integers from 0 to beyond 2^63. */
+/**
+ * Returns true for a time-series column of non-negative integers, some of which are 2^63 or larger.
+ */
 function isUnsigned(candidate: Candidate): boolean {
   const { name, profile, options } = candidate;
   const { texts, unsigned, traits } = profile;
@@ -122,7 +127,9 @@ function isUnsigned(candidate: Candidate): boolean {
   return areIntegers && identifierObstacle(candidate) === undefined;
 }
 
-/** JSON strings and `inf` are values only among other values. */
+/**
+ * Returns the value types in the column. JSON strings and `inf` alone do not make a column typed.
+ */
 function kindsOf({ profile, form, options }: Candidate): string[] {
   const { traits, numbers } = profile;
   const others = (["date", "boolean", "ObjectId", "JSON"] as const).filter((kind) => traits[kind]);
@@ -136,7 +143,7 @@ function kindsOf({ profile, form, options }: Candidate): string[] {
   return [(fraction ?? exponent ?? traits.infinity) === undefined ? "integer" : "float", ...others];
 }
 
-/** Cells that can be read as numbers, but are more likely addresses, codes or versions. */
+/** Finds a cell that parses as a number but is more likely an address, a code or a version. */
 function identifierObstacle({ name, profile, form, options }: Candidate): Obstacle | undefined {
   const { traits } = profile;
   const found = profile.numbers[form.decimal ?? "."];
@@ -160,7 +167,8 @@ function numberObstacle({ name, profile, form, options }: Candidate): Obstacle |
   const float = typeFlag(name, "float");
   const ambiguous = form.decimal === undefined ? traits.ambiguousNumber : undefined;
   const isExact = options.isSeries !== true && found.beyondDecimal === undefined;
-  // Amounts have a fixed number of places. In 1.9, 1.10 and in "1.10" the zero has a meaning.
+  // Amounts have a fixed number of decimals. A trailing zero is significant if the column mixes 1.9
+  // and 1.10, or quotes "1.10".
   const isQuantity = form.decimal === "," || (found.grouped ?? traits.negative) !== undefined;
   const quoted = options.isSeries === true ? undefined : found.quotedPadded;
   const label = isQuantity ? undefined : found.uneven === undefined ? quoted : found.padded;

@@ -1,4 +1,4 @@
-/** Continuous queries of a server that speaks InfluxQL, as the statements that create them. */
+/** Reads and creates continuous queries on a server that supports InfluxQL. */
 import { isCronosError } from "../../base/errors.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
@@ -9,7 +9,7 @@ import type { TransferTally } from "./transfer-tally.ts";
 export interface ContinuousQuery {
   readonly database: string;
   readonly text: string;
-  /** For messages; no other query has it. */
+  /** A unique label for the query, used in messages. */
   readonly place: string;
 }
 
@@ -23,14 +23,17 @@ export async function continuousQueries(link: ServerLink): Promise<ContinuousQue
 }
 
 interface QueryTarget {
-  /** Undefined: a dry run without a server. */
+  /** The target server, or undefined in a dry run without a server. */
   readonly link: ServerLink | undefined;
   readonly isDryRun: boolean;
 }
 
 type WantedQuery = Omit<ContinuousQuery, "database">;
 
-/** Returns the new ones. One that is invalid, or differs from the target's, counts as refused. */
+/**
+ * Creates the missing queries and returns them. A query is rejected if it is invalid or differs
+ * from the target's query of the same name.
+ */
 export async function createQueries(
   { link, isDryRun }: QueryTarget,
   queries: readonly WantedQuery[],
@@ -62,7 +65,10 @@ function placeOf(name: string, database: string): string {
   return `Continuous query ${name} of ${database}`;
 }
 
-/** Compares syntax trees. A server adds the database and policy that a query leaves out. */
+/**
+ * Compares two syntax trees. An omitted database or policy matches any value, because the server
+ * fills it in.
+ */
 function isSame(a: unknown, b: unknown): boolean {
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return a === b;
   return Object.keys({ ...a, ...b }).every((key) => {

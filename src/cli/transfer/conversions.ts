@@ -1,11 +1,11 @@
 /** Counts, for the summary, the values that an import guesses, converts or leaves out. */
 import { counted } from "./counted.ts";
 
-/** Pairs of a column and a conversion that are listed; the rest is counted together. */
+/** The maximum number of (column, conversion) pairs to list. The rest are reported as one total. */
 const LISTED_MAX = 100;
 const SHOWN_CHARACTERS_MAX = 40;
 
-/** What happens to a value. COLUMN stands for the name of its column. */
+/** The summary text for each conversion. COLUMN is replaced by the column's name. */
 const conversionTexts = {
   apostrophe: "the leading apostrophe is removed; --plain keeps it",
   null: "stored as null",
@@ -45,7 +45,7 @@ export type Conversion = keyof typeof conversionTexts;
 /** Records that `value` in `column` was converted. */
 export type CountConversion = (column: string, conversion: Conversion, value: string) => void;
 
-/** For the passes that only examine the input. */
+/** A no-op counter for the passes that only examine the input. */
 export const uncounted: CountConversion = () => {};
 
 export class Conversions {
@@ -78,7 +78,7 @@ export class Conversions {
   }
 }
 
-/** A cell in a message: short, on one line, and without control characters. */
+/** Formats a cell for a message: truncated, on one line, and with control characters escaped. */
 export function shownCell(cell: string): string {
   const isLong = cell.length > SHOWN_CHARACTERS_MAX;
   const text = isLong ? `${cell.slice(0, SHOWN_CHARACTERS_MAX)}…` : cell;

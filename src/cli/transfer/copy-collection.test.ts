@@ -10,7 +10,7 @@ import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-test("copyCollection() goes on behind the last document, whatever types ids have", async (t) => {
+test("copyCollection() resumes after the last document, whatever the types of the ids", async (t) => {
   const { http: server, mongo } = await wholeServer(t, { "mongo-addr": "127.0.0.1:0" });
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-dump-"));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -25,7 +25,7 @@ test("copyCollection() goes on behind the last document, whatever types ids have
   for (const [namespace, source] of Object.entries({ dump: folder, server: url })) {
     const given = { server, mongo, db: "shop", namespace };
     const run = (tally: TransferTally) => importMongodb(source, given, tally);
-    // The first collection reaches two marks: its document, and its end.
+    // The first collection records two checkpoints: one after its document and one at its end.
     assert.deepEqual(await interruptedAndResumed(run, 3), [1_001, 12]);
     const copy = client.db(namespace).collection("b");
     assert.deepEqual([await copy.countDocuments(), (await copy.indexes()).length], [1_012, 2]);

@@ -26,21 +26,27 @@ import type { TransferTally } from "./transfer-tally.ts";
 
 const BATCH_BYTES = 2 * 1024 * 1024;
 const validationOptions = ["validator", "validationLevel", "validationAction"];
-/** A target that differs in one of these cannot store documents, or would remove some. */
+/**
+ * The options that can make a target collection reject or remove documents if they differ from the
+ * source.
+ */
 const retentionOptions = ["viewOn", "capped", "size", "max", "expireAfterSeconds"];
 
 export interface CollectionTarget {
-  /** Gets the options and indexes. */
+  /** The database in which the collection and its indexes are created. */
   readonly db: Db;
-  /** Has the documents that are there already, if that is not `db`. */
+  /** The database that holds the existing documents, if it is not `db`. */
   readonly stored?: Db | undefined;
   /**
-   * Prepares documents while those before them are on their way, and returns what sends them. That
-   * resolves with those whose _id is taken.
+   * Prepares a batch while the previous batch is in flight, and returns a function that sends it.
+   * That function returns the documents whose _id already exists.
    */
   readonly sender: (documents: readonly Buffer[]) => () => Promise<readonly Buffer[]>;
   readonly isDryRun?: boolean;
-  /** In a dry run, where `db` has no documents: why the documents prevent an index. */
+  /**
+   * Returns the reason why the documents would make an index build fail. It is used in a dry run,
+   * where `db` has no documents.
+   */
   readonly indexFault?: (name: string) => Promise<string | undefined>;
 }
 
@@ -61,7 +67,7 @@ export async function copyCollection(
   const before = tally.written + tally.skipped;
   await copyDocuments(collection, target, tally);
   if (collection.options.get("capped") === true && target.isDryRun !== true) {
-    // After an update or a collMod, the source can have more than its limits allow.
+    // After an update or a collMod, a capped source collection can exceed its own limits.
     const sent = tally.written + tally.skipped - before;
     const lost = sent - (await db.collection(name).estimatedDocumentCount());
     if (lost > 0) {
@@ -99,7 +105,8 @@ async function defineCollection(
   }
   const names = differingOptions(options, existing.options).filter((each) => {
     if (lacksDefinition) return each === "viewOn";
-    // A validator that only the target has reports each document that it refuses.
+    // A validator that exists only on the target is not a conflict. Each document that it rejects
+    // is reported separately.
     return options.has("validator") || !validationOptions.includes(each);
   });
   if (!options.has("validator") && existing.options.has("validator")) {
@@ -118,7 +125,10 @@ function losesDocuments(options: BsonDocument, differing: readonly string[]): bo
   return isLimited && differing.some((name) => retentionOptions.includes(name));
 }
 
-/** A dump may have documents without an _id. They get one that the next run gives them again. */
+/**
+ * Adds an _id to dumped documents that lack one. The id is deterministic, so a repeated import
+ * creates no duplicates.
+ */
 async function* withIds(
   { database, name, documents }: MongoCollection,
   after: string | undefined,
@@ -132,7 +142,7 @@ async function* withIds(
       continue;
     }
     count++;
-    // The mark in a dump is the position.
+    // For a dump, the checkpoint mark is the document's position in the file.
     const position = Number(mark?.() ?? count)
       .toString(16)
       .padStart(8, "0")
@@ -173,7 +183,7 @@ async function copyDocuments(
     ? measurementsOf(collection, tally)
     : withIds(collection, after, tally);
   for await (const { document, mark } of documents) {
-    // One of 16 MB goes alone.
+    // A document that exceeds the batch size, up to 16 MB, is sent in its own batch.
     const isFull = batch.length >= DOCUMENTS_MAX || bytes + document.length > BATCH_BYTES;
     if (isFull && batch.length > 0) await flush();
     batch.push(document);
@@ -185,7 +195,10 @@ async function copyDocuments(
   checkpoint.reach(part, END_MARK);
 }
 
-/** A document whose _id is taken is skipped only if the stored one is the same. */
+/**
+ * Handles documents whose _id already exists. They count as skipped only if the stored document is
+ * identical.
+ */
 async function settleTaken(
   taken: readonly Buffer[],
   { collection, target }: Readonly<{ collection: MongoCollection; target: CollectionTarget }>,
@@ -194,7 +207,7 @@ async function settleTaken(
   if (taken.length === 0) return;
   const { name } = collection;
   const found = await compareWithStored((target.stored ?? target.db).collection(name), taken);
-  // A taken _id that is not found equals another one in the collation of the collection.
+  // If a duplicate _id is not found, it equals another _id under the collection's collation.
   const others = found === undefined ? [] : [...found.different, ...found.missing];
   tally.skipped += taken.length - others.length;
   if (others.length > 0 && isTimeseries(collection)) {

@@ -11,14 +11,14 @@ const definitions = [
   'CREATE CONTINUOUS QUERY q ON "my home" BEGIN SELECT mean(f) INTO n FROM m GROUP BY time(1h) END',
 ];
 
-/** Values that are easily lost on the way. */
+/** These values are easily corrupted by a copy. */
 const lines = String.raw`a\ b\,c,t\ 1=x\,\ y\=z f=1,i=9007199254740993i,s="q\"uo\\te",b=true,e="" 17
 a\ b\,c f=2.5 -5
 a\ b\,c s="two
 lines" 7
 m,h=1 f=1e300 1`;
 
-test("copyInflux() copies databases with all that is readable, twice without harm", async () => {
+test("copyInflux() copies all readable data of a database, and is safe to repeat", async () => {
   const source = await influxServer();
   const target = await influxServer();
   const place = { host: "127.0.0.1", port: 0 };

@@ -1,6 +1,6 @@
 /**
- * Copies databases between servers that speak InfluxQL, to or from InfluxDB 1.x: retention
- * policies, points, then continuous queries, which would otherwise run while points come in.
+ * Copies databases to or from InfluxDB 1.x. It copies retention policies, then points, then
+ * continuous queries. The queries come last so that they do not run while points are arriving.
  */
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
@@ -28,10 +28,10 @@ const BATCH_CHARACTERS = 4 * 1024 * 1024;
 export interface InfluxCopy {
   readonly from: ServerLink;
   readonly to: ServerLink;
-  /** Undefined: all. */
+  /** The database to copy, or undefined for all databases. */
   readonly database: string | undefined;
   readonly isDryRun: boolean;
-  /** Of a dry run: the target does not answer, and is assumed to be empty. */
+  /** True in a dry run whose target is unreachable and is assumed to be empty. */
   readonly isAbsent?: boolean;
 }
 
@@ -39,7 +39,7 @@ interface PlannedCopy extends InfluxCopy {
   readonly rules: WriteRules;
 }
 
-/** Resolves with the names of the databases. */
+/** Copies the databases and returns their names. */
 export async function copyInflux(given: InfluxCopy, tally: TransferTally): Promise<string[]> {
   const { from, to, database, isDryRun, isAbsent = false } = given;
   const copy = { ...given, rules: new WriteRules(to, { isEmpty: isAbsent }) };
@@ -61,7 +61,10 @@ export async function copyInflux(given: InfluxCopy, tally: TransferTally): Promi
   return names;
 }
 
-/** The mark is the time, in nanoseconds, before which all points are stored. */
+/**
+ * Copies the points of one measurement. The checkpoint is the time, in nanoseconds, before which
+ * all points are stored.
+ */
 async function copyPoints(
   { from, to }: InfluxCopy,
   place: PointsPlace,
@@ -102,7 +105,10 @@ async function copyPoints(
   checkpoint.reach(part, END_MARK);
 }
 
-/** Counts the points that the target would accept, and refuse for their age or their types. */
+/**
+ * Counts the points that the target would accept, and those that it would reject for their age or
+ * field types.
+ */
 async function predictPoints(
   { from, rules: planned }: PlannedCopy,
   place: PointsPlace,

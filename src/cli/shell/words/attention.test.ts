@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ServerStatus } from "../../../protocols/http/server-control.ts";
 import { attentionOf } from "./attention.ts";
 
-test("attentionOf() names what is late or fails now, and nothing older", () => {
+test("attentionOf() reports current delays and failures, but not old ones", () => {
   const now = 1e12;
   const group = { topic: "t", paused: false, waiting: 2 };
   const schedule = { topic: "t", cron: "", timeZone: "", runs: 0, nextAt: now - 120_000 };
@@ -22,7 +22,7 @@ test("attentionOf() names what is late or fails now, and nothing older", () => {
   ]);
 });
 
-test("a node that is gone and a webhook that is stopped need attention", () => {
+test("a disconnected node and a stopped webhook need attention", () => {
   const nodes = [
     { name: "n1", role: "gone" },
     { name: "n2", role: "leading" },

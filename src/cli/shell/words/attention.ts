@@ -1,4 +1,4 @@
-/** What `status` has learnt of a server, and the rules by which some of it needs attention. */
+/** Decides which conditions of a server the `status` command reports as needing attention. */
 import type { WebhookInfo } from "../../../engine/webhooks/webhook.ts";
 import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ServerStatus } from "../../../protocols/http/server-control.ts";
@@ -12,7 +12,10 @@ const RECENT_MS = 3_600_000;
 const FREE_SHARE_MIN = 0.1;
 const FULL_SHARE = 0.9;
 
-/** What the user may not see, or the server cannot say now, is missing. */
+/**
+ * The server state that `status` collects. A field is absent if the user lacks permission or the
+ * server cannot provide it.
+ */
 export interface Findings {
   readonly readiness: { readonly ready: boolean; readonly reason?: string };
   readonly server?: ServerStatus | undefined;
@@ -25,7 +28,7 @@ export interface Findings {
   readonly errors?: readonly ErrorAnswer[] | undefined;
 }
 
-/** A sentence for each thing, the gravest kind first. */
+/** Returns one message per problem, the most serious kinds first. */
 export function attentionOf(findings: Findings, now: number): string[] {
   const { groups = [], schedules = [], limits = [], errors = [] } = findings;
   const lines = [...ofServer(findings), ...blockedSchedules(findings), ...unserved(findings, now)];
@@ -41,7 +44,7 @@ export function attentionOf(findings: Findings, now: number): string[] {
     if (paused || now - nextAt <= LATE_MS) continue;
     lines.push(`Schedule ${name} of ${topic} is ${spanText(now - nextAt)} late`);
   }
-  // The count of refusals never falls, so it tells nothing of now by itself.
+  // The rejection count never decreases, so report only limits that are also nearly exhausted now.
   lines.push(
     ...limits
       .filter((each) => each.refused > 0 && each.used >= FULL_SHARE * each.max)
@@ -55,7 +58,10 @@ export function attentionOf(findings: Findings, now: number): string[] {
   return lines;
 }
 
-/** Its events are certain to be late, even if they have only just become due. */
+/**
+ * Returns true if the group's rate limit will make its events late, even if they only just became
+ * due.
+ */
 function waitsForRate({ waiting = 0, nextStartAt = 0 }: GroupAnswer, now: number): boolean {
   return waiting > 0 && nextStartAt - now > LATE_MS;
 }
@@ -77,7 +83,7 @@ function ofServer({ readiness, server, nodes = [], webhooks = [] }: Findings): s
   return lines;
 }
 
-/** Schedules that skip runs because a group does not take the previous one. */
+/** Reports schedules that skip runs because a group is not processing the previous run. */
 function blockedSchedules({ schedules = [], groups = [] }: Findings): string[] {
   const stopped = groups.filter(({ paused, waiting = 0, out = 0, memberCount = 0 }) => {
     return waiting > 0 && (paused || memberCount + out === 0);
@@ -94,7 +100,9 @@ function blockedSchedules({ schedules = [], groups = [] }: Findings): string[] {
   });
 }
 
-/** Topics whose due events nobody takes. No group is behind there, since there is none. */
+/**
+ * Reports topics that have due events but no consumer group. The check for late groups misses them.
+ */
 function unserved({ topics = [] }: Findings, now: number): string[] {
   return topics.flatMap(({ topic, groups, waiting = 0, oldestDueAt }) => {
     if (groups !== 0 || oldestDueAt === undefined) return [];

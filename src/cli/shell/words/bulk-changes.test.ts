@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../../test/support/shell-fixture.ts";
 
-test("a change says its number first, and takes no more than that", async (t) => {
+test("a bulk change shows its count first, and affects no more events than that", async (t) => {
   const { bury, prompt, ids } = await shellFixture(t);
   await bury("mail", { a: "SMTP 1", b: "SMTP 2", c: "other" });
   const shell = await prompt();
@@ -36,7 +36,7 @@ test("in a pipe a change needs --yes, and a whole topic needs all", async (t) =>
   assert.equal(await output("cancel mail all --yes"), "Cancelled 2 events\n");
 });
 
-test("a retry for later is a job that can be paused and stopped", async (t) => {
+test("a delayed retry is a task that can be paused and stopped", async (t) => {
   const { bury, output, ids } = await shellFixture(t);
   await bury("mail", { a: "no" });
   const started = await output("retry mail mailer in 1h rate 10/s --yes");

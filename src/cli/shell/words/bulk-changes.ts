@@ -1,6 +1,7 @@
 /**
- * `retry`, `purge`, `cancel` and `move`: the server counts, the user agrees to that number, and a
- * job of the server does the work. It goes on when the shell ends.
+ * Implements the `retry`, `purge`, `cancel` and `move` commands. The server counts the matching
+ * events, the user confirms that number, and a task on the server applies the change. The task
+ * continues if the shell exits.
  */
 import type { JobAnswer } from "../answers.ts";
 import type { Arguments, WordAction } from "../arguments.ts";
@@ -76,7 +77,8 @@ function requestOf(given: Arguments, action: JobAction): JobRequest {
   }
   const { topic: _, ...conditions } = filter;
   const isAll = Object.values(conditions).every((value) => value === undefined);
-  // A script whose variable for the id is empty must not take the whole topic.
+  // Require an explicit `all`, so that an empty id variable in a script cannot select the whole
+  // topic.
   if (isAll && !given.has("all") && !given.has("count") && action !== "retry") {
     const which = action === "purge" ? "a group" : "an id";
     throw wrongUse(
@@ -90,12 +92,12 @@ function requestOf(given: Arguments, action: JobAction): JobRequest {
 
 async function dryRun(run: Run, request: JobRequest): Promise<JobAnswer> {
   const { action, filter, limit } = request;
-  // Of the other actions, the time is when the job begins.
+  // For other actions the time is the task's start time, which must not delay the dry run.
   const time = action === "move" ? { at: request.at, delayMs: request.delayMs } : {};
   const body = { action, filter, limit, ...time, dryRun: true };
   const started = await run.post<JobAnswer>(apiPath`jobs`, body);
   const job = await ended(run, started).catch(async (error: unknown) => {
-    // Nobody waits for the number now. If this fails too, the count ends by itself.
+    // Stop the dry run, whose count is no longer needed. If that fails too, it finishes on its own.
     const after = new Run(run.session, AbortSignal.timeout(STOP_MS_MAX));
     await after.post(apiPath`jobs/${started.id}/stop`).catch(() => {});
     throw error;
@@ -104,7 +106,10 @@ async function dryRun(run: Run, request: JobRequest): Promise<JobAnswer> {
   return job;
 }
 
-/** What has come while the user read the question is not what the answer was about. */
+/**
+ * Restricts the request to the events that the user confirmed, excluding those that arrived after
+ * the count.
+ */
 function heldTo(request: JobRequest, { createdAt, matched }: JobAnswer): JobRequest {
   return { ...request, asOf: createdAt, limit: matched };
 }

@@ -1,4 +1,6 @@
-/** Which events a word is about, as the searches and the jobs of the server take it. */
+/**
+ * Converts a command's arguments to the event filter that the server's searches and tasks accept.
+ */
 import type { Arguments } from "../arguments.ts";
 import { wrongUse } from "../failures.ts";
 import type { Query } from "../../http-client.ts";

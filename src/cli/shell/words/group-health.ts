@@ -1,10 +1,10 @@
-/** How a group does, in columns and in a few words. */
+/** Describes the health of a consumer group, as table columns and as a short status text. */
 import type { GroupAnswer } from "../answers.ts";
 import { ageColumn, countColumn, textColumn, textIf } from "../columns.ts";
 import { rateText, spanText } from "../people-text.ts";
 import type { Column } from "../table.ts";
 
-/** Events per second, lately. */
+/** A group's recent rates, in events per second. */
 export interface Pace {
   readonly fired: number;
   readonly acknowledged: number;
@@ -28,7 +28,10 @@ export const groupColumns: readonly Column<GroupRow>[] = [
   { name: "", shown: (row) => healthText(row) },
 ];
 
-/** Why it is behind, or how that changes; nothing if all is well. */
+/**
+ * Explains why the group is behind or how its backlog is changing. Returns "" if the group is
+ * healthy.
+ */
 export function healthText({ answer, pace }: GroupRow, now = Date.now()): string {
   const { paused, waiting = 0, out = 0, memberCount = 0, members = [], nextStartAt } = answer;
   if (paused) return "paused";
@@ -37,7 +40,8 @@ export function healthText({ answer, pace }: GroupRow, now = Date.now()): string
   }
   if (waiting === 0) return "";
   const reasons: string[] = [];
-  // Those that take events with EVENT.TAKE are no members while they work.
+  // Consumers that use EVENT.TAKE do not count as members while they work, so also check for
+  // activity.
   if (memberCount === 0 && out === 0 && !pace?.acknowledged) reasons.push("no workers");
   if (nextStartAt !== undefined) {
     reasons.push(`rate used up, next start in ${spanText(nextStartAt - now)}`);

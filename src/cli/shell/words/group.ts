@@ -1,4 +1,4 @@
-/** `group`: the limits, the webhook and the blocked keys of a group. */
+/** Implements the `group` command, which shows a group's limits, webhook and blocked keys. */
 import type { BlockedKey } from "../../../engine/events/key-order-api.ts";
 import type { Page } from "../../../engine/events/page.ts";
 import type { WebhookInfo } from "../../../engine/webhooks/webhook.ts";

@@ -1,4 +1,4 @@
-/** `jobs` and `job`. */
+/** Implements the commands that list, show, stop, pause and resume bulk administration tasks. */
 import type { JobAnswer } from "../answers.ts";
 import type { Arguments } from "../arguments.ts";
 import {
@@ -45,7 +45,7 @@ export async function job(run: Run, given: Arguments): Promise<void> {
   await printOutcome(run, answer, `Job ${id} is ${answer.state}, and has changed ${changed}`);
 }
 
-/** Its time and its filter, as they are typed. */
+/** Formats a task's time and filter in the shell's argument syntax. */
 function detailsOf({ filter: { topic: _, ...conditions }, at }: JobAnswer, zone: Zone): string {
   const parts = Object.entries({ at, ...conditions }).flatMap(([name, value]) => {
     if (typeof value === "number") return [`${name} ${timeText(value, zone)}`];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../../test/support/shell-fixture.ts";
 
-test("limits sets some and keeps the others; status has their refusals", async (t) => {
+test("limits set keeps the other limits, and status shows their rejections", async (t) => {
   const { output, cronosdb, json } = await shellFixture(t);
   await output(["shell", "-c", "NAMESPACE CREATE team"]);
   await output("limits set namespace team storageBytes 10GB");
@@ -38,7 +38,7 @@ test("limits sets some and keeps the others; status has their refusals", async (
   );
 });
 
-test("limits refuses a line that says too little or too much", async (t) => {
+test("limits rejects missing or extra arguments", async (t) => {
   const { cronosdb } = await shellFixture(t);
   const wrong = [
     "set user default",

@@ -1,4 +1,7 @@
-/** `limits`: lists them with their use, sets some, or removes all of one subject. */
+/**
+ * Implements the `limits` command, which lists limits with their usage, sets them, or removes all
+ * limits of a subject.
+ */
 import { limitNames, subjectKinds } from "../../../engine/limits/limit-names.ts";
 import type { LimitName, SubjectKind } from "../../../engine/limits/limit-names.ts";
 import type { LimitReport } from "../../../engine/limits/limits.ts";
@@ -45,7 +48,7 @@ export async function limits(run: Run, given: Arguments): Promise<void> {
   const kind = Object.entries(subjectWords).find(([, each]) => each === word)?.[0];
   if (kind === undefined || name === undefined) throw wrongUse(`Name a subject, as in: ${example}`);
   const path = apiPath`limits/${kind}/${name}`;
-  // The server replaces all of them, and the user has named only some.
+  // PUT replaces all limits of the subject, so merge the new values with the existing ones.
   const merged = new Map([...own.map(({ limit, max }) => [limit, max] as const), ...values]);
   const kept = change === "set" ? [...merged].filter(([, max]) => max !== 0) : [];
   if (kept.length === 0) {
@@ -64,7 +67,7 @@ export function refusalText({ kind, name, limit, max, refused }: LimitReport): s
   return `The ${subjectKinds[kind]} ${name} was refused ${times}: ${why}`;
 }
 
-/** Limits are in no namespace. */
+/** Sends a request without the session's namespace, because limits are server-wide. */
 function askLimits<Body>(run: Run, request: Parameters<Run["ask"]>[0]): Promise<Body> {
   return run.ask({ ...request, query: { namespace: undefined } });
 }

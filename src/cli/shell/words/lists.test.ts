@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../../test/support/shell-fixture.ts";
 
-test("topics, groups and schedules list what there is, and whether it is paused", async (t) => {
+test("topics, groups and schedules list each item with its paused state", async (t) => {
   const { output, bury, api, json, prompt } = await shellFixture(t);
   const shell = await prompt();
   assert.match(await shell.enter("topics"), /^No topics yet/);
@@ -28,7 +28,7 @@ test("topics, groups and schedules list what there is, and whether it is paused"
   }
 });
 
-test("pause and resume make nothing of a name with a typing error", async (t) => {
+test("pause and resume do not create a topic or group from a mistyped name", async (t) => {
   const { bury, cronosdb, json } = await shellFixture(t);
   await bury("mail", { a: "no" });
   for (const line of ["pause mial", "resume mial", "pause mail mialer", "pause mial mailer"]) {

@@ -1,4 +1,4 @@
-/** `topics`, `groups` and `schedules`. */
+/** Implements the `topics`, `groups` and `schedules` commands. */
 import type { GroupAnswer, ScheduleAnswer, TopicAnswer } from "../answers.ts";
 import type { Arguments } from "../arguments.ts";
 import { ageColumn, countColumn, printList, textColumn, timeColumn } from "../columns.ts";
@@ -9,9 +9,9 @@ import type { Column } from "../table.ts";
 import { groupColumns } from "./group-health.ts";
 import type { GroupRow, Pace } from "./group-health.ts";
 
-/** Each group's pace takes a request, so they are asked for as the list is read. */
+/** Each group's rates need a separate request, so they are fetched one page at a time. */
 const GROUPS_PER_PAGE = 50;
-/** Three of the server's usual intervals. */
+/** The window for computing rates: three of the server's default sampling intervals. */
 const PACE_MS = 30_000;
 
 export const pausedColumn: Column<{ readonly paused: boolean }> = {
@@ -74,7 +74,8 @@ async function paceOf(run: Run, { topic, group }: GroupAnswer): Promise<Pace | u
     const [failed = 0] = rates.failed;
     return { fired, acknowledged, failed };
   } catch (error) {
-    // The list is worth more than these two columns, above all on a server that is overloaded.
+    // Show the list without the rate columns instead of failing, especially on an overloaded
+    // server.
     if (error instanceof Refusal) return undefined;
     throw error;
   }

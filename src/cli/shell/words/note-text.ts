@@ -1,4 +1,4 @@
-/** What an entry of an event's history says besides its time, kind and group. */
+/** Formats the details of an event history entry, other than its time, kind and group. */
 import type { NoteAnswer } from "../answers.ts";
 import { textIf } from "../columns.ts";
 import { spanText, timeText } from "../people-text.ts";

@@ -1,4 +1,4 @@
-/** `pause` and `resume`. */
+/** Implements the `pause` and `resume` commands. */
 import type { Arguments, WordAction } from "../arguments.ts";
 import { printOutcome } from "../columns.ts";
 import { Refusal } from "../failures.ts";
@@ -16,14 +16,18 @@ async function turn(run: Run, given: Arguments, verb: "pause" | "resume"): Promi
     name === undefined
       ? [apiPath`topics/${topic}/${verb}`, `Topic ${topic}`]
       : [apiPath`topics/${topic}/${part}s/${name}/${verb}`, `The ${part} ${name} of ${topic}`];
-  // Programs may pause what is not there yet, which makes it. Here that is a typing error.
+  // The API creates a missing topic or group when it is paused. In the shell, an unknown name is
+  // more likely a typo.
   if (name === undefined) await checkExists(run, apiPath`topics/${topic}`);
   else if (part === "group") await checkExists(run, apiPath`topics/${topic}/groups/${name}`);
   const state = verb === "pause" ? "is paused" : "goes on";
   await printOutcome(run, await run.post<object>(path), `${what} ${state}`);
 }
 
-/** A user may be allowed to pause what it may not look at. */
+/**
+ * Throws if the resource does not exist. Status 403 is ignored, because a user may be allowed to
+ * pause but not to read.
+ */
 async function checkExists(run: Run, path: string): Promise<void> {
   await run.get(path).catch((error: unknown) => {
     if (!(error instanceof Refusal && error.status === 403)) throw error;

@@ -1,4 +1,4 @@
-/** `publish`. */
+/** Implements the `publish` command. */
 import { randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { addAbortSignal } from "node:stream";
@@ -11,7 +11,10 @@ import { momentText, sizeText } from "../people-text.ts";
 import type { Run } from "../session.ts";
 import { typedAs } from "../tokens.ts";
 
-/** That of the server; here it keeps a wrong file from being read whole. */
+/**
+ * The server's payload limit. Checking it here avoids reading a huge file that was named by
+ * mistake.
+ */
 const PAYLOAD_BYTES_MAX = 4 * 1024 * 1024;
 
 interface Receipt {

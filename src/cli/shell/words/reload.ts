@@ -1,4 +1,4 @@
-/** `reload`. */
+/** Implements the `reload` command, which makes the server reload its settings. */
 import type { Reloaded } from "../../../protocols/http/server-control.ts";
 import { printOutcome } from "../columns.ts";
 import { Refusal } from "../failures.ts";
@@ -8,7 +8,8 @@ import type { Run } from "../session.ts";
 
 export async function reload(run: Run): Promise<void> {
   const answer = await run.post<Reloaded>(apiPath`reload`).catch((error: unknown) => {
-    // It is the server's file that is wrong, not the command.
+    // Status 400 means that the server's configuration is invalid, so do not report it as a usage
+    // error.
     if (!(error instanceof Refusal && error.status === 400)) throw error;
     throw new Refusal(error.message);
   });

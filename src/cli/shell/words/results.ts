@@ -1,4 +1,4 @@
-/** `result` and `batch`. */
+/** Implements the `result` and `batch` commands. */
 import type { Page } from "../../../engine/events/page.ts";
 import type { BatchChild, BatchInfo, EventResult } from "../../../engine/events/results-api.ts";
 import { isUnfinished } from "../../../models/events/changes/event-state.ts";
@@ -11,7 +11,10 @@ import { safeLine } from "../safe-text.ts";
 import type { Run } from "../session.ts";
 import { pairLines } from "../table.ts";
 
-/** Below the time after which the shell, and many proxies, give up on a response. */
+/**
+ * The maximum wait of one long poll. It is below the response timeout of the shell and of many
+ * proxies.
+ */
 const POLL_MS_MAX = 25_000;
 
 const resultFields = ["state", "result", "progress", "error", "stack"] as const;

@@ -1,4 +1,4 @@
-/** `schedule`. */
+/** Implements the `schedule` command, which creates or replaces a recurring schedule. */
 import type { ScheduleAnswer } from "../answers.ts";
 import type { Arguments } from "../arguments.ts";
 import { printOutcome, textIf } from "../columns.ts";
@@ -12,7 +12,7 @@ import { givenPayload } from "./publish.ts";
 export async function schedule(run: Run, given: Arguments): Promise<void> {
   const topic = given.needed("topic");
   const name = given.needed("schedule");
-  // Typed jobs and workflows need a payload that is JSON.
+  // The default payload is `null`, because typed jobs and workflows require JSON.
   const payload = (await givenPayload(run, given)) ?? Buffer.from("null");
   const existing = await readSchedules(run, topic).catch(noneIfUnavailable);
   const old = existing?.find((each) => each.name === name);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../../test/support/shell-fixture.ts";
 
-test("pending and find follow pages, and take conditions", async (t) => {
+test("pending and find read all pages, and accept filters", async (t) => {
   const { api, ids, prompt } = await shellFixture(t);
   const events = Array.from({ length: 1100 }, (_, n) => {
     return {
@@ -27,7 +27,7 @@ test("pending and find follow pages, and take conditions", async (t) => {
   await shell.type("q", /> $/);
 });
 
-test("dead lists letters, or counts them by error", async (t) => {
+test("dead lists dead letters, or counts them by error", async (t) => {
   const { bury, ids, output, cronosdb } = await shellFixture(t);
   await bury("mail", { a: "SMTP from 10.0.0.1", b: "SMTP from 10.0.0.2", c: "=\x1b[2J" });
   assert.deepEqual(await ids("dead mail mailer error SMTP*"), ["a", "b"]);

@@ -1,4 +1,4 @@
-/** `pending`, `find` and `dead`: lists of any length, fetched as they are read. */
+/** Implements the `pending`, `find` and `dead` commands, which fetch their results page by page. */
 import type { DeadLetterAnswer, ErrorAnswer, EventAnswer, SearchAnswer } from "../answers.ts";
 import type { Arguments } from "../arguments.ts";
 import {
@@ -20,7 +20,7 @@ import { filterOf, queryOf } from "./filter.ts";
 
 const ROWS_FOR_PEOPLE = 100;
 const ROWS_FOR_PROGRAMS = 1000;
-/** More than a line of a table shows. */
+/** The number of payload bytes to fetch for a table, which is more than one line can show. */
 const PAYLOAD_BYTES_MAX = 400;
 
 const eventColumns: readonly Column<EventAnswer>[] = [
@@ -94,7 +94,10 @@ export async function readErrors(run: Run, scope: Query = {}): Promise<readonly 
   return (await polled(run, ask, whileCounting)).errors;
 }
 
-/** People need no column for what they have just typed; programs count on the same columns. */
+/**
+ * Hides the topic and group columns if the user specified them. Machine-readable formats always
+ * keep all columns.
+ */
 function withoutKnown<Row>(
   { format }: Run,
   given: Arguments,

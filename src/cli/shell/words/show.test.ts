@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../../test/support/shell-fixture.ts";
 
-test("show tells an event's life, or which ids begin so", async (t) => {
+test("show prints an event's history, or suggests ids with the given prefix", async (t) => {
   const { bury, output, cronosdb } = await shellFixture(t);
   await bury("mail", { "a/1": "SMTP\x07 421\nat line 2" });
   const text = await output("show mail a/1 --output table");

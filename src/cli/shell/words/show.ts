@@ -1,4 +1,4 @@
-/** `show`: where an event is, and why. */
+/** Implements the `show` command, which prints an event's state and history. */
 import type { BatchInfo, EventResult } from "../../../engine/events/results-api.ts";
 import { BATCH_TAG } from "../../../jobs/add-job.ts";
 import type { EventAnswer, LifeAnswer, SearchAnswer } from "../answers.ts";
@@ -52,7 +52,7 @@ export async function show(run: Run, given: Arguments): Promise<void> {
   await screen.print(pairLines(facts.filter(([, value]) => value !== "")));
   if (life.history.length === 0) return;
   await screen.print([""]);
-  // Not a table: errors are to be read whole here.
+  // The history is not printed as a table, which would truncate the error messages.
   const history = life.history.map((note) => {
     const what = [note.kind, textIf(note.group, (group) => `in ${group}`)].join(" ").trim();
     const text = [what, noteText(note, zone)].filter((part) => part !== "").join(", ");
@@ -61,7 +61,9 @@ export async function show(run: Run, given: Arguments): Promise<void> {
   await screen.print(pairLines(history));
 }
 
-/** The beginning of a text that is too long for a terminal. `command` prints all of it. */
+/**
+ * Truncates text that is too long for a terminal, and adds a hint that `command` prints all of it.
+ */
 export function shortened(text: string, command = "--json"): string {
   if (text.length <= PAYLOAD_CHARS_MAX) return text;
   const size = sizeText(Buffer.byteLength(text));
@@ -107,7 +109,8 @@ async function readLife(run: Run, topic: string, id: string): Promise<LifeAnswer
     return await run.get(apiPath`topics/${topic}/events/${id}`, { history: true });
   } catch (error) {
     if (!(error instanceof Refusal && error.status === 404)) throw error;
-    // Fails in turn if it is the topic that is missing, which is the better thing to be told.
+    // Look for similar ids. If the topic does not exist, this request fails with a more useful
+    // error.
     const { items } = await run.get<SearchAnswer<EventAnswer>>(apiPath`events`, {
       topic,
       prefix: id,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../../test/support/shell-fixture.ts";
 
-test("status has what needs attention, and what the user may see", async (t) => {
+test("status shows problems, and only the data that the user may read", async (t) => {
   const { output, json, bury, server } = await shellFixture(t);
   await bury("mail", { a: "SMTP 421" });
   const text = await output("status --output table");

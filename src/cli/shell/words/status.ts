@@ -1,4 +1,7 @@
-/** `status`: what is wrong, and the main figures. It fails if the server is not ready. */
+/**
+ * Implements the `status` command, which prints current problems and key statistics. It fails if
+ * the server is not ready.
+ */
 import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ServerStatus } from "../../../protocols/http/server-control.ts";
 import type { TopicAnswer } from "../answers.ts";
@@ -68,7 +71,7 @@ async function readFindings(run: Run): Promise<Findings> {
       throw error;
     });
   };
-  // One first: a wrong password is not to be tried eight times.
+  // Send one request first, so that a wrong password causes one failed login instead of eight.
   const server = await ifTold(run.get<ServerStatus>(apiPath`server`));
   const [topics, groups, schedules, limits, errors, cluster, hooks] = await Promise.all([
     ifTold(readTopics(run)),
@@ -84,7 +87,7 @@ async function readFindings(run: Run): Promise<Findings> {
   return { readiness, server, nodes, webhooks, topics, groups, schedules, limits, errors };
 }
 
-/** The limits that have refused most, and then those that are nearest to it. */
+/** Prints the limits with the most rejections, followed by those closest to their maximum. */
 async function printNearest(run: Run, limits: readonly LimitReport[]): Promise<void> {
   if (limits.length === 0) return;
   const sorted = limits.toSorted(

@@ -1,4 +1,4 @@
-/** `timeline`: how many events are due when. */
+/** Implements the `timeline` command, which prints a histogram of events by due time. */
 import type { Arguments } from "../arguments.ts";
 import { countColumn, printList, timeColumn } from "../columns.ts";
 import { apiPath } from "../http-link.ts";
@@ -11,7 +11,7 @@ const BINS = 20;
 const BAR_WIDTH = 20;
 const TOPICS_PER_PAGE = 1000;
 
-/** The parts of a bar, which differ without colour. */
+/** The characters for the parts of a bar, which are distinguishable without colour. */
 const marks = { done: "░", waiting: "▒", due: "█", dead: "x" } as const;
 const counts = Object.keys(marks) as (keyof typeof marks)[];
 
@@ -55,7 +55,7 @@ async function readBins(run: Run, given: Arguments): Promise<readonly Bin[]> {
     from,
     to,
     bins: given.number("bins") ?? BINS,
-    // Without a range, the next minute and the next month are both to be seen.
+    // Without a range, use a logarithmic scale that shows both the next minute and the next month.
     scale: from === undefined && to === undefined ? "log" : "linear",
     limit: TOPICS_PER_PAGE,
   };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../../test/support/shell-fixture.ts";
 
-test("top keeps the screen fresh until q, and writes once into a pipe", async (t) => {
+test("top refreshes the screen until q is pressed, and prints once to a pipe", async (t) => {
   const { api, output, prompt, json } = await shellFixture(t);
   await output("publish mail a x in 1h");
   await api("PUT", "topics/mail/groups/mailer");

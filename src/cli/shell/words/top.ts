@@ -1,7 +1,7 @@
 /**
- * `top`: the groups that are farthest behind, kept fresh. Rates are differences between two looks.
- * When the server does not answer, the last figures stay, with their age. In a pipe it looks twice
- * and writes the groups once.
+ * Implements the `top` command, a live view of the groups that are furthest behind. Rates are
+ * computed from two consecutive samples. If the server does not respond, the last statistics stay
+ * on the screen with their age. With piped output, it takes two samples and prints the groups once.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Backlog, GroupAnswer, TopicAnswer } from "../answers.ts";
@@ -99,7 +99,7 @@ function headOf({ session, zone }: Run, { time }: Look, fault: string | undefine
 
 function bodyOf(run: Run, last: Look, before: Look | undefined): Line[] {
   const sums = backlogText(last.topics);
-  // The head, the sums, and a blank line and a header for each table.
+  // Reserve six rows: the title, the totals, and a blank line and a header for each table.
   const room = Math.max(2, run.screen.rows - 6);
   const groups = rowsOf(last, before).slice(0, Math.max(room - last.topics.length, room >> 1));
   const topics = last.topics.toSorted(byOldest).slice(0, room - groups.length);
@@ -123,7 +123,7 @@ function rowsOf(last: Look, before: Look | undefined): GroupRow[] {
     const total = now.get(keyOf(answer));
     const earlier = then?.get(keyOf(answer));
     if (total === undefined || earlier === undefined) return { answer };
-    // Totals begin again with the server.
+    // The totals are reset when the server restarts, so the difference can be negative.
     const rate = (name: keyof Pace): number => Math.max(0, total[name] - earlier[name]) / seconds;
     const pace = {
       fired: rate("fired"),

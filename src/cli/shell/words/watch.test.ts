@@ -5,7 +5,7 @@ import { TcpRelay } from "../../../../test/support/tcp-relay.ts";
 
 const size = { columns: 200, rows: 50 };
 
-test("watch follows a topic, also after its connection was lost", async (t) => {
+test("watch follows a topic, and reconnects after losing its connection", async (t) => {
   const { api, machine, server, output } = await shellFixture(t);
   await api("PUT", "topics/mail");
   const relay = await TcpRelay.to(t, new URL(server.http).host);

@@ -1,4 +1,7 @@
-/** `watch`: follows a topic or a query until Ctrl-C, also over a restart of the server. */
+/**
+ * Implements the `watch` command, which streams a topic or query until Ctrl-C, even across server
+ * restarts.
+ */
 import type { NoteAnswer, ResultAnswer } from "../answers.ts";
 import type { Arguments } from "../arguments.ts";
 import { textColumn, timeColumn } from "../columns.ts";
@@ -52,7 +55,7 @@ function watchTopic(run: Run, given: Arguments): Promise<void> {
       await table.add(whole.slice(0, limit - table.count));
       if (table.count >= limit) return;
     }
-    // If it is the topic that has gone, the next request says so.
+    // Trigger a reconnect. If the topic was deleted, the next request reports that.
     throw new NoConnection("The server has ended the stream");
   });
 }

@@ -1,4 +1,4 @@
-/** `workflows`, `runs`, `steps`, `workflow` and `signal`. */
+/** Implements the `workflows`, `runs`, `steps`, `workflow` and `signal` commands. */
 import type { Page } from "../../../engine/events/page.ts";
 import type {
   WorkflowRun,
