@@ -14,7 +14,9 @@ import { endOf } from "../test/support/server-process.ts";
 import { bundledComponents } from "./bundled-packages.ts";
 import { projectRoot } from "./source-tree.ts";
 
-/** Runs the audit against a registry that has these advisories, or no audit service. */
+/**
+ * Runs the audit against a mock registry that returns the given advisories or has no audit service.
+ */
 async function auditWith(t: TestContext, advisories?: object) {
   let asked: Record<string, string[]> = {};
   const registry = createServer(async (request, response) => {
@@ -37,7 +39,7 @@ async function auditWith(t: TestContext, advisories?: object) {
   return { ...(await endOf(child)), asked };
 }
 
-test("the audit asks about every bundled version, and fails for a severe advisory", async (t) => {
+test("the audit checks every bundled version, and fails on a severe advisory", async (t) => {
   const advisory = { id: 1, title: "Flaw", url: "u", severity: "high", vulnerable_versions: "*" };
   const { code, stdout, stderr, asked } = await auditWith(t, { fastify: [advisory] });
   assert.deepEqual([code, stderr], [1, ""]);
@@ -47,7 +49,7 @@ test("the audit asks about every bundled version, and fails for a severe advisor
   }
 });
 
-test("the audit says that it was not done if the registry has no such service", async (t) => {
+test("the audit reports that it was skipped if the registry has no audit service", async (t) => {
   const { code, stdout } = await auditWith(t);
   assert.equal(code, 0);
   assert.match(stdout, /^NOT AUDITED: .*404/);

@@ -1,6 +1,6 @@
 /**
- * `npm run audit:bundled`: `npm audit` for exactly the packages inside the bundles. npm does the
- * asking, so that its settings for registry, proxy and login apply.
+ * Implements `npm run audit:bundled`, which audits exactly the packages inside the bundles. It runs
+ * `npm audit`, so that npm's registry, proxy and login settings apply.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -19,13 +19,16 @@ interface Advisory {
 
 /** The output of `npm audit --json`. */
 interface AuditReport {
-  /** A text in `via` names a vulnerable dependency. */
+  /** The findings by package name. A string in `via` names a vulnerable dependency. */
   readonly vulnerabilities?: Record<string, { readonly via: readonly (Advisory | string)[] }>;
-  /** Why the registry gave no answer. */
+  /** The error message, if the registry returned no report. */
   readonly message?: string;
 }
 
-/** A lock file whose packages have aliases, since some are bundled in two versions. */
+/**
+ * Writes a package.json and a lock file for the bundled packages. Each package gets an alias,
+ * because some are bundled in two versions.
+ */
 function writeProject(folder: string, components: readonly Component[]): void {
   const dependencies: Record<string, string> = {};
   const packages: Record<string, object> = { "": { dependencies } };

@@ -1,9 +1,9 @@
-/** Every rule of check-layers on made-up trees: what is well and what is a fault. */
+/** Tests every rule of check-layers on small example source trees. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkLayers, layerTable } from "./check-layers.ts";
 
-/** A tree of one file, or of several, and a part of the fault it has (none when all is well). */
+/** Each case has source files and a part of the expected error message, if an error is expected. */
 const cases: readonly (readonly [rule: string, tree: Record<string, string>, fault?: string])[] = [
   ["left is allowed", { "src/log/a.ts": 'import { b } from "../base/b.ts";' }],
   ["own layer", { "src/log/a.ts": 'import { b } from "./b/c.ts";' }],

@@ -1,17 +1,16 @@
 /**
- * Checks that the tree is the architecture (rules in layer-rules.ts):
+ * Checks that the source tree follows the architecture rules in layer-rules.ts:
  *
- * - imports go to the left only, between layers and between the rooms of a folder, and no files
- *   import each other in a circle;
- * - time, timers, randomness, files and the process are used through their ports;
- * - every npm package is imported in its place only;
- * - types are imported with `import type`, not inside the braces.
+ *  - A layer or an ordered subfolder imports only from earlier ones, and there are no import cycles.
+ *  - Time, timers, randomness, files and the process are used through their ports.
+ *  - Each npm package is imported only by the layers that are listed for it.
+ *  - Types are imported with `import type`, not inside the braces.
  *
- *   check-layers            checks the tree; exit status 1 when something is wrong
+ *   check-layers            checks the tree; exits with status 1 on a violation
  *   check-layers --print    prints the table of layers for ARCHITECTURE.md
  *
- * Tests are exempt from the doors and the packages, not from layers and circles. Code outside src/
- * (test/, bench/, tools/) may import anything; src/ may import from there in tests only.
+ * Tests are exempt from the rules for subfolders, ports and packages. Code outside src/ (test/,
+ * bench/, tools/) may import anything. Within src/, only tests may import such code.
  */
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
@@ -22,7 +21,7 @@ import { blankSource, importsOf, lineAt } from "./scan-source.ts";
 import type { ImportOf } from "./scan-source.ts";
 import { filesUnder, isProgram, projectRoot } from "./source-tree.ts";
 
-/** A file of the tree as the checks see it. */
+/** A scanned source file. `code` has its comments and strings blanked. */
 interface CheckedFile {
   readonly path: string;
   readonly code: string;
@@ -30,7 +29,7 @@ interface CheckedFile {
   readonly isTest: boolean;
 }
 
-/** Checks the files (path to source); returns one line per fault, none when all is well. */
+/** Checks the sources, which are keyed by path, and returns one message per violation. */
 export function checkLayers(sources: ReadonlyMap<string, string>): string[] {
   const files = [...sources].map(([path, source]) => checkedFile(path, source));
   const faults = files.flatMap((file) => [
@@ -43,13 +42,13 @@ export function checkLayers(sources: ReadonlyMap<string, string>): string[] {
   return [...faults, ...cycles];
 }
 
-/** Checks for sources only, not for tests. */
+/** Runs the checks from which tests are exempt. */
 function insideFaults(file: CheckedFile): string[] {
   const inRooms = rooms.flatMap((each) => roomFaults(file, each));
   return [...inRooms, ...doorFaults(file), ...packageFaults(file)];
 }
 
-/** The table of layers as Markdown, for ARCHITECTURE.md. */
+/** Returns the table of layers as Markdown, for ARCHITECTURE.md. */
 export function layerTable(): string {
   const rows = layers.map(({ name, holds, mayImport }, at) => {
     const above = layers.slice(0, at).map((layer) => layer.name);
@@ -70,13 +69,13 @@ function importedFiles(file: CheckedFile): string[] {
   return file.imports.flatMap((each) => targetOf(file, each) ?? []);
 }
 
-/** The file a relative import names; undefined for a package. */
+/** Resolves a relative import to a path. Returns undefined for a package import. */
 function targetOf(file: CheckedFile, { specifier }: ImportOf): string | undefined {
   if (!specifier.startsWith(".")) return undefined;
   return posix.normalize(posix.join(posix.dirname(file.path), specifier));
 }
 
-/** The layer of a path in src/: its folder, or its name when it is in src/ itself. */
+/** Returns the layer of a path in src/, which is named after its top-level folder or file. */
 function layerOf(path: string): Layer | undefined {
   const name = path.split("/")[1]?.replace(/^index\.test\.ts$/, "index.ts");
   return path.startsWith("src/") ? layers.find((layer) => layer.name === name) : undefined;
@@ -103,7 +102,9 @@ function layerFaults(file: CheckedFile): string[] {
 
 function roomFaults(file: CheckedFile, { folder, names }: Rooms): string[] {
   if (!file.path.startsWith(folder)) return [];
-  /** The place of a path's room, from the left; the folder itself comes last. */
+  /**
+   * Returns a path's position in the import order. Unlisted files directly in the folder come last.
+   */
   const placeOf = (path: string): number => {
     const [room = "", ...rest] = path.slice(folder.length).split("/");
     return rest.length === 0 && !names.includes(room) ? names.length : names.indexOf(room);

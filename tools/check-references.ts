@@ -1,7 +1,6 @@
 /**
- * Checks that everything that comments and pages refer to exists: files in comments
- * (`group-commit.ts`), files, links and headings in Markdown. Names of a single letter are
- * examples.
+ * Checks that references are not broken: file names in comments (`group-commit.ts`), and file
+ * names, links and anchors in Markdown. Single-letter file names are treated as examples.
  */
 import { posix } from "node:path";
 
@@ -12,7 +11,9 @@ const fileInPage = /`((?:[\w.-]+\/)+[\w-]{2,}(?:\.\w+)*\.(?:ts|md|proto))`/g;
 const linkInPage = /\]\(([^)\s]+)\)/g;
 const codeBlock = /^```[\s\S]*?^```/gm;
 
-/** One line per fault; `texts` are all texts of the project by their paths. */
+/**
+ * Returns one message per broken reference. `texts` holds all of the project's text files by path.
+ */
 export function checkReferences(texts: ReadonlyMap<string, string>): string[] {
   const ends = new Set([...texts.keys()].flatMap(endsOf));
   return [...texts].flatMap(([path, text]) => {
@@ -45,13 +46,13 @@ function namesIn(text: string, pattern: RegExp): string[] {
   return Array.from(text.matchAll(pattern), ([, name = ""]) => name);
 }
 
-/** "a/b/c.ts", "b/c.ts" and "c.ts". */
+/** Returns the suffixes of a path, such as "a/b/c.ts", "b/c.ts" and "c.ts". */
 function endsOf(path: string): string[] {
   const parts = path.split("/");
   return parts.map((_, at) => parts.slice(at).join("/"));
 }
 
-/** Headings as links name them. */
+/** Returns the link anchors of a page's headings. */
 function headingsOf(page: string): Set<string> {
   const titles = namesIn(page.replace(codeBlock, ""), /^#+ (.*)$/gm);
   const anchorOf = (title: string): string => {

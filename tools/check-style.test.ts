@@ -1,4 +1,4 @@
-/** Every rule of check-style on made-up files: what is well and what is a fault. */
+/** Tests every rule of check-style on small example files. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkStyle, styleWarnings } from "./check-style.ts";
@@ -7,7 +7,7 @@ const opening = "/** What it is. */\n";
 const longSource = `${opening}export function a(): void {${"\n  a();".repeat(60)}\n}\n`;
 const longTypes = `${opening}export interface A {\n${"  readonly a: string;\n".repeat(60)}}\n`;
 
-/** Files, and a part of the fault they have (none when all is well). */
+/** Each case has files and a part of the expected error message, if an error is expected. */
 const cases: readonly (readonly [rule: string, files: Record<string, string>, fault?: string])[] = [
   ["a short source", { "src/a.ts": `${opening}export const a = 1;\n` }],
   ["no opening comment", { "src/a.ts": "export const a = 1;\n" }, "does not open with a comment"],
@@ -40,7 +40,7 @@ for (const [rule, files, fault] of cases) {
   });
 }
 
-test("checkStyle() allows an exception while it is needed, and only then", () => {
+test("checkStyle() reports an exception that is no longer needed", () => {
   const files = new Map([["src/a.ts", longSource]]);
   for (const entry of ["src/a.ts", "src/"]) {
     assert.deepEqual(checkStyle(files, { [entry]: "reason" }), []);

@@ -1,10 +1,10 @@
 /**
- * Checks what the formatter and the linter cannot: opening comments, vague file names, words that
- * must not be in the project, references (check-references.ts), and how tests wait
- * (check-waits.ts). With `--warnings` it also lists long sources that have no test beside them.
+ * Checks the rules that the formatter and the linter cannot: opening comments, vague file names,
+ * banned strings, references (check-references.ts), and how tests wait (check-waits.ts). With
+ * `--warnings` it also lists long source files that have no sibling test file.
  *
- * The rules are the constants below; `untested` may only shrink: an entry that is not needed any
- * more is a fault, too.
+ * The constants below define the rules. An entry of `untested` that is no longer needed is also
+ * reported as an error.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
@@ -13,14 +13,14 @@ import { waitFaults } from "./check-waits.ts";
 import { blankSource } from "./scan-source.ts";
 import { isProgram, projectRoot } from "./source-tree.ts";
 
-/** A source of more lines of code, comments not counted, needs a test beside it. */
+/** A file with more lines of code than this, excluding comments, needs a sibling test file. */
 const untestedLinesMax = 60;
 
-/** What is not ours to check: names anywhere, and paths from the root. */
+/** Files and folders that are not checked, by name at any depth or by path from the root. */
 const skippedNames = new Set([".git", "node_modules", "dist"]);
 const skippedPaths = new Set([".tmp", "data", "LICENSE"]);
 
-/** Files checked for banned words only, besides all TypeScript. */
+/** The extensions of the text files that are checked in addition to TypeScript files. */
 const textSuffixes = [".py", ".css", ".html", ".json", ".md", ".proto", ".yml", ".yaml", ".sh"];
 
 const vagueNames = /^(?:utils?|helpers?|common|misc)\.tsx?$/;
@@ -31,7 +31,7 @@ interface BannedWord {
   readonly insteadDo: string;
 }
 
-/** In every file. Written so that this file does not contain them. */
+/** Patterns that no file may contain. They are written so that they do not match this file. */
 const bannedAnywhere: readonly BannedWord[] = [
   { pattern: /(?<![\w.])\/work\//, insteadDo: "say it without this machine's paths" },
   { pattern: /\.\.\/shared(?![\w-])/, insteadDo: "the project stands alone" },
@@ -39,8 +39,8 @@ const bannedAnywhere: readonly BannedWord[] = [
 ];
 
 /**
- * Sources over `untestedLinesMax` lines without a test beside them, or whole folders of such (with
- * "/" at the end), and what tests them.
+ * The files over `untestedLinesMax` lines that need no sibling test file, each with the tests that
+ * cover it. An entry that ends in "/" applies to a whole folder.
  */
 const untested: Readonly<Record<string, string>> = {
   "src/engine/keys/collection-scopes.ts": "test/contracts/collections.test.ts",
@@ -127,7 +127,7 @@ const untested: Readonly<Record<string, string>> = {
   "tools/layer-rules.ts": "a table; check-layers.test.ts runs every rule of it",
 };
 
-/** Checks the files (path to text); returns one line per fault, none when all is well. */
+/** Checks the files, which are keyed by path, and returns one message per violation. */
 export function checkStyle(
   texts: ReadonlyMap<string, string>,
   allowed: Readonly<Record<string, string>> = untested,
@@ -183,12 +183,12 @@ function sourcesWithoutTest(texts: ReadonlyMap<string, string>): string[] {
     .map(([path]) => path);
 }
 
-/** Whether an entry of `untested` is about this file. */
+/** Returns whether an entry of `untested` applies to the file. */
 function covers(entry: string, path: string): boolean {
   return entry === path || (entry.endsWith("/") && path.startsWith(entry));
 }
 
-/** Whether the file is a long source with something to test: types alone have no behaviour. */
+/** Returns whether the file is long enough to need a test and contains a function or a class. */
 function needsTest(path: string, text: string): boolean {
   if (!/^(?:src|tools)\/.*\.ts$/.test(path) || path.endsWith(".test.ts")) return false;
   const code = blankSource(text);
@@ -201,13 +201,13 @@ function hasTest(path: string, texts: ReadonlyMap<string, string>): boolean {
   return texts.has(`${stem}.test.ts`) || texts.has(`${stem}.fuzz.test.ts`);
 }
 
-/** The texts of the project below `folder`, by path. */
+/** Returns the path and content of each text file under `folder`. */
 function projectTexts(folder: string): (readonly [string, string])[] {
   return readdirSync(join(projectRoot, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = posix.join(folder, entry.name);
     if (skippedNames.has(entry.name) || skippedPaths.has(path)) return [];
     if (entry.isDirectory()) return projectTexts(path);
-    // Only so that links to it are found.
+    // Images are listed without content, so that links to them can be checked.
     if (path.endsWith(".png")) return [[path, ""] as const];
     const isText = sourceNames.test(path) || textSuffixes.some((suffix) => path.endsWith(suffix));
     if (!entry.isFile() || !(isText || !entry.name.includes("."))) return [];

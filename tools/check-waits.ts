@@ -17,13 +17,13 @@ const timerCalls = /(?<![\w.#])(?:globalThis\.)?set(?:Timeout|Interval)\(/g;
 const otherSleeps = /\b(?:waitForTimeout|Atomics\.wait)\(/g;
 const timerNames = /\b(?:setTimeout|setInterval|scheduler)\b|\*/;
 
-/** Loops that end on a condition; `for … of` and loops that only count are none. */
+/** Matches the start of a loop. isPolling() then excludes `for … of` and counting loops. */
 const loopStarts = /\b(?:while|for) \(/g;
 const counting = /^[^;]*;\s*[\w.]+ [<>]=? [^;&|]*;[^;]*$/;
-/** A statement that only lets time pass. */
+/** Matches a statement that only waits. */
 const idling = /^await (?:(?:\w+\.)?(?:turn|quiet|scenarioPause)\(|new Promise.*setImmediate)/;
 
-/** Returns one line per fault of the file, none if it is not a test or a part of tests. */
+/** Returns one message per sleep or polling loop in the file. Only test code is checked. */
 export function waitFaults(path: string, text: string): string[] {
   const isOfTests = path.startsWith("test/") || /\.test\.tsx?$/.test(path);
   if (!isOfTests || waitingFiles.has(path)) return [];
@@ -37,7 +37,10 @@ export function waitFaults(path: string, text: string): string[] {
   ];
 }
 
-/** The lines that import a timer, which may get any name. */
+/**
+ * Returns the numbers of the lines that import a timer. An import can rename the timer, which would
+ * hide its calls.
+ */
 function timerImports(text: string, code: string): number[] {
   return importsOf(text, code)
     .filter(({ specifier }) => /^(?:node:)?timers(?:\/promises)?$/.test(specifier))
@@ -48,7 +51,7 @@ function timerImports(text: string, code: string): number[] {
     });
 }
 
-/** Whether the loop at `start` only looks at something again and again. */
+/** Returns whether the loop at `start` only polls for a condition. */
 function isPolling(code: string, start: number): boolean {
   const open = code.indexOf("(", start);
   const close = closing(code, open);
@@ -61,19 +64,19 @@ function isPolling(code: string, start: number): boolean {
     .map((statement) => statement.trim())
     .filter((statement) => statement !== "");
   if (statements.length === 0) return /\bawait\b/.test(head);
-  // A loop that also does something is a load generator, unless that is only to look and leave.
+  // A loop that waits and also does work is a load generator, unless its body exits on a condition.
   const leaves = statements.some((statement) => /^if \(.*\) (?:return|break)\b/s.test(statement));
   const idles = statements.filter((statement) => idling.test(statement));
   return idles.length === statements.length || (leaves && idles.length > 0);
 }
 
-/** The block or the single statement that begins at `at`. */
+/** Returns the block or single statement that begins at `at`. */
 function bodyAt(code: string, at: number): string {
   if (code.startsWith(" {", at)) return code.slice(at + 2, closing(code, at + 1));
   return code.slice(at, code.indexOf(";", at));
 }
 
-/** The position of the bracket that closes the one at `open`. */
+/** Returns the position of the closing bracket that matches the bracket at `open`. */
 function closing(code: string, open: number): number {
   let depth = 0;
   for (let at = open; at < code.length; at++) {

@@ -1,4 +1,4 @@
-/** What counts as a stale output, on made-up trees. */
+/** Tests the detection of stale build outputs on example directories. */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -8,17 +8,20 @@ import { filesUnder } from "./source-tree.ts";
 
 const outputSuffixes = [".d.ts", ".js.map", ".js"] as const;
 
-/** What the other steps of the build write and clean. */
+/** Matches the outputs that other build steps write and clean up. */
 const bundled = /^dist\/(?:(?:lib|types|\.[a-z]+)\/|console\/[^/]+$)/;
 
-/** The source of a compiled file: dist/src/a.d.ts -> src/a.ts; undefined for any other file. */
+/**
+ * Returns the source path of a compiled file (src/a.ts for dist/src/a.d.ts), or undefined for any
+ * other file.
+ */
 export function sourceOf(output: string): string | undefined {
   const suffix = outputSuffixes.find((candidate) => output.endsWith(candidate));
   if (suffix === undefined || !output.startsWith("dist/") || bundled.test(output)) return undefined;
   return `${output.slice("dist/".length, -suffix.length)}.ts`;
 }
 
-/** Removes the outputs below `root`/dist whose source is gone; returns their paths. */
+/** Removes the outputs under `root`/dist whose source was deleted, and returns their paths. */
 export function removeStaleOutputs(root: string): string[] {
   const stale = filesUnder("dist", "", root).filter((output) => {
     const source = sourceOf(output);

@@ -8,12 +8,12 @@ import { posix } from "node:path";
 export interface Declaration {
   readonly name: string;
   readonly file: string;
-  /** With the comments of its members. Overloads of a function are one declaration. */
+  /** The source text, including member comments and all overloads of a function. */
   readonly code: string;
   readonly comment: string;
-  /** False: it can't be imported, but a public signature uses it. */
+  /** Whether users can import the name. If false, it only appears in a public signature. */
   readonly isExported: boolean;
-  /** Names of the other declarations that it mentions. */
+  /** The names of the other declarations that this declaration refers to. */
   readonly uses: readonly string[];
 }
 
@@ -28,7 +28,7 @@ const declaration = new RegExp(
 );
 const namesFrom = /^(?:import|export)(?: type)? \{([^}]*)\} from "(\.[^"]+)\.js"/gm;
 
-/** What `entry` exports, and all that those declarations refer to. */
+/** Returns the exports of `entry` and all declarations that they refer to, transitively. */
 export function publicDeclarations(read: Read, entry: string): readonly Declaration[] {
   const text = read(entry);
   const own = Array.from(text.matchAll(/^export declare \w+ (\w+)/gm), ([, name = ""]) => name);
@@ -58,7 +58,10 @@ function namesIn(list: string): readonly string[] {
     .filter((name) => /^\w+$/.test(name));
 }
 
-/** Undefined: a type parameter, a global, or an internal class that was imported with "as". */
+/**
+ * Finds the declaration of a name by following imports. Returns undefined for a type parameter, a
+ * global, or an internal class that was imported with "as".
+ */
 function resolve(read: Read, file: string, name: string): Found | undefined {
   const text = read(file);
   const matches = [...text.matchAll(declaration)].filter((match) => match[3] === name);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { apiPages } from "./generate-api.ts";
 import { projectRoot } from "./source-tree.ts";
 
-test("the API reference is that of the library's types", () => {
+test("the API reference matches the library's types", () => {
   const pages = apiPages();
   assert.match(pages.get("docs/reference/api/events.md") ?? "", /^ {2}pauseGroup\(/m);
   for (const [path, text] of pages) {

@@ -19,7 +19,7 @@ const pages = [
   { name: "database", title: "Database and errors", files: /./ },
 ] as const;
 
-/** The text of each page by its path. */
+/** Returns the text of each page, keyed by path. */
 export function apiPages(): ReadonlyMap<string, string> {
   const read = (file: string) => readFileSync(join(projectRoot, "dist/types", file), "utf8");
   const all = publicDeclarations(read, "index.d.ts");

@@ -1,6 +1,6 @@
 /**
- * Writes the operations of the OpenAPI document that the console names, as TypeScript: so a change
- * of a route that would break a page does not compile.
+ * Generates TypeScript types for the OpenAPI operations that the console uses, so that a route
+ * change that would break a page fails to compile.
  *
  *   node dist/tools/generate-console-api.js
  */
@@ -46,7 +46,7 @@ const plainTypes: Readonly<Record<string, string>> = {
   null: "null",
 };
 
-/** The texts by their paths. */
+/** Returns the content of each generated file, keyed by path. */
 export function consoleApi(): Map<string, string> {
   const { paths, components } = openApiDocument(routes) as Document;
   const own = filesUnder("console", "").filter((path) => !Object.values(files).includes(path));
@@ -72,7 +72,7 @@ export function consoleApi(): Map<string, string> {
     `export interface Operations {\n${types.join("\n")}\n}\n`,
   ];
   const schemas = [`/** What operations take and answer. ${notice} */`];
-  // The set grows by those that these name.
+  // typeOf() adds referenced schemas to the set, so this loop visits them too.
   for (const name of named) {
     const schema = components.schemas[name] ?? {};
     const type = typeOf(schema, named).replaceAll(/\bS\./g, "");
@@ -137,7 +137,7 @@ function typeOf(schema: Schema, named: Set<string>): string {
     : (plainTypes[type] ?? "unknown");
 }
 
-/** Lines end behind a field, or else before a choice. */
+/** Wraps a long type after its fields, and a long field between its union members. */
 function wrapped(text: string): string {
   const lines = [""];
   for (const part of text

@@ -13,7 +13,7 @@ for (const page of generatedPages) {
   });
 }
 
-test("withTables() replaces what is between the comments and nothing else", async () => {
+test("withTables() replaces only the text between the marker comments", async () => {
   const page = "before\n<!-- table settings -->\nold\n<!-- end -->\nafter\n";
   const result = await withTables(page);
   assert.match(result, /^before\n<!-- table settings -->\n\| flag .*<!-- end -->\nafter\n$/s);

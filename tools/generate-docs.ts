@@ -1,6 +1,6 @@
 /**
- * The tables of the documentation that repeat what the code declares: settings, metrics, exit
- * statuses, HTTP paths. Each is in its page between two comments:
+ * Generates the documentation's tables of settings, metrics and HTTP paths from the code. Each
+ * table is written between two comments in its page:
  *
  *   <!-- table settings -->
  *   <!-- end -->
@@ -18,7 +18,7 @@ import { alone } from "../src/protocols/http/route.ts";
 import { ServerMetrics } from "../src/server/metrics/server-metrics.ts";
 import { isProgram, projectRoot } from "./source-tree.ts";
 
-/** The pages that have tables. */
+/** The pages that contain generated tables. */
 export const generatedPages = [
   "docs/reference/configuration.md",
   "docs/reference/http.md",
@@ -33,7 +33,7 @@ const tables: Readonly<Record<string, Table>> = {
   paths: pathsTable,
 };
 
-/** The page with its tables as the code declares them. Throws for an unknown table. */
+/** Returns the page with its tables regenerated. Throws for an unknown table name. */
 export async function withTables(page: string): Promise<string> {
   let result = page;
   for (const [whole, start = "", name = ""] of page.matchAll(tablePattern)) {

@@ -6,7 +6,7 @@ import { generatedSources } from "./generate-proto.ts";
 import { projectRoot } from "./source-tree.ts";
 
 for (const [path, source] of Object.entries(generatedSources())) {
-  test(`${path} has what the .proto files define`, () => {
+  test(`${path} matches the .proto files`, () => {
     const text = readFileSync(join(projectRoot, path), "utf8");
     assert.equal(text, source, "run: node dist/tools/generate-proto.js");
   });

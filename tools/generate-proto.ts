@@ -1,10 +1,10 @@
 /**
- * Converts the definitions of the .proto files to code: a program that reads them from disk cannot
- * be bundled, and parsing them costs more than anything else that a server does to start.
+ * Generates code from the .proto files. Reading them at run time would prevent bundling, and
+ * parsing them would be the slowest part of server startup.
  *
- *   generate-proto          after a change of proto/cronos_db.proto
+ *   generate-proto          run this after changing proto/cronos_db.proto
  *
- * generate-proto.test.ts fails when a file differs.
+ * generate-proto.test.ts fails when a generated file is out of date.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ import { strictFileDescriptor } from "./strict-descriptor.ts";
 
 const columnsMax = 96;
 
-/** The .proto files of what is served, the standard services included. */
+/** Returns the paths of the .proto files of all services, including health and reflection. */
 function protoFiles(): string[] {
   const reflection = new URL(
     "../proto/grpc/reflection/v1/reflection.proto",
@@ -28,7 +28,7 @@ function protoFiles(): string[] {
   return [join(projectRoot, "proto/cronos_db.proto"), healthProto, fileURLToPath(reflection)];
 }
 
-/** The sources of the files, by their paths. */
+/** Returns the content of each generated file, keyed by path. */
 export function generatedSources(): Readonly<Record<string, string>> {
   const root = new protobuf.Root();
   for (const path of protoFiles()) {
@@ -74,7 +74,7 @@ function fileDescriptors(root: protobuf.Root): { name: string; bytes: Buffer }[]
   }));
 }
 
-/** A long text as the sum of texts that fit the line. */
+/** Formats a long string as a concatenation of literals that each fit on a line. */
 function textLines(text: string, indent: string): string {
   const width = columnsMax - indent.length;
   const lines = text.match(new RegExp(`.{1,${width}}`, "g")) ?? [];

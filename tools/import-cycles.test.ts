@@ -1,9 +1,9 @@
-/** Circles in made-up graphs. */
+/** Tests cycle detection on small example graphs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { importCycles } from "./import-cycles.ts";
 
-/** Edges "a>b" and the circles they make. */
+/** Each case has edges, written as "a>b", and the expected cycles. */
 const cases: readonly (readonly [edges: string, cycles: string[]])[] = [
   ["", []],
   ["a>b b>c a>c", []],

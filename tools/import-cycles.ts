@@ -1,9 +1,11 @@
 /**
- * Finds cycles in a graph of imports. Each group of files that reach each other is reported once,
- * as one shortest circle through its first file, so that a tangle gives a line and not thousands.
+ * Finds cycles in an import graph. It reports the shortest cycle through each file that is not in a
+ * reported cycle yet, because listing all cycles could take thousands of lines.
  */
 
-/** The cycles of the graph (file to the files it imports): a -> b -> a is ["a", "b", "a"]. */
+/**
+ * Returns the cycles, such as ["a", "b", "a"]. `edges` maps each file to the files that it imports.
+ */
 export function importCycles(edges: ReadonlyMap<string, readonly string[]>): string[][] {
   const cycles: string[][] = [];
   const reported = new Set<string>();
@@ -17,7 +19,7 @@ export function importCycles(edges: ReadonlyMap<string, readonly string[]>): str
   return cycles;
 }
 
-/** Breadth first from `start` back to it. */
+/** Finds the shortest cycle through `start` by breadth-first search. */
 function shortestCycle(
   edges: ReadonlyMap<string, readonly string[]>,
   start: string,

@@ -1,4 +1,4 @@
-/** install-servers with a made-up apt-get: what it installs, and that it tries again. */
+/** Tests install-servers with a fake apt-get: which packages it installs, and how it retries. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -15,7 +15,10 @@ interface Run {
   readonly calls: string;
 }
 
-/** Runs the program with an apt-get (and a sudo, and a sleep) that does `aptGet`. */
+/**
+ * Runs the script with fakes of apt-get, sudo and sleep. The fake apt-get runs the shell code
+ * `aptGet`.
+ */
 function runWith(t: TestContext, aptGet: string, servers: readonly string[]): Run {
   const folder = mkdtempSync(join(tmpdir(), "install-servers-"));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -38,7 +41,7 @@ function runWith(t: TestContext, aptGet: string, servers: readonly string[]): Ru
   return { status: run.status, output, calls: readFileSync(calls, "utf8") };
 }
 
-test("install-servers installs what is missing, and only that", (t) => {
+test("install-servers installs only the missing packages", (t) => {
   const aptGet = '[ "$1" = update ] || { touch lost-server; chmod +x lost-server; }';
   const run = runWith(t, aptGet, ["present-server", "lost-server"]);
   assert.equal(run.status, 0, run.output);
@@ -51,7 +54,7 @@ test("install-servers does nothing when nothing is missing", (t) => {
   assert.equal(run.calls, "");
 });
 
-test("install-servers looks for a library of Python where Python does", (t) => {
+test("install-servers finds a Python library on Python's search path", (t) => {
   const run = runWith(t, "exit 0", ["python3-lost"]);
   assert.match(run.calls, /^install .* python3-lost$/m);
   assert.match(run.output, /python3-lost is still missing/);
@@ -65,7 +68,7 @@ test("install-servers tries three times, then fails", (t) => {
   assert.match(run.output, /attempt 3 failed/);
 });
 
-test("install-servers fails when a package does not bring its server", (t) => {
+test("install-servers fails when a package does not provide its server", (t) => {
   const run = runWith(t, "exit 0", ["lost-server"]);
   assert.notEqual(run.status, 0);
   assert.match(run.output, /lost-server is still missing/);

@@ -1,7 +1,7 @@
 /**
- * The rules that check-layers.ts enforces: the one table of layers, the ports that only some
- * folders may use, and the places of the npm packages. Change the shape of the project here, and
- * nowhere else; ARCHITECTURE.md prints the table.
+ * The rules that check-layers.ts enforces: the order of the layers, the system APIs that only some
+ * folders may use, and the layers that may import each npm package. The layer table in
+ * ARCHITECTURE.md is generated from this file.
  */
 
 /** A folder of src/ and the folders it may import from, besides itself. */
@@ -17,7 +17,7 @@ const documents = ["bson", "mql"] as const;
 const belowEngine = [...kept, ...documents, "lua", "models", "influxql", "cluster"] as const;
 const served = [...belowEngine, "engine", "sharding", "jobs"] as const;
 
-/** From left to right: imports, of values and of types, go to the left only. */
+/** The layers, lowest first. A layer may import values and types only from earlier layers. */
 export const layers: readonly Layer[] = [
   {
     name: "base",
@@ -116,10 +116,12 @@ export const layers: readonly Layer[] = [
   },
 ];
 
-/** A folder that is divided into rooms, which import each other to the left only, like layers. */
+/**
+ * A folder whose subfolders are ordered like layers: each may import only from earlier subfolders.
+ */
 export interface Rooms {
   readonly folder: string;
-  /** Subfolders, or files. Other files of the folder itself come after all of them. */
+  /** The subfolders or files, lowest first. Unlisted files directly in the folder come last. */
   readonly names: readonly string[];
 }
 
@@ -177,16 +179,19 @@ export const rooms: readonly Rooms[] = [
   { folder: "src/protocols/grpc/", names: ["messages", "services", "envelopes"] },
 ];
 
-/** Something that only some folders may use. */
+/** A rule that restricts an API, such as timers or the file system, to certain folders. */
 export interface DoorRule {
   readonly name: string;
-  /** Found in code, with comments and strings blanked; or, for a module, in the imports. */
+  /**
+   * A pattern that is matched against code without comments and strings. `module` is matched
+   * against import specifiers.
+   */
   readonly code?: RegExp;
   readonly module?: RegExp;
-  /** Folders of src/ the rule is for; all of them if not given. */
+  /** The folder to which the rule applies. The default is all of src/. */
   readonly within?: string;
   readonly insteadUse: string;
-  /** Folders or files that may, with the reason. */
+  /** The folders or files that may use the API, each with a reason. */
   readonly exceptions: readonly { readonly path: string; readonly reason: string }[];
 }
 
@@ -195,7 +200,7 @@ const isMachineTime = { path: "src/ports/machine-time.ts", reason: "takes them o
 const isCommand = { path: "src/cli/", reason: "commands talk to the user's machine" };
 const isConfig = { path: "src/server/config", reason: "settings come from files and environment" };
 
-/** A name that is not a property of something: `Date` but not `row.Date`. */
+/** Returns a pattern that matches a global name but not a property: `Date`, but not `row.Date`. */
 function globalName(pattern: string): RegExp {
   return new RegExp(`(?<![\\w.#$])(?:${pattern})`);
 }

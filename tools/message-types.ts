@@ -1,7 +1,7 @@
 /**
- * The messages of proto/cronos_db.proto as TypeScript types, the way the codecs of protocols/grpc
- * give them: int64 are numbers, enums their names, and what was not sent has its default. Fields
- * marked `optional`, and those of a oneof, are absent then.
+ * Generates TypeScript types for the messages of proto/cronos_db.proto, as the codecs in
+ * protocols/grpc decode them: an int64 is a number, and an enum value is its name. A field that was
+ * not sent has its default value, or is absent if it is `optional` or part of a oneof.
  */
 import protobuf from "protobufjs";
 
@@ -17,10 +17,15 @@ const seriesHead = `/**
 import type { DataValueMessage } from "./messages.ts";
 `;
 
-/** No other message refers to these, so they have a file of their own. */
+/**
+ * Matches the time-series messages. No other message refers to them, so they get a separate file.
+ */
 const ofSeries = /^(?:(?:Write|Query|Stream)Series|SeriesRow|StatementEnd)/;
 
-/** Messages of the rpcs that are called most: both ends read and write their bytes. */
+/**
+ * The messages of the most frequent RPCs. They need no types, because client and server read and
+ * write their bytes directly.
+ */
 const bytesOnly: ReadonlySet<string> = new Set([
   "PublishRequest",
   "PublishBatchRequest",
@@ -39,12 +44,12 @@ const scalars: Readonly<Record<string, string>> = {
   bytes: "Uint8Array",
 };
 
-/** The source of messages.ts. */
+/** Returns the content of messages.ts. */
 export function messagesSource(scope: protobuf.ReflectionObject | null): string {
   return [head, ...typeSources(scope, (name) => !ofSeries.test(name))].join("\n");
 }
 
-/** The source of series-types.ts. */
+/** Returns the content of series-types.ts. */
 export function seriesTypesSource(scope: protobuf.ReflectionObject | null): string {
   return [seriesHead, ...typeSources(scope, (name) => ofSeries.test(name))].join("\n");
 }
@@ -62,7 +67,9 @@ function typeSources(
   });
 }
 
-/** What a message is called: requests and answers as they are, others end in Message. */
+/**
+ * Returns a message's type name, which gets the suffix Message unless it is a request or response.
+ */
 function typeName(name: string): string {
   return /(?:Request|Response)$/.test(name) ? name : `${name}Message`;
 }

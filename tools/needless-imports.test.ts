@@ -10,7 +10,7 @@ function output(now: readonly string[], later: readonly string[] = []) {
   return { imports, bytes: 0, inputs: {}, exports: [] };
 }
 
-test("withoutNeedlessImports() leaves out what other imports load at once", () => {
+test("withoutNeedlessImports() removes imports of files that other static imports load", () => {
   const outputs = {
     "cli/main.js": output(["a", "b", "c", "d"]),
     "lib/a.js": output(["b"], ["d"]),

@@ -1,6 +1,7 @@
 /**
- * esbuild lets each entry of a bundle import every file that it depends on, directly or not. Node
- * resolves each of these imports anew, with calls to the file system: over a thousand in all.
+ * Removes redundant imports from a bundle to speed up startup. esbuild makes each entry point
+ * import all of its direct and indirect dependencies. Node resolves each import separately, which
+ * takes over a thousand file system calls in total.
  */
 import { posix } from "node:path";
 import type { Metafile } from "esbuild";
@@ -8,8 +9,9 @@ import type { Metafile } from "esbuild";
 const bareImport = /^import "(\.[^"]+)";$/gm;
 
 /**
- * The text of a file of the bundle without those imports for effect whose files it loads anyway.
- * All lines keep their numbers, for the source map. esbuild makes no cycles of such imports.
+ * Returns a bundle file's text without the side-effect imports of files that it already loads
+ * indirectly. Line numbers are preserved for the source map. This is safe because esbuild creates
+ * no cycles of such imports.
  */
 export function withoutNeedlessImports(
   file: string,

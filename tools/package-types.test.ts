@@ -6,7 +6,7 @@ import { projectRoot } from "./source-tree.ts";
 
 const declarations = declarationsOf(join(projectRoot, compiledTypesFolder), "index.d.ts");
 
-test("declarationsOf() gives all that the library's declarations need, for any compiler", () => {
+test("declarationsOf() returns all required declaration files, in a form that old compilers accept", () => {
   const names = [...declarations.values()].flatMap(importsOf);
   assert.ok(names.includes("./base/errors.js"));
   assert.deepEqual(
@@ -25,7 +25,7 @@ test("the library's declarations need no package", () => {
   );
 });
 
-/** Follows the name through files that only pass it on. */
+/** Follows re-exports to the file that declares the name. */
 function isDocumented(name: string, file: string): boolean {
   const text = declarations.get(posix.normalize(file.replace(/\.js$/, ".d.ts"))) ?? "";
   const kind = "(?:declare )?(?:interface|type|class|function|const)";
@@ -34,7 +34,7 @@ function isDocumented(name: string, file: string): boolean {
   return source !== undefined && isDocumented(name, posix.join(posix.dirname(file), source));
 }
 
-test("every export of the library has a text for editors to show", () => {
+test("every export of the library has a doc comment", () => {
   const index = declarations.get("index.d.ts") ?? "";
   const missing: string[] = [];
   const exported = index.matchAll(/^export (?:type )?\{(.+)\} from "(.+)"/gm);

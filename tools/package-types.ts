@@ -1,20 +1,23 @@
 /**
- * Declarations of the library as it is installed: those that src/index.ts needs, with imports that
- * end in ".js", which old compilers know too.
+ * Writes the published package's type declarations: the files that src/index.ts needs, with imports
+ * that end in ".js" so that old compilers can resolve them.
  *
- *   dist/types/       for modules
- *   dist/types/cjs/   the same for programs that require() the library
+ *   dist/types/       for ES modules
+ *   dist/types/cjs/   a copy for programs that require() the library
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { runCompiler } from "./typescript-compiler.ts";
 
 const typesFolder = "dist/types";
-/** Where tsconfig.types.json has the compiler write. */
+/** The output folder of tsconfig.types.json. */
 export const compiledTypesFolder = "dist/.declarations";
 const imported = /(\bfrom |\bimport\()"([^"\s]+)"/g;
 
-/** For libraries of TypeScript that do not know it: without it `db` would lose its type there. */
+/**
+ * Declares Symbol.asyncDispose for projects whose TypeScript `lib` lacks it. In those projects, the
+ * database object would otherwise lose its type.
+ */
 const asyncDispose = `declare global {
   interface SymbolConstructor {
     readonly asyncDispose: unique symbol;
@@ -22,7 +25,7 @@ const asyncDispose = `declare global {
 }
 `;
 
-/** Writes them below `root`. */
+/** Compiles the declarations and writes them to dist/types under `root`. */
 export async function writeTypes(root: string): Promise<void> {
   await runCompiler(root, "tools/tsconfig.types.json");
   rmSync(join(root, typesFolder), { recursive: true, force: true });
@@ -37,7 +40,9 @@ export async function writeTypes(root: string): Promise<void> {
   writeFileSync(join(root, `${typesFolder}/cjs/package.json`), '{ "type": "commonjs" }\n');
 }
 
-/** The declarations that `entry` needs, itself included, by their paths in `folder`. */
+/**
+ * Returns `entry` and the declaration files that it depends on, keyed by their paths in `folder`.
+ */
 export function declarationsOf(folder: string, entry: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   const waiting = [entry];
@@ -58,7 +63,7 @@ export function declarationsOf(folder: string, entry: string): ReadonlyMap<strin
   return found;
 }
 
-/** The names that a declaration imports from. */
+/** Returns the import specifiers of a declaration file. */
 export function importsOf(text: string): string[] {
   return Array.from(text.matchAll(imported), ([, , name = ""]) => name);
 }

@@ -1,9 +1,9 @@
-/** How benchmarks are found and described. */
+/** Tests how benchmarks are found and described. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { benchNames, firstCommentLine } from "./run-bench.ts";
 
-test("benchNames() leaves out tests and parts", () => {
+test("benchNames() excludes tests and support files", () => {
   const files = [
     "bench/load.ts",
     "bench/load.test.ts",

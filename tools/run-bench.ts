@@ -1,21 +1,21 @@
 /**
- * Runs a benchmark by its name: `npm run bench -- load --seconds 30` runs dist/bench/load.js with
- * the arguments behind the name. Without a name it lists what there is, one line each, taken from
- * the first comment line of the benchmark's source.
+ * Runs a benchmark by name: `npm run bench -- load --seconds 30` runs dist/bench/load.js with the
+ * remaining arguments. Without a name, it lists the benchmarks, each with the first line of its
+ * opening comment.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { filesUnder, isProgram, projectRoot } from "./source-tree.ts";
 
-/** Names of the benchmarks among bench/'s files: not tests, not parts (`_…`, bench/support/). */
+/** Returns the benchmark names, excluding tests and support files (`_…`, bench/support/). */
 export function benchNames(files: readonly string[]): string[] {
   return files
     .filter((file) => !file.endsWith(".test.ts") && !/\/_|\/support\//.test(file))
     .map((file) => file.slice("bench/".length, -".ts".length));
 }
 
-/** The first line of text in the comment that opens `source`. */
+/** Returns the first line of text in the opening comment of `source`. */
 export function firstCommentLine(source: string): string {
   const opening = /^\/\*\*?[^]*?\*\/|^(?:\/\/.*\n?)+/.exec(source)?.[0] ?? "";
   const lines = opening.split("\n").map((line) => line.replace(/^\s*[/*]*|\s*\*\/$/g, "").trim());
@@ -39,7 +39,7 @@ async function main(name: string | undefined): Promise<void> {
     process.exitCode = 1;
     return;
   }
-  // Rivals that only tools/install-current provides, such as mongod.
+  // Benchmarks compare against servers that only tools/install-current provides, such as mongod.
   process.env["PATH"] += delimiter + join(projectRoot, ".tmp/current/bin");
   process.argv.splice(1, 2, program);
   await import(pathToFileURL(program).href);

@@ -1,9 +1,9 @@
-/** What is code and what is not, and what counts as an import. */
+/** Tests how the scanner separates code from comments and strings, and how it finds imports. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { blankSource, importsOf } from "./scan-source.ts";
 
-/** Sources, and what of them is left when blanks are squeezed. */
+/** Each case has a source and its blanked form, with runs of spaces collapsed. */
 const blanked: readonly (readonly [source: string, code: string])[] = [
   ["a(); // b", "a();"],
   ["a(/* b\n c */ d);", "a( \n d);"],

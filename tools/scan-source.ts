@@ -1,21 +1,23 @@
 /**
- * Reads TypeScript just well enough for the checks in tools/: which text is code and which is
- * comment or string, and what a file imports. Not a parser: it knows tokens, no grammar.
+ * A minimal TypeScript scanner for the checks in tools/. It separates code from comments and
+ * strings, and finds a file's imports. It recognizes tokens but does not parse them.
  *
- * `blankSource` keeps every position: a comment's, string's or pattern's characters become spaces
- * (its quotes and line ends stay), so that a position found in blanked code is valid in the source.
+ * `blankSource` replaces the characters of comments, strings and regular expressions with spaces,
+ * and keeps quotes and line breaks. So a position in the blanked code is also valid in the source.
  */
 
 /** One import, export-from or import() of a file. */
 export interface ImportOf {
   readonly specifier: string;
-  /** Line in the file, from 1. */
+  /** The 1-based line number. */
   readonly line: number;
-  /** Whether it says `import { type X }`, which still loads the module. */
+  /** Whether the import has the form `import { type X }`, which still loads the module. */
   readonly inlineType: boolean;
 }
 
-/** A position in the source and the depths of braces at which open templates go on. */
+/**
+ * The scanner's state. `templates` has the brace depth at which each open template literal resumes.
+ */
 interface Scan {
   readonly source: string;
   readonly out: string[];
@@ -25,7 +27,7 @@ interface Scan {
 
 const wordsBeforePattern = /\b(?:return|typeof|case|in|of|do|else|void|delete|throw|await|yield)$/;
 
-/** The source with comments, strings and patterns blanked; as long as the source itself. */
+/** Returns the source with comments, strings and regular expressions replaced by spaces. */
 export function blankSource(source: string): string {
   const scan: Scan = { source, out: source.split(""), templates: [], depth: 0 };
   let at = 0;
@@ -33,7 +35,7 @@ export function blankSource(source: string): string {
   return scan.out.join("");
 }
 
-/** What the file imports, in order; `code` is its blanked source. */
+/** Returns the file's imports in order. `code` is the result of blankSource(). */
 export function importsOf(source: string, code: string): ImportOf[] {
   const found: ImportOf[] = [];
   const statement = /(?:^|[\n;])\s*(?:import|export)\b(?:([^;"'()=]*?)\bfrom)?\s*(["'])/;
@@ -51,12 +53,12 @@ export function importsOf(source: string, code: string): ImportOf[] {
   return found;
 }
 
-/** The line, from 1, that position `at` is in. */
+/** Returns the 1-based line number of position `at`. */
 export function lineAt(source: string, at: number): number {
   return source.slice(0, at).split("\n").length;
 }
 
-/** Blanks or passes the token at `at`; returns where the next one starts. */
+/** Blanks or skips the token at `at`, and returns the position of the next token. */
 function scanToken(scan: Scan, at: number): number {
   const { source } = scan;
   const char = source[at];
@@ -76,7 +78,7 @@ function scanToken(scan: Scan, at: number): number {
   return at + 1;
 }
 
-/** A string from behind its opening quote; ends at the line's end if it is not closed. */
+/** Blanks a string, starting after its opening quote. An unterminated string ends with its line. */
 function scanQuoted(scan: Scan, start: number, quote: string): number {
   let at = start;
   while (at < scan.source.length && scan.source[at] !== quote && scan.source[at] !== "\n") {
@@ -85,7 +87,7 @@ function scanQuoted(scan: Scan, start: number, quote: string): number {
   return blank(scan, start, at) + 1;
 }
 
-/** The text of a template up to its end or to the next `${`, whose code is scanned as such. */
+/** Blanks a template literal up to its end or its next `${`, after which code is scanned again. */
 function scanTemplate(scan: Scan, start: number): number {
   let at = start;
   while (at < scan.source.length && scan.source[at] !== "`") {
@@ -98,7 +100,9 @@ function scanTemplate(scan: Scan, start: number): number {
   return blank(scan, start, at) + 1;
 }
 
-/** A pattern from behind its opening slash; a slash inside [...] does not end it. */
+/**
+ * Blanks a regular expression, starting after its opening slash. A slash in [...] does not end it.
+ */
 function scanPattern(scan: Scan, start: number): number {
   let at = start;
   let inClass = false;
@@ -112,7 +116,7 @@ function scanPattern(scan: Scan, start: number): number {
   return blank(scan, start, at) + 1;
 }
 
-/** Whether a slash opens a pattern: behind a value it divides. */
+/** Returns whether a slash starts a regular expression. After a value, a slash is a division. */
 function startsPattern(source: string, at: number): boolean {
   const before = source.slice(Math.max(0, at - 20), at).trimEnd();
   return !/[\w$)\]}"'`]$/.test(before) || wordsBeforePattern.test(before);

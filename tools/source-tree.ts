@@ -1,5 +1,5 @@
 /**
- * Where the project's files are, for the programs in tools/. All returned paths are relative to the
+ * Locates the project's files for the programs in tools/. All returned paths are relative to the
  * project's root and use "/".
  */
 import { existsSync, readdirSync, realpathSync } from "node:fs";
@@ -9,7 +9,10 @@ import { fileURLToPath } from "node:url";
 /** The project's root; this file runs as dist/tools/source-tree.js. */
 export const projectRoot = fileURLToPath(new URL("../../", import.meta.url));
 
-/** Files below `folder` of `root` that end in `suffix`, sorted; none if the folder is missing. */
+/**
+ * Returns the sorted paths under `root`/`folder` that end in `suffix`. A missing folder counts as
+ * empty.
+ */
 export function filesUnder(folder: string, suffix: string, root: string = projectRoot): string[] {
   const top = join(root, folder);
   if (!existsSync(top)) return [];
@@ -19,7 +22,7 @@ export function filesUnder(folder: string, suffix: string, root: string = projec
     .sort();
 }
 
-/** Whether the file of this name is the program that was started, not a part of another one. */
+/** Returns whether the file is the process's entry point rather than an imported module. */
 export function isProgram(filename: string): boolean {
   const program = process.argv[1];
   return program !== undefined && realpathSync(program) === realpathSync(filename);

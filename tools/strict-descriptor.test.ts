@@ -7,7 +7,7 @@ import { ProtobufReader } from "../src/base/protobuf.ts";
 import { projectRoot } from "./source-tree.ts";
 import { strictFileDescriptor } from "./strict-descriptor.ts";
 
-/** Contents of the fields with this number of a message. */
+/** Returns the contents of a message's fields that have the given field number. */
 function contents(bytes: Uint8Array, field: number): Uint8Array[] {
   const found: Uint8Array[] = [];
   const reader = new ProtobufReader(bytes);
@@ -32,7 +32,7 @@ const definitions = loadSync(join(projectRoot, "proto/cronos_db.proto"), { keepC
 const eventDefinition = definitions["cronos_db.Event"] as MessageTypeDefinition<object, object>;
 const files = eventDefinition.fileDescriptorProtos;
 
-test("strictFileDescriptor names map entries as protobuf demands", () => {
+test("strictFileDescriptor names map entries as protobuf requires", () => {
   const [file] = files.map(strictFileDescriptor);
   assert.ok(file !== undefined);
   const event = message(file, "Event");
@@ -49,7 +49,7 @@ test("strictFileDescriptor names map entries as protobuf demands", () => {
   );
 });
 
-test("strictFileDescriptor keeps everything else", () => {
+test("strictFileDescriptor changes nothing but the names of map entries", () => {
   const before = files[0];
   const after = files.map(strictFileDescriptor)[0];
   assert.ok(before !== undefined && after !== undefined);

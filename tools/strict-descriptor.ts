@@ -1,10 +1,10 @@
 /**
- * File descriptors as grpcurl and other strict readers want them.
+ * Corrects protobuf file descriptors so that grpcurl and other strict clients accept them.
  *
- * protobufjs names the hidden message of a map field
- * after the field ("Meta"); protobuf demands "MetaEntry", and readers refuse the whole file when
- * it is not so. Descriptors are protobuf messages themselves: they are rewritten here field by
- * field (numbers of google/protobuf/descriptor.proto), everything else is kept as it is.
+ * protobufjs names the implicit message of a map field after the field ("Meta"). Protobuf requires
+ * "MetaEntry", and strict clients otherwise reject the whole file. Descriptors are themselves
+ * protobuf messages, so this file rewrites the affected fields and copies the rest. The field
+ * numbers are from google/protobuf/descriptor.proto:
  *
  *   FileDescriptorProto   2 package · 4 message_type
  *   DescriptorProto       1 name · 2 field · 3 nested_type · 7 options
@@ -15,13 +15,13 @@ import { ProtobufReader, bytesField, wireBytes } from "../src/base/protobuf.ts";
 
 interface Field {
   readonly number: number;
-  /** The field as it stands, with its tag. */
+  /** The encoded field, including its tag. */
   readonly raw: Uint8Array;
-  /** Its content, of a field that has a length. */
+  /** The field's content, if the field is length-delimited. */
   readonly content?: Uint8Array;
 }
 
-/** A FileDescriptorProto with map entries named as protobuf demands. */
+/** Returns the FileDescriptorProto with its map entries named as protobuf requires. */
 export function strictFileDescriptor(descriptor: Uint8Array): Buffer {
   const fields = fieldsOf(descriptor);
   const scope = `.${textOf(fields, 2)}`;
@@ -66,7 +66,7 @@ function strictField(
   );
 }
 
-/** From the name each map entry of a message has to the one it must have, which its field gives. */
+/** Maps the current name of each map entry type in a message to its required name. */
 function mapEntryNames(message: readonly Field[]): ReadonlyMap<string, string> {
   const parts = (number: number): Field[][] =>
     message.flatMap(({ number: its, content }) =>
@@ -88,7 +88,7 @@ function lastName(typeName: string): string {
   return typeName.slice(typeName.lastIndexOf(".") + 1);
 }
 
-/** As protoc derives it: committed_offsets gives CommittedOffsetsEntry. */
+/** Derives the entry name as protoc does: committed_offsets becomes CommittedOffsetsEntry. */
 function mapEntryName(fieldName: string): string {
   const words = fieldName.split("_").filter((word) => word !== "");
   return `${words.map((word) => word.charAt(0).toUpperCase() + word.slice(1)).join("")}Entry`;

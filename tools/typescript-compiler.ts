@@ -2,7 +2,10 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 
-/** `config`: relative to `root`. Rejects with the compiler's messages. */
+/**
+ * Runs tsc with `config`, a path relative to `root`. Rejects with the compiler's messages on
+ * failure.
+ */
 export function runCompiler(root: string, config: string): Promise<void> {
   const compiler = join(root, "node_modules/typescript/bin/tsc");
   return new Promise((resolve, reject) => {
