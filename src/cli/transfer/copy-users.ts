@@ -1,6 +1,6 @@
 /**
- * Copies the users of a running InfluxDB 1.x with their grants. Their passwords cannot be read, so
- * each gets a random one that nobody is told. Users that are there already stay as they are.
+ * Copies the users of a running InfluxDB 1.x with their grants. Passwords cannot be read, so each
+ * user gets a random password that is never shown. Existing users are left unchanged.
  */
 import { randomBytes } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
@@ -11,12 +11,15 @@ import type { TransferTally } from "./transfer-tally.ts";
 export interface UsersCopy {
   readonly from: ServerLink;
   readonly to: ServerLink;
-  /** Those that were copied: grants on others are left out. */
+  /** The databases that were copied. Grants on other databases are skipped. */
   readonly databases: readonly string[];
-  /** False: only users with a grant on one of them, and nobody becomes an administrator. */
+  /**
+   * If false, only users with a grant on a copied database are created, and none as an
+   * administrator.
+   */
   readonly isWholeServer: boolean;
   readonly isDryRun: boolean;
-  /** Of a dry run: the target does not answer. */
+  /** True in a dry run whose target is unreachable. */
   readonly isAbsent: boolean;
 }
 
@@ -46,7 +49,8 @@ async function copyEach(copy: UsersCopy, tally: TransferTally): Promise<void> {
     const rights = isWholeServer && isAdmin === "true" ? " WITH ALL PRIVILEGES" : "";
     const create = `CREATE USER ${user} WITH PASSWORD '${randomBytes(32).toString("hex")}'`;
     try {
-      // In one request, which ends with the first error: an interruption leaves no half of a user.
+      // Send the user and its grants in one request, so that an interruption cannot leave a user
+      // without grants. The request stops at the first error.
       if (!isDryRun) await ask(to, [create + rights, ...grants].join("; "));
       created.push(user);
     } catch (error) {

@@ -7,7 +7,7 @@ import type { ColumnOptions } from "./column-types.ts";
 import { cellValue } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
 
-/** Reads the last of the cells of a column. */
+/** Builds a column from the cells and converts the last cell. */
 function last(cells: readonly string[], type?: ColumnType, given: ColumnOptions = {}) {
   const types = new Map(type === undefined ? [] : [["c", type] as const]);
   const profile = new ColumnProfile();
@@ -17,7 +17,7 @@ function last(cells: readonly string[], type?: ColumnType, given: ColumnOptions 
   return cellValue(cells.at(-1) ?? "", column, () => {});
 }
 
-test("cellValue() reads a cell as the others of its column", () => {
+test("cellValue() converts a cell according to the rest of its column", () => {
   assert.equal(last(["1,5", "1.234"]), 1234);
   assert.equal(last(["1.5", "1.234"]), 1.234);
   assert.equal(last(["A1", "B2", "7"]), "7");
@@ -30,7 +30,7 @@ test("cellValue() reads a cell as the others of its column", () => {
   assert.equal(last(["1.234"]), "1.234");
 });
 
-test("cellValue() gives the type that was said", () => {
+test("cellValue() converts to the declared type", () => {
   assert.equal(last(["5"], "text"), "5");
   assert.deepEqual(last(["5"], "float"), new Double(5));
   assert.equal(last(["1.234"], "integer", { decimal: "," }), 1234);

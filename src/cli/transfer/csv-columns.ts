@@ -1,4 +1,4 @@
-/** Converts the cells of a column to its type, and counts what that changes. */
+/** Converts cells to their column's type, and counts the values that the conversion changes. */
 import { CronosError } from "../../base/errors.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { BsonDate, doubleOf } from "../../bson/types.ts";
@@ -20,7 +20,7 @@ import type { CellForm } from "./cell-values.ts";
 import { shownCell } from "./conversions.ts";
 import type { CountConversion } from "./conversions.ts";
 
-/** The types of --types; `tag` is text, too. */
+/** The types that --types accepts. A `tag` column is read as text. */
 export const columnTypes = [
   "text",
   "integer",
@@ -36,20 +36,26 @@ export type ColumnType = (typeof columnTypes)[number];
 export interface CsvColumn {
   readonly name: string;
   readonly form: CellForm;
-  /** `values`: each cell has the type that it shows. `decimals`: the same, with exact numbers. */
+  /**
+   * The column's type. With `values`, each cell's type is inferred separately. `decimals` also does
+   * that, but stores numbers as decimals.
+   */
   readonly type: ColumnType | "values" | "decimals";
-  /** The type in the summary. */
+  /** The type name shown in the summary. */
   readonly label: string;
   readonly isSeries: boolean;
-  /** Why a column that mostly has values is text. */
+  /** The reason why the column stays text although most of its cells are typed values. */
   readonly reason?: string;
-  /** Whether such a column has quantities, which make poor tags. */
+  /** True if the column stays text but contains measured quantities, which make poor tags. */
   readonly isMeasured?: boolean;
-  /** Whether it is text only because the decimal mark is unknown. */
+  /** True if the column stays text only because its decimal mark is unknown. */
   readonly isAmbiguous?: boolean;
 }
 
-/** The value of a cell that is not empty; undefined: it has none. Throws why it cannot be read. */
+/**
+ * Converts a non-empty cell. Returns undefined for a missing value, and throws INVALID_ARGUMENT if
+ * the cell does not fit the type.
+ */
 export function cellValue(
   cell: string,
   column: CsvColumn,
@@ -69,7 +75,7 @@ export function cellValue(
     const expected = `expected a value of type ${column.label}${hint}`;
     throw new CronosError("INVALID_ARGUMENT", `${name} is ${shownCell(cell)}: ${expected}`);
   }
-  // A document can hold NA among numbers; the field of a point cannot.
+  // Documents can keep a marker such as NA in a numeric column, but the fields of points cannot.
   if (isGuessed && !column.isSeries) {
     if ("value" in literal) return null;
     count(name, "marker", cell);
@@ -121,7 +127,7 @@ function typedLiteral(value: BsonValue | undefined, type: ColumnType): BsonValue
   return type === "float" && typeof value === "number" ? value : undefined;
 }
 
-/** What is true or false only in a column that is declared boolean. */
+/** The words that count as booleans only in a column that is declared boolean. */
 const truths: ReadonlyMap<string, boolean> = new Map(
   Object.entries({ t: true, f: false, yes: true, no: false, 1: true, 0: false }),
 );
@@ -138,7 +144,7 @@ function typedValue(
     return dateValue(cell, date ?? spreadsheetDay(cell, form), { column, count });
   }
   if (form.decimal === undefined && ambiguousNumber.test(cell)) return undefined;
-  // In a column that is declared numeric, +5 and 007 are no codes.
+  // In a column that is declared numeric, +5 and 007 are numbers and not codes.
   const bare = cell.replace(/^(?:\+|(-))?0*(?=\d)/, "$1");
   const number = writtenNumber(bare, form.decimal ?? ".");
   const digits = number?.digits ?? (/^-?\d{1,300}$/.test(bare) ? bare : undefined);
@@ -157,7 +163,10 @@ function typedValue(
   return doubleOf(Number(digits));
 }
 
-/** Also of 5.0, as pandas writes integers in a column with gaps. */
+/**
+ * Converts a number to an integer. It accepts 5.0, which pandas writes for integer columns with
+ * missing values.
+ */
 function integerOf(number: WrittenNumber): BsonValue | undefined {
   const isWhole = !number.hasExponent && /^0*$/.test(number.fraction);
   const digits = number.digits.replace(/\.\d*$/, "");
@@ -166,13 +175,13 @@ function integerOf(number: WrittenNumber): BsonValue | undefined {
   return typeof value === "bigint" || Number.isSafeInteger(value) ? value : undefined;
 }
 
-/** From 1954 to 2119. */
+/** The range of plausible spreadsheet day numbers, from 1954 to 2119. */
 const dayNumbers = { min: 20_000, max: 80_000 } as const;
 const dayMs = 86_400_000;
-/** The 1st of January 1970, as spreadsheets count. */
+/** The spreadsheet day number of January 1, 1970. */
 const firstDay = 25_569;
 
-/** A day as the number that a spreadsheet shows when a cell is not formatted as a date. */
+/** Parses the serial day number that a spreadsheet shows when a cell is not formatted as a date. */
 function spreadsheetDay(cell: string, { decimal, zone }: CellForm): CellDate | undefined {
   const day = Number(writtenNumber(cell, decimal ?? ".")?.digits);
   if (!isDayNumber(day)) return undefined;

@@ -32,7 +32,7 @@ test("csvHeader() finds the separator and the names of the columns", () => {
   }
 });
 
-test("csvHeader() needs the names of the columns, each once", () => {
+test("csvHeader() requires unique column names", () => {
   assert.throws(
     () => csvHeader("1,Ann,2.5\n2,Bob,3.5\n", {}),
     /Line 1 has the value 1 where names/,

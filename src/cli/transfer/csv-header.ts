@@ -19,18 +19,18 @@ const ROWS_MAX = 200;
 
 export interface CsvHeader {
   readonly delimiter: string;
-  /** The line of the header; 0: the table has none, and --columns gives the names. */
+  /** The line number of the header, or 0 if there is none and --columns supplies the names. */
   readonly line: number;
-  /** By position; undefined: a column without a name. */
+  /** The column names in order, with undefined for an unnamed column. */
   readonly names: readonly (string | undefined)[];
-  /** How many rows above the names have content, such as a title. */
+  /** The number of non-empty rows above the header, such as titles. */
   readonly titles: number;
 }
 
 export interface HeaderOptions {
   readonly delimiter?: string | undefined;
   readonly columns?: readonly string[] | undefined;
-  /** Whether apostrophes are data. */
+  /** If true, leading apostrophes are kept as data. */
   readonly isPlain?: boolean | undefined;
 }
 
@@ -69,13 +69,13 @@ export function csvHeader(sample: string, options: HeaderOptions): CsvHeader {
   throw new CronosError("INVALID_ARGUMENT", text);
 }
 
-/** The first line, if it has more names than the rows right below it have cells. */
+/** Returns the first row if it is a header with more names than the next row has cells. */
 function widerNames([first, second]: readonly CsvRow[], found?: CsvRow): CsvRow | undefined {
   if (first === undefined || found === undefined || found !== second) return undefined;
   return filledCells(first) > found.cells.length && first.cells.every(isName) ? first : undefined;
 }
 
-/** pandas and R write the labels of the rows as a first column without a name. */
+/** Names the index column, which pandas and R write as an unnamed first column. */
 function withNamedIndex(rows: readonly CsvRow[]): readonly CsvRow[] {
   const [first, second] = rows;
   if (first?.line !== 1 || second === undefined) return rows;
@@ -83,13 +83,16 @@ function withNamedIndex(rows: readonly CsvRow[]): readonly CsvRow[] {
   const hasLabels = corner === "" && second.cells[0] !== "";
   if (!hasLabels || names.length === 0 || names.includes("")) return rows;
   if (second.cells.length !== first.cells.length) return rows;
-  // One word above two names is more likely a title.
+  // A single word above a row of two names is more likely a title than a header.
   if (names.length === 1 && second.cells.every(isName)) return rows;
   const cells = [names.includes("index") ? "_index" : "index", ...names];
   return [{ ...first, cells }, ...rows.slice(1)];
 }
 
-/** Whether the first line has only names, and one of them is above nothing but values. */
+/**
+ * Returns true if the first line looks like a header: it has only names, and at least one column
+ * has only typed values below it.
+ */
 function beginsWithNames([first, ...others]: readonly CsvRow[]): boolean {
   if (first?.line !== 1 || !first.cells.every(isName)) return false;
   return first.cells.some((name, at) => {
@@ -106,8 +109,9 @@ interface Split {
 }
 
 /**
- * The delimiter that gives most rows the same number of cells. If another one also splits the
- * header and most rows, the content decides; throws if it does not.
+ * Returns the delimiter that gives the most rows the same number of cells. If another delimiter
+ * also splits the header and most rows, the cell contents decide. Throws if the choice remains
+ * ambiguous.
  */
 function delimiterOf(sample: string): string {
   const splits = Array.from(delimiterNames.keys(), (delimiter) => {
@@ -132,7 +136,9 @@ function delimiterOf(sample: string): string {
   throw new CronosError("INVALID_ARGUMENT", text);
 }
 
-/** Whether the sign is plausible as part of the cells of this split, and so is no delimiter. */
+/**
+ * Returns true if `sign` is plausible as cell content in this split, and so is not the delimiter.
+ */
 function isContent(sign: string, { delimiter, rows }: Split, header: number): boolean {
   const bare = rows.flatMap(({ line, cells, written }) => {
     const found = cells.filter((cell, at) => written[at] !== true && cell.includes(sign));
@@ -143,11 +149,11 @@ function isContent(sign: string, { delimiter, rows }: Split, header: number): bo
   if (bare.some(({ cell }) => cell.includes(`"${sign}`) || cell.includes(`${sign}"`))) return false;
   if (delimiter === "\t") return true;
   if (sign !== ",") return false;
-  // Commas of numbers and of prose.
+  // Commas count as content if they occur only inside numbers or prose.
   return bare.every(({ cell, line }) => line === header || !/(?<!\d),\S|,[^\d\s]|,$/.test(cell));
 }
 
-/** How many cells most rows have, and the share of those rows. */
+/** Returns the most common number of cells per row, and the fraction of rows that have it. */
 function usualWidth(rows: readonly CsvRow[]): { readonly width: number; readonly share: number } {
   const counts = new Map<number, number>();
   const filled = rows.filter((row) => filledCells(row) > 0);
@@ -156,7 +162,7 @@ function usualWidth(rows: readonly CsvRow[]): { readonly width: number; readonly
   return { width, share: count / Math.max(1, filled.length) };
 }
 
-/** The first rows that are complete. */
+/** Parses up to ROWS_MAX complete rows from the sample. */
 function rowsOf(sample: string, delimiter: string): CsvRow[] {
   const rows: CsvRow[] = [];
   try {
@@ -165,7 +171,8 @@ function rowsOf(sample: string, delimiter: string): CsvRow[] {
       if (rows.length === ROWS_MAX) break;
     }
   } catch {
-    // An unclosed quote: the delimiter is wrong, or the line is reported when it is read.
+    // Ignore an unclosed quote. Either the delimiter is wrong, or the error is reported during the
+    // import.
   }
   return rows;
 }
@@ -187,7 +194,10 @@ function checkHeader({ line, cells }: CsvRow, above: readonly CsvRow[]): void {
   throw new CronosError("INVALID_ARGUMENT", `${reason}: add it, or pass --columns id,name,…`);
 }
 
-/** Numbers may be names if they are years. Email addresses are values. */
+/**
+ * Returns true if the cell could be a column name. Years qualify, but other numbers and email
+ * addresses do not.
+ */
 function isName(cell: string): boolean {
   if (/^[\w.+-]+@[\w-]+\.[\w.-]+$/.test(cell)) return false;
   if (/^(?:19|20)\d\d$/.test(cell)) return true;

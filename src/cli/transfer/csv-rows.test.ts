@@ -11,7 +11,7 @@ const rows = [
   [6, "6", "7", "8"],
 ];
 
-test("CsvRows gives the same rows wherever the text is cut", () => {
+test("CsvRows returns the same rows however the text is split into chunks", () => {
   for (let cut = 0; cut <= text.length; cut++) {
     const reader = new CsvRows(",");
     const read = [...reader.read(text.slice(0, cut)), ...reader.read(text.slice(cut), true)];

@@ -1,17 +1,17 @@
 /**
- * Rows of delimited text that comes in parts. Line ends are LF, CRLF or CR; cells may be in quotes,
- * with blanks around them. Blanks around other cells are removed.
+ * Parses delimited text incrementally into rows. Lines may end with LF, CRLF or CR. Cells may be
+ * quoted, and spaces outside quotes are trimmed.
  */
 import { CronosError } from "../../base/errors.ts";
 
-/** A row is kept in memory; an unclosed quote would make one of the rest of the file. */
+/** The maximum length of a row. Without it, an unclosed quote would buffer the rest of the file. */
 const ROW_CHARACTERS_MAX = 32 * 1024 * 1024;
 
 export interface CsvRow {
-  /** Its first line in the file, from 1. */
+  /** The 1-based number of the row's first line. */
   readonly line: number;
   readonly cells: readonly string[];
-  /** By place: true for a cell in quotes, or the cell with the blanks that were removed. */
+  /** How each cell was written: true if it was quoted, or its original text if it was trimmed. */
   readonly written: readonly (true | string | undefined)[];
 }
 
@@ -33,7 +33,7 @@ export class CsvRows {
     this.#bare = new RegExp(`[^\\r\\n\\u${code}]*`, "y");
   }
 
-  /** The rows that are complete now. */
+  /** Adds a chunk and yields the rows that it completes. */
   *read(text: string, isLast = false): Generator<CsvRow, void, undefined> {
     const given = this.#rest + text;
     let at = 0;
@@ -51,7 +51,9 @@ export class CsvRows {
     throw new CronosError("INVALID_ARGUMENT", reason);
   }
 
-  /** Where the row ends, behind its line end; undefined: more must come. */
+  /**
+   * Parses one row. Returns the index after its line ending, or undefined if more input is needed.
+   */
   #row(text: string, from: number, { cells, written, isLast }: RowInProgress): number | undefined {
     for (let at = from; ; at++) {
       const start = at;
@@ -84,7 +86,7 @@ export class CsvRows {
   }
 }
 
-/** Where the quote is that a cell begins with. */
+/** Returns the index of the cell's opening quote, or undefined if the cell is not quoted. */
 function quoteAt(text: string, from: number, delimiter: string): number | undefined {
   let at = from;
   const blank = delimiter === " " ? "" : " ";

@@ -5,7 +5,7 @@ import type { ColumnType } from "./csv-columns.ts";
 import { csvSource } from "./csv-source.ts";
 import type { CsvOptions } from "./csv-source.ts";
 
-/** What a table gives: a line for each row, and for what is told. */
+/** Reads a table and returns one line for each row and each summary note. */
 async function read(text: string, options: Partial<CsvOptions> = {}): Promise<string> {
   const notes: string[] = [];
   const lines: string[] = [];
@@ -40,7 +40,7 @@ const spellings = {
     "id,price,on,ok,\n1,12.5,2024-01-31,true,\n,,,,\n2,1234.75,2024-02-01,false,\n,,,,",
 };
 
-test("csvSource() reads a table in whatever way it is written", async () => {
+test("csvSource() reads different CSV dialects", async () => {
   assert.equal(await read(clean), result);
   for (const [name, text] of Object.entries(spellings))
     assert.equal(await read(text), result, name);
@@ -49,7 +49,7 @@ test("csvSource() reads a table in whatever way it is written", async () => {
   assert.equal(titled, `${note}\n${result}`);
 });
 
-test("csvSource() refuses what is no row of the table, with its line", async () => {
+test("csvSource() rejects malformed rows with their line numbers", async () => {
   const rows = "id,n\nEUR,EUR\n1,5\n2,6\n3,n/a\nx,7,8\nTotal,18\n4\n5,9\n6,9\n7,9\n8,1\n9,1";
   const found = await read(rows);
   assert.match(found, /^EUR in line 2 is not of type integer; see --types 'id=integer'/);
@@ -58,7 +58,7 @@ test("csvSource() refuses what is no row of the table, with its line", async () 
   assert.match(found, /\n\{"id":"3","n":"n\/a"\}\n/);
 });
 
-test("csvSource() tells what it cannot know", async () => {
+test("csvSource() reports ambiguous columns", async () => {
   const dates = "id,on\n1,01/02/2024\n";
   assert.match(await read(dates), /^01\/02\/2024 in line 2 can be read in two ways; see --dates/);
   assert.match(await read(dates, { dates: "dmy" }), /"2024-02-01T/);
@@ -123,7 +123,7 @@ test("csvSource() converts a column only if no cell loses anything", async () =>
   assert.equal(exact, `{"a":" 1 ","b":"'5","c":""}`);
 });
 
-test("csvSource() counts the orders of dates and the decimal marks that it assumes", async () => {
+test("csvSource() counts the date orders and decimal marks that it assumes", async () => {
   const cases: readonly (readonly [string, Partial<CsvOptions>, string])[] = [
     ["us,eu\n01/31/2024,01.02.2024\n", {}, "eu dayFirst"],
     ["a,b\n01/31/2024,01/02/2024\n", {}, "b monthFirst"],

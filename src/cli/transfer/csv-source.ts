@@ -1,6 +1,6 @@
 /**
- * The rows of a table as documents, with the names of its header. The whole table is read once
- * beforehand, so that the type of a column fits every one of its cells.
+ * Reads the rows of a CSV table as documents, with field names from the header. A first pass reads
+ * the whole table, so that each column gets a type that fits all its cells.
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -21,17 +21,20 @@ import type { CsvRow } from "./csv-rows.ts";
 import { sampleOf } from "./source-rows.ts";
 import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
 
-/** The rows that hints about a column's meaning are based on. */
+/** The number of rows that are examined for hints about column types. */
 const HINT_ROWS = 200;
 
 export interface CsvOptions extends HeaderOptions, ColumnOptions {
-  /** Columns that flags name. One that is written in another letter case gets this name. */
+  /**
+   * The column names used in flags. A column that matches except for letter case is renamed to
+   * match.
+   */
   readonly named?: readonly string[];
-  /** The types of columns that `types` does not name, if the table has such columns. */
+  /** Default types for columns that are not listed in `types`. */
   readonly knownTypes?: ReadonlyMap<string, ColumnType> | undefined;
-  /** Whether columns without a type in `types` are text, exactly as written. */
+  /** If true, columns that are not listed in `types` are kept as text, exactly as written. */
   readonly isAllText?: boolean | undefined;
-  /** Cells that mean that there is no value. */
+  /** The cell contents that stand for a missing value. */
   readonly missing?: readonly string[] | undefined;
   /** Receives lines for the summary. */
   readonly note: (text: string) => void;
@@ -84,7 +87,7 @@ function typesOf(names: readonly string[], options: CsvOptions): Map<string, Col
   return types;
 }
 
-/** Where the column is that a flag names: as it is written, or else in any letter case. */
+/** Returns the index of the named column, falling back to a case-insensitive match. */
 function columnOf(name: string, names: readonly string[]): number {
   if (names.includes(name)) return names.indexOf(name);
   const [alike, ...more] = names.filter((each) => each.toLowerCase() === name.toLowerCase());
@@ -93,7 +96,7 @@ function columnOf(name: string, names: readonly string[]): number {
   throw new CronosError("INVALID_ARGUMENT", `No column ${name}: there are ${found}`);
 }
 
-/** The rows below the header that have any content, in batches. */
+/** Yields batches of the non-empty rows below the header. */
 async function* rowsOf(
   text: AsyncIterable<string>,
   header: CsvHeader,
@@ -115,7 +118,7 @@ async function profiled(
   const first: CsvRow[] = [];
   for await (const rows of batches) {
     for (const row of rows) {
-      // The cells of such a row may be shifted, and it is refused.
+      // Skip malformed rows, whose cells may be shifted. They are rejected later.
       if (shapeFault(row, header) !== undefined) continue;
       if (first.length < HINT_ROWS) first.push(row);
       for (const [at, cell] of row.cells.entries()) {
@@ -139,7 +142,7 @@ function shapeFault({ cells }: CsvRow, { names }: CsvHeader): string | undefined
 
 interface Reading {
   readonly header: CsvHeader;
-  /** Undefined: a column without a name. */
+  /** The columns in order, with undefined for an unnamed column. */
   readonly columns: readonly (CsvColumn | undefined)[];
   readonly options: CsvOptions;
   readonly count: CountConversion;
@@ -175,7 +178,7 @@ function valueAt(
     if (options.isAllText === true) return written;
     count(name, "trimmed", written);
   }
-  // As in PostgreSQL, only an empty cell in quotes is an empty text.
+  // As in PostgreSQL, an empty cell is an empty string only if it is quoted.
   if (cell === "") return isText && written === true && !column.isSeries ? "" : undefined;
   if (options.isPlain === true) return cellValue(cell, column, count);
   if (cell === NULL_CELL) {

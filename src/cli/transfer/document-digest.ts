@@ -1,4 +1,7 @@
-/** Tells documents apart by their fields, in whatever order they are: servers move the _id. */
+/**
+ * Hashes a document regardless of the order of its top-level fields, because servers move _id to
+ * the front.
+ */
 import { createHash } from "node:crypto";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonDocument } from "../../bson/types.ts";

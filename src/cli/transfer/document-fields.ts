@@ -1,8 +1,10 @@
-/** Builds and takes apart BsonDocuments. */
+/** Provides helpers to build BsonDocuments and to read or remove their fields. */
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 
-/** For literals whose field names are not numbers. */
+/**
+ * Converts an object literal. Field names must not be numeric, because JavaScript reorders those.
+ */
 export function documentFrom(fields: Readonly<Record<string, BsonValue>>): BsonDocument {
   return new Map(Object.entries(fields));
 }

@@ -7,7 +7,7 @@ import { DocumentRules } from "./document-rules.ts";
 const documentOf = (value: object) => parseExtendedDocument(JSON.stringify(value));
 const bytesOf = (value: object) => encodeDocument(documentOf(value));
 
-test("DocumentRules applies unique indexes up to its limit, and then names them", async () => {
+test("DocumentRules checks unique indexes up to its limit, then reports them as unchecked", async () => {
   const rules = new DocumentRules({
     place: "d.c",
     options: documentOf({ collation: { locale: "en", strength: 2 } }),

@@ -17,15 +17,15 @@ import { documentFrom, documentIn } from "./document-fields.ts";
 
 const KEYS_MAX = 500_000;
 
-/** Options and indexes have the fields that MongoDB lists. */
+/** The definition of a bucket, with options and indexes in MongoDB's format. */
 export interface RulesGiven {
-  /** "namespace.bucket". */
+  /** The bucket's full name, as "namespace.bucket". */
   readonly place: string;
   readonly options: BsonDocument;
   readonly indexes: readonly BsonDocument[];
   /** Indexes that are built after the documents are written. */
   readonly laterIndexes?: readonly BsonDocument[];
-  /** The documents that the bucket has. Throws PERMISSION_DENIED. */
+  /** Returns the bucket's existing documents. It may throw PERMISSION_DENIED. */
   readonly stored: () => AsyncIterable<Buffer> | Iterable<Buffer>;
   readonly keysMax?: number;
 }
@@ -64,25 +64,30 @@ export class DocumentRules {
     ];
   }
 
-  /** Whether any document can be refused. */
+  /** True if there is no validator or unique index that could reject a document. */
   get isEmpty(): boolean {
     return this.#validator === undefined && this.#unique.length === 0;
   }
 
-  /** Why the validator refuses a document. The server checks this before the _id. */
+  /**
+   * Returns the validator's error for the document, if any. The server checks this before the _id.
+   */
   invalidity(document: Buffer): string | undefined {
     if (this.#validator?.matches(document) !== false) return undefined;
     const { text } = explainMismatch(documentIn(this.#given.options, "validator"), document);
     return `Document failed validation: ${text}`;
   }
 
-  /** Why a unique index refuses a document with an _id. Otherwise it counts as written. */
+  /**
+   * Returns the error if the document violates a unique index, and otherwise records it as written.
+   * It must have an _id.
+   */
   async conflict(document: Buffer): Promise<string | undefined> {
     await this.#load();
     return this.#add(document, false);
   }
 
-  /** Why one of the later indexes cannot be built. */
+  /** Returns the reason why the named index of `laterIndexes` cannot be built, if any. */
   async indexFault(name: string): Promise<string | undefined> {
     if (this.#unique.some(({ isLater }) => isLater)) await this.#load();
     return this.#indexFaults.get(name);
@@ -146,7 +151,10 @@ export class DocumentRules {
   }
 }
 
-/** Empty if the index is not unique, or the server refuses its definition. */
+/**
+ * Returns a list with the compiled index, or an empty list if the index is not unique or is
+ * invalid.
+ */
 function uniqueIndex(spec: BsonDocument, isLater: boolean): UniqueIndex[] {
   const preparesUnique = !isLater && spec.get("prepareUnique") === true;
   if (!spec.get("unique") && !preparesUnique) return [];

@@ -27,7 +27,7 @@ test("DocumentSink writes each document once, however often it runs", async () =
   assert.match(await write({}, ...rows, '{"n":5}'), /^1 document written, 3 skipped/);
   const found = await ask("buckets/b/distinct?field=n");
   assertDistinct(found, [2, 1, 5]);
-  // Other documents are not taken for these.
+  // Different documents must not be mistaken for those already imported.
   assert.equal(await write({}, '{"n":3}', '{"n":1}'), "2 documents written");
   const count = await ask("buckets/b/count");
   assert.equal(count, `200 {"count":6}`);
@@ -39,7 +39,7 @@ test("DocumentSink writes each document once, however often it runs", async () =
   await close();
 });
 
-test("DocumentSink tells what is refused: no id, a taken id, a unique index", async () => {
+test("DocumentSink reports a missing id, a duplicate id and a unique index violation", async () => {
   const { ask, fetchPath, close } = await httpDocuments();
   const link = new ServerLink({ server: new URL((await fetchPath("buckets")).url).origin });
   await ask("buckets/b/indexes", { body: { key: { u: 1 }, unique: true } });

@@ -1,8 +1,8 @@
 /**
- * Writes documents into a bucket. One that is there already is skipped, so an import can be run
- * again; if another one has its _id, it is refused.
- * Documents without an _id get one that the same input gives again: it is made of the first
- * document, the place among the rows, and the document itself.
+ * Writes documents to a bucket. A document that already exists is skipped, so an import can be
+ * repeated. A document is rejected if a different one has its _id. A missing _id is derived from
+ * the first document, the row number and the document itself, so the same input always gets the
+ * same ids.
  */
 import { createHash } from "node:crypto";
 import { errorIn } from "../http-answer.ts";
@@ -27,10 +27,13 @@ import { parseStored } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { noteUnchecked } from "./unchecked-limits.ts";
 
-/** The server reports the reasons of so many documents. */
+/**
+ * The maximum number of documents per batch. The server reports at most this many errors per
+ * request.
+ */
 export const DOCUMENTS_MAX = 1000;
 const CHARACTERS_MAX = 2 * 1024 * 1024;
-/** A third of an ObjectId. */
+/** The number of hex digits in each of the three parts of a generated ObjectId. */
 const PART_DIGITS = 8;
 
 export interface DocumentTarget {
@@ -63,9 +66,10 @@ export class DocumentSink {
     this.#part = new CountedPart(tally.checkpoint, "rows");
   }
 
-  /** `place` names it in messages, such as "Line 7". */
+  /** Adds a document. `place` identifies it in messages, such as "Line 7". */
   async add(document: BsonDocument, place: string): Promise<void> {
-    // The first one is needed for the ids of the others.
+    // When resuming, do not skip the first document without an _id, because it seeds the generated
+    // ids.
     if (this.#part.skips() && !(this.#seed === undefined && this.#needsId(document))) {
       if (this.#needsId(document)) this.#row++;
       return;
@@ -143,7 +147,10 @@ export class DocumentSink {
     }
   }
 
-  /** Of the documents with one _id, the stored or else the first one stays. */
+  /**
+   * Counts the outcome of a dry run. For each _id, the stored document wins, or the first one if
+   * none is stored.
+   */
   #predict(): void {
     let kept = { id: "", digest: "" };
     for (const line of this.#planned.sorted()) {
@@ -157,7 +164,10 @@ export class DocumentSink {
     this.#planned.close();
   }
 
-  /** Digests of the stored documents with these ids. Undefined: the user may only write. */
+  /**
+   * Returns the digests of the stored documents with the same ids, or undefined if the user may not
+   * read them.
+   */
   async #storedLike(documents: readonly BsonDocument[]): Promise<Map<string, string> | undefined> {
     const { bucket, namespace } = this.#target;
     const ids = documents.map((document) => document.get("_id") ?? null);
@@ -195,15 +205,15 @@ export class DocumentSink {
     if (document.has("_id")) return document;
     const own = digestOf(printExtendedJson(document, { isCanonical: true }));
     this.#seed ??= own;
-    // Documents are read in the order of their _id: that of the rows.
+    // Documents are returned in _id order, so the row number in the id preserves the input order.
     const row = (this.#row++).toString(16).padStart(PART_DIGITS, "0").slice(-PART_DIGITS);
     return new Map([["_id", new ObjectId(`${this.#seed}${row}${own}`)], ...document]);
   }
 }
 
 /**
- * Each line is a document with an _id, as canonical Extended JSON. Resolves with the indexes of
- * those whose _id is taken.
+ * Inserts documents, each a line of canonical Extended JSON with an _id. Returns the indexes of the
+ * lines whose _id already exists.
  */
 export async function sendDocuments(
   to: { readonly link: ServerLink; readonly target: DocumentTarget; readonly tally: TransferTally },
@@ -232,7 +242,7 @@ export async function sendDocuments(
   return taken;
 }
 
-/** 1 and 1.0 are the same _id. */
+/** Returns a comparable form of the _id, in which 1 and 1.0 are equal. */
 function idKey(document: BsonDocument): string {
   return printExtendedValue(document.get("_id") ?? null).replace(/^(-?\d+)\.0$/, "$1");
 }
@@ -246,7 +256,7 @@ interface InsertAnswer {
   readonly errors: readonly { readonly index: number; readonly message: string }[];
 }
 
-/** With the field as the _id. */
+/** Returns the document with the field `id` as its _id. */
 function renamed(document: BsonDocument, id: string): BsonDocument {
   const others = [...document].filter(([name]) => name !== id && name !== "_id");
   return new Map([["_id", document.get(id) ?? null], ...others]);

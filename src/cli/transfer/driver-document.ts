@@ -1,6 +1,7 @@
 /**
- * BSON as a value that MongoDB's driver sends as the same bytes. It cannot be given bytes, and the
- * objects that it makes of them put fields with numbers as names first; maps keep the order.
+ * Converts BSON to a value that the MongoDB driver serializes to the same bytes. The driver does
+ * not accept raw bytes, and its plain objects move numeric field names to the front, so maps are
+ * used to keep the order.
  */
 import { BSON } from "mongodb";
 import type { Document } from "mongodb";
@@ -8,7 +9,7 @@ import { readDocument } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 
-/** With the types of its fields. */
+/** Deserialization options that preserve the BSON type of every field. */
 const exact = { promoteValues: false, promoteLongs: false, bsonRegExp: true } as const;
 
 export function driverDocument(bytes: Buffer): Map<string, unknown> {

@@ -36,7 +36,7 @@ function apiOf(server: string) {
   };
 }
 
-test("exportBullmq() makes jobs and schedulers, which an import brings back", async (t) => {
+test("exportBullmq() creates jobs and schedulers that can be imported again", async (t) => {
   const port = await startRedisServer(t);
   if (port === undefined) return;
   const url = `redis://127.0.0.1:${port}`;

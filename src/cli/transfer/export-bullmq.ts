@@ -1,4 +1,7 @@
-/** `cronosdb export bullmq`: events that are still to run as jobs, schedules as job schedulers. */
+/**
+ * Implements `cronosdb export bullmq`, which exports unfinished events as jobs and schedules as job
+ * schedulers.
+ */
 import { CronosError } from "../../base/errors.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
 import { BullmqQueue } from "./bullmq-queue.ts";
@@ -11,7 +14,10 @@ import type { TransferTally } from "./transfer-tally.ts";
 const PAGE = 500;
 const unitSeconds: Readonly<Record<string, number>> = { d: 86_400, h: 3_600, m: 60, s: 1 };
 
-/** A job with such an id would take the place of a key of its queue. */
+/**
+ * The names that cannot be job ids, because the job's key would collide with one of the queue's
+ * keys.
+ */
 const queueKeys = new Set(
   (
     "active completed de delayed events failed id limiter marker meta metrics paused pc " +
@@ -27,7 +33,7 @@ export interface BullmqExportGiven extends ServerPlace {
 
 interface Content {
   readonly topic: string;
-  /** Absent: it is no text. */
+  /** The payload. It is absent if the payload is binary. */
   readonly payload?: string;
   readonly meta: Readonly<Record<string, string>>;
   readonly priority?: number;
@@ -93,7 +99,7 @@ export async function exportBullmq(
       const { maxAttempts = 1, retryBackoffMs: delay = 0, paused } = settings.get(topic) ?? {};
       queue.retries = { attempts: maxAttempts, backoff: { type: "exponential", delay } };
       if (paused === true) {
-        // Comes first, so that no worker gets a job meanwhile.
+        // Pause before adding jobs, so that no worker receives one.
         await queue.pause();
         tally.note(`Queue ${topic} is paused, as its topic is`);
       }
@@ -129,7 +135,8 @@ async function copyEvents(
   let after: string | undefined;
   do {
     const { items, next }: Page = await asked<Page>(from, "events", { ...query, after });
-    // An imported job is still in its queue, under an id that jobId() would not give it.
+    // An event that was imported from this queue still exists there under its original id, which
+    // jobId() would change.
     const there = await to.dataOf(items.map(({ id }) => id));
     const jobs = items.flatMap((event, at) => {
       if (event.payload !== undefined && there[at] === event.payload) {
@@ -158,13 +165,19 @@ function count(added: Added, place: string, tally: TransferTally): void {
   tally.wrote(added ? 1 : 0);
 }
 
-/** BullMQ counts its own ids up, and parts the names of keys with colons. */
+/**
+ * Converts an event id to a valid job id. BullMQ reserves numeric ids and uses colons as key
+ * separators.
+ */
 function jobId(id: string): string {
   const isTaken = /^\d+$|:/.test(id) || queueKeys.has(id);
   return isTaken ? `event-${encodeURIComponent(id)}` : id;
 }
 
-/** Undefined: it was refused. */
+/**
+ * Converts an event's content to a job. Returns undefined and counts a rejection if the payload is
+ * binary.
+ */
 function jobOf(
   { topic, payload, meta, priority = 0 }: Content,
   id: string,
@@ -202,9 +215,9 @@ async function copySchedule(schedule: StoredSchedule, { to, tally }: Parts): Pro
   tally.note(added ? place + (isPlain ? "" : ", without jitter or overlap") : `${place} is there`);
 }
 
-/** Or why BullMQ cannot repeat it. */
+/** Converts a schedule to repeat options, or returns the reason why BullMQ cannot represent it. */
 function repeatOf({ cron, timeZone, endAt }: StoredSchedule, next: number): RepeatOptions | string {
-  // BullMQ has a run at its end, a schedule has none.
+  // BullMQ's end date is inclusive, while a schedule's endAt is exclusive.
   const end = endAt === undefined ? {} : { endDate: endAt - 1 };
   if (/^\s*@every/i.test(cron)) {
     let every = 0;

@@ -1,4 +1,4 @@
-/** Any documents are the same after an export as a table and an import. */
+/** Checks that arbitrary documents survive a CSV export and import unchanged. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";

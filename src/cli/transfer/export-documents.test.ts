@@ -10,7 +10,7 @@ import { ndjsonSource } from "./ndjson-source.ts";
 import { ServerLink } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
-/** Values that are easily taken for others. */
+/** These values are easily mistaken for other types. */
 const documents = [
   '{"_id":1,"t":"=1+1","n":5,"l":{"$numberLong":"5"},"i":{"$numberLong":"9007199254740993"}}',
   '{"_id":2,"d":5.0,"f":1.5e300,"date":{"$date":"2024-01-31T10:00:00.123Z"},"mz":-0.0}',

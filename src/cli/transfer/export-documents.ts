@@ -1,6 +1,6 @@
 /**
- * Documents of a bucket as lines of JSON or as a table that an import reads back as they were. A
- * table needs its columns first, so the bucket is read twice.
+ * Exports the documents of a bucket as NDJSON or CSV, in a form that imports without loss. CSV
+ * needs the columns in advance, so the bucket is read twice.
  */
 import { CronosError } from "../../base/errors.ts";
 import { printDecimal } from "../../bson/decimal-text.ts";
@@ -23,7 +23,7 @@ const lookalike = 'an object that looks like a type of Extended JSON, such as {"
 export interface DocumentsPlace {
   readonly bucket: string;
   readonly namespace?: string | undefined;
-  /** Of the documents, as JSON. */
+  /** A query filter as JSON text. */
   readonly filter?: string | undefined;
 }
 
@@ -43,7 +43,10 @@ export async function exportLines(
   tally.note(`${what} cannot be imported unchanged: use export mongodb`);
 }
 
-/** A plain table has bare values, and so does not show their types. */
+/**
+ * Exports the documents as CSV. With `isPlain`, cells have bare values that do not preserve their
+ * types.
+ */
 export async function exportTable(
   source: { readonly link: ServerLink; readonly place: DocumentsPlace; readonly isPlain?: boolean },
   write: WriteText,
@@ -89,7 +92,10 @@ export async function exportTable(
 interface ColumnContent {
   hasText: boolean;
   hasOthers: boolean;
-  /** If all values are decimals with the same number of places: one of them, preferably as 1.50. */
+  /**
+   * An example value if all values are decimals with the same scale. One with a trailing zero, such
+   * as 1.50, is preferred.
+   */
   amounts: readonly string[] | undefined;
 }
 
@@ -118,13 +124,14 @@ async function* documentLines(
   const query = { json: "canonical", format: "ndjson", namespace, filter };
   for await (const line of link.lines(`${path}/documents`, { query })) {
     if (line === "") continue;
-    // The server fails after the first documents.
+    // An error that occurs after the first documents arrives as a line of the response.
     if (line.startsWith('{"error":{"code":')) throw link.refusal(500, line);
     isEmpty = false;
     yield line;
   }
   if (!isEmpty) return;
-  // A bucket that is not there reads as an empty one, and would replace a good file.
+  // A missing bucket reads as empty. Check that it exists, so that an empty export does not replace
+  // a good file.
   const answer = await link.ask(path, { query: { namespace } });
   const text = await answer.text();
   if (answer.status === 404) throw link.refusal(answer.status, text);
@@ -133,13 +140,13 @@ async function* documentLines(
 const typedDate = /\{"\$date":\{"\$numberLong":"(\d+)"\}\}/g;
 const typedNumber = /\{"\$number(Int|Long|Double)":"(-?[\d.]+)"\}/g;
 const int32End = 2 ** 31;
-/** Years of four digits. */
+/** The range of dates with four-digit years, which can be written in ISO format. */
 const plainDatesMs = 253_402_300_800_000;
 const firstYearMs = -62_135_596_800_000;
 
 /**
- * Canonical JSON without the types that a number shows anyway. Texts have no such part: their
- * quotes are escaped.
+ * Simplifies canonical Extended JSON by writing ISO dates and removing redundant number wrappers.
+ * The patterns cannot match inside strings, where quotes are escaped.
  */
 function plainLine(line: string): string {
   const dated = line.replaceAll(typedDate, (whole, ms: string) => {
@@ -158,7 +165,8 @@ function cellOf(document: BsonDocument, name: string, content: ColumnContent): s
   if (value === undefined) return "";
   if (value === null && content.hasText && !content.hasOthers) return NULL_CELL;
   if (typeof value !== "string") return quotedCell(valueText(value));
-  // Among values a text is one of JSON, so that an import does not take the column for text.
+  // In a column with other types, write strings as JSON so that an import does not treat the whole
+  // column as text.
   return quotedCell(content.hasOthers ? JSON.stringify(value) : markedText(value));
 }
 
@@ -175,10 +183,10 @@ export function textCell(text: string, isPlain: boolean): string {
   return text === "" ? '""' : quotedCell(text);
 }
 
-/** As readCell() reads it. */
+/** Formats a value so that readCell() parses it back. */
 export function valueText(value: BsonValue): string {
   if (value === null || typeof value === "boolean") return String(value);
-  // A spreadsheet would take some for numbers.
+  // Write the bare hex digits unless a spreadsheet would mistake them for a number.
   if (value instanceof ObjectId && !/^\d+(?:e\d+)?$/.test(value.hex)) return value.hex;
   if (value instanceof BsonDate) {
     const isPlain = value.ms >= firstYearMs && value.ms < plainDatesMs;
@@ -187,7 +195,10 @@ export function valueText(value: BsonValue): string {
   return plainLine(printExtendedValue(value, { isCanonical: true }));
 }
 
-/** In quotes where it needs them; blanks at its ends would be left out. */
+/**
+ * Quotes a cell if it contains special characters, or has surrounding spaces that an import would
+ * trim.
+ */
 export function quotedCell(text: string): string {
   return /^\s|\s$|[",;|\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

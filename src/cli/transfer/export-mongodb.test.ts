@@ -29,7 +29,7 @@ const documents = [
 ];
 const name = "a/b c+d";
 
-test("exportMongodb() writes a folder and a server; both come back as they were", async (t) => {
+test("exportMongodb() writes to a folder and to a server, and both import unchanged", async (t) => {
   const { http: server, mongo } = await wholeServer(t, { "mongo-addr": "127.0.0.1:0" });
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-dump-"));
   const url = `mongodb://${mongo}/?directConnection=true`;

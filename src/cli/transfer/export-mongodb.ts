@@ -1,9 +1,9 @@
 /**
- * `cronosdb export mongodb`: buckets with their options and indexes into a running MongoDB, or into
- * a folder as mongodump writes it:
+ * Implements `cronosdb export mongodb`, which copies buckets with their options and indexes to a
+ * running MongoDB, or to a folder in mongodump's format:
  *
- *   <folder>/<database>/<collection>.bson            the documents, one after the other
- *   <folder>/<database>/<collection>.metadata.json   options and indexes; all that a view has
+ *   <folder>/<database>/<collection>.bson            the concatenated documents
+ *   <folder>/<database>/<collection>.metadata.json   options and indexes (a view's only file)
  */
 import { createHash } from "node:crypto";
 import { createWriteStream } from "node:fs";
@@ -23,7 +23,10 @@ import { isMongoUrl, openMongodb, openOwnMongo } from "./mongo-links.ts";
 import type { MongoGiven } from "./mongo-links.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-/** The longest name of a file is 255 bytes. mongorestore knows a cut name by this very length. */
+/**
+ * File names are limited to 255 bytes, and mongorestore recognizes a truncated name by exactly this
+ * length.
+ */
 const NAME_LENGTH_MAX = 238;
 
 type Collections = AsyncIterable<MongoCollection>;
@@ -74,7 +77,7 @@ function senderTo(db: Db, collection: MongoCollection, tally: TransferTally) {
   };
 }
 
-/** The folder appears when it is complete. */
+/** Writes the dump to a temporary folder and renames it when it is complete. */
 async function writeFolder(
   folder: string,
   collections: Collections,
@@ -116,7 +119,10 @@ async function writeCollection(
   await pipeline(counted, createWriteStream(`${path}.bson`, { flush: true }));
 }
 
-/** A long name is cut and ends with its digest, as in mongodump. The metadata has all of it. */
+/**
+ * Encodes a collection's file name. As in mongodump, a long name is truncated and ends with its
+ * hash. The metadata has the full name.
+ */
 function fileName(collection: string): string {
   const encoded = encodeURIComponent(collection);
   if (encoded.length <= NAME_LENGTH_MAX) return encoded;

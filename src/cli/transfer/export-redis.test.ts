@@ -13,7 +13,7 @@ import type { RespLink } from "./resp-link.ts";
 
 const dayMs = 86_400_000;
 const binary = Buffer.from([0, 255, 13, 10]);
-/** At the ends of the forms that a length has in a dump. */
+/** These sizes are at the boundaries of the RDB length encodings. */
 const lengths = [0, 63, 64, 16_383, 16_384, 300_000];
 
 async function contentOf(link: RespLink): Promise<unknown> {
@@ -27,7 +27,7 @@ async function contentOf(link: RespLink): Promise<unknown> {
   return { texts, fields: fields.toSorted(), days, others };
 }
 
-test("exportRedis() writes a dump that Redis and an import load, and a server", async (t) => {
+test("exportRedis() writes to a server, and a dump that Redis and an import can load", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-rdb-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const { resp } = await wholeServer(t);

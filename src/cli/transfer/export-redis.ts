@@ -1,4 +1,7 @@
-/** `cronosdb export redis`: the keys of a namespace into a dump, or into a running Redis. */
+/**
+ * Implements `cronosdb export redis`, which copies the keys of a namespace to an RDB file or a
+ * running Redis.
+ */
 import { CronosError } from "../../base/errors.ts";
 import { DATABASES } from "../../models/namespaces/databases.ts";
 import { RespError } from "../reply-reader.ts";
@@ -50,7 +53,7 @@ export async function exportRedis(
   }
 }
 
-/** CronosDB scans in the order of the keys, so each comes once. */
+/** Yields the keys of each database. CronosDB scans in key order, so no key is returned twice. */
 async function* keysOf(from: RespLink, databases: number, tally: TransferTally): Exported {
   let announced = 0;
   for (let database = 0; database < databases; database++) {

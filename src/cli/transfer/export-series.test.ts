@@ -14,7 +14,7 @@ const lines = String.raw`a\ b\,c,t\ 1=x\,\ y\=z f=1,i=9007199254740993i,s="=q\"u
 a\ b\,c s="two
 lines" 7`;
 
-test("exportPoints() writes what an import makes the same database of", async () => {
+test("exportPoints() writes a file that imports to an identical database", async () => {
   const source = await influxServer();
   const target = await influxServer();
   const place = { host: "127.0.0.1", port: 0 };
@@ -98,7 +98,7 @@ test("a copy and an export add no policy to those of the source", async () => {
   await Promise.all([source.server.close(), target.server.close()]);
 });
 
-test("exportQuery() names the measurement if there can be several, and hidden types", async (t) => {
+test("exportQuery() adds the measurement if there can be several, and reports types that cells do not show", async (t) => {
   const { server, post } = await influxServer();
   t.after(() => server.close());
   const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });

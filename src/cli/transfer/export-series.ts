@@ -1,4 +1,4 @@
-/** Points of a database as line protocol, and results of queries as tables or lines of JSON. */
+/** Exports a database's points as line protocol, and query results as CSV or NDJSON. */
 import { continuousQueries } from "./continuous-queries.ts";
 import { textCell } from "./export-documents.ts";
 import { signedText } from "./line-protocol.ts";
@@ -30,7 +30,7 @@ const MEASUREMENT = "_measurement";
 const LINE_ENDS =
   "has texts with line ends, which influx -import changes: export to http://host:8086 instead";
 
-/** Policies, continuous queries and points, in the form of `influx_inspect export`. */
+/** Writes policies, continuous queries and points in the format of `influx_inspect export`. */
 export async function exportPoints(
   { link, database: wanted }: { readonly link: ServerLink; readonly database: string | undefined },
   write: WriteText,
@@ -45,9 +45,10 @@ export async function exportPoints(
   for (const [database, policies] of policiesOf) {
     await write(`${databaseStatement(database, policies)}\n`);
     for (const policy of policies) {
-      // It came with the database.
+      // The autogen policy is created with the database, so it can only be altered.
       const verb = policy[0] === "autogen" ? "ALTER" : "CREATE";
-      // An import must not change that of a database that is there, for no reason.
+      // Omit an autogen policy with default durations, so that an import does not needlessly alter
+      // an existing database.
       if (verb === "ALTER" && policy[1] === "0s" && policy[2] === "168h0m0s") continue;
       await write(`${policyStatement(verb, database, policy)}\n`);
     }
@@ -85,8 +86,8 @@ export interface QueryPlace {
 }
 
 /**
- * The rows of a query. The tags of GROUP BY are columns, and so is the measurement if the query can
- * return several.
+ * Writes the rows of a query. GROUP BY tags become columns, as does the measurement if the query
+ * can return several.
  */
 export async function exportQuery(
   { link, database: db, query: q, format, isPlain = false }: QueryPlace,
@@ -116,7 +117,7 @@ export async function exportQuery(
         if (header !== undefined) throw severalTables(header, own);
         await write(`${(header = own)}\n`);
       }
-      // Without the tag it is an empty text.
+      // The server returns an empty string for a tag that the series does not have.
       const ofLabels = labels.map(([, value]) => (value === "" ? null : value));
       for (const [first, ...others] of values) {
         const row = [first, ...ofLabels, ...others];
@@ -132,11 +133,14 @@ export async function exportQuery(
 interface TableKinds {
   readonly measurement: string;
   readonly names: readonly string[];
-  /** By column: the types of the field with its name. */
+  /** The field types of each column. */
   readonly kinds: readonly (readonly FieldKind[])[];
 }
 
-/** Adds the types that cells do not show to `flags`: they look like tags or integers. */
+/**
+ * Adds --types entries to `flags` for string and unsigned fields, which an import would mistake for
+ * tags and integers.
+ */
 function noteKinds(table: TableKinds, flags: Set<string>, tally: TransferTally): void {
   for (const [at, kinds] of table.kinds.entries()) {
     const [name = "", kind] = [table.names[at], firstKind(kinds)];
@@ -148,7 +152,10 @@ function noteKinds(table: TableKinds, flags: Set<string>, tally: TransferTally):
   }
 }
 
-/** The measurements that a statement reads; `name` undefined: any number of them. */
+/**
+ * Returns the measurements that a statement reads. An undefined `name` stands for any number of
+ * measurements.
+ */
 function sourcesOf(statement: Statement): { database: string; name: string | undefined }[] {
   const isByMeasurement = ["select", "show field keys", "show tag keys", "show tag values"];
   if (!isByMeasurement.includes(statement.kind) || !("sources" in statement)) return [];
@@ -185,7 +192,7 @@ interface RowStyle {
 function csvRow(row: readonly unknown[], { isFloat, isPlain, hasTime }: RowStyle): string {
   const cells = row.map((value, at) => {
     if (value === null || value === undefined) return "";
-    // The time is a text that is to be read as a date.
+    // The time is not marked as text, so that it is read back as a date.
     if (typeof value !== "string" || (at === 0 && hasTime)) return numberText(value, isFloat[at]);
     return textCell(value, isPlain);
   });
@@ -205,7 +212,9 @@ function jsonRow(
   return `{${members.join(",")}}\n`;
 }
 
-/** Whole numbers of a field with fractions keep a point, so that they are read as such. */
+/**
+ * Formats a number. Whole values of a float field get ".0", so that they are imported as floats.
+ */
 function numberText(value: unknown, isFloat: boolean | undefined): string {
   const text = typeof value === "object" ? JSON.stringify(value) : signedText(value);
   return isFloat === true && /^-?\d+$/.test(text) ? `${text}.0` : text;

@@ -17,7 +17,7 @@ interface Named {
 
 const dayMs = 86_400_000;
 
-test("importBullmq() makes events of jobs, and schedules of job schedulers", async (t) => {
+test("importBullmq() converts jobs to events and job schedulers to schedules", async (t) => {
   const port = await startRedisServer(t);
   if (port === undefined) return;
   const queue = new Queue("mails", { connection: { host: "127.0.0.1", port } });
@@ -128,7 +128,7 @@ test("importBullmq() keeps repeatable jobs of BullMQ 4 and 5, and their retries"
   }
   assert.match(await ask("topics/v5"), /"maxAttempts":3\b/);
 
-  // An earlier import has given the overdue one an earlier end.
+  // A previous import gave the overdue schedule an earlier end time.
   const endAt = Date.now() + 500_000;
   const path = "/api/v1/topics/v5/schedules/6edba54ec0cc5d3d2373f09b781e3815";
   const body = JSON.stringify({ cron: overdue.pattern, endAt, payload: "{}" });

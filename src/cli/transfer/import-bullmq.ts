@@ -1,11 +1,11 @@
 /**
- * `cronosdb import bullmq`: jobs that are still to run, and job schedulers. BullMQ keeps them in
- * Redis, for each queue under `prefix:queue:`
+ * Implements `cronosdb import bullmq`, which imports unfinished jobs and job schedulers. BullMQ
+ * stores each queue in these Redis keys under `prefix:queue:`
  *
  *   delayed          sorted set of job ids; the score is the due time, Unix ms, times 4096
  *   wait, paused     lists of job ids; prioritized: a sorted set
  *   waiting-children sorted set of the parents of flows
- *   meta             hash; has `paused` while the queue is
+ *   meta             hash; has the field `paused` while the queue is paused
  *   repeat           sorted set of schedulers by their next run, Unix ms; repeat:ID is a hash
  *   ID               hash of a job: name, data, priority, …
  *   ID:processed     hash with the results of the children of a flow; ID:failed has their errors
@@ -36,7 +36,10 @@ import type { TransferTally } from "./transfer-tally.ts";
 const PAGE = 500;
 export const SCORES_PER_MS = 4096;
 const BATCH_BYTES = 4 * 1024 * 1024;
-/** A run that is due sooner could pass before its schedule exists. */
+/**
+ * A run that is due within this time is imported as an event, because its schedule might be created
+ * too late.
+ */
 const SOON_MS = 5_000;
 /** BullMQ computes the due time of a run from a delay, so it can be slightly off. */
 const DUE_ERROR_MS_MAX = 100;
@@ -106,14 +109,17 @@ interface Source {
   readonly keys: string;
 }
 
-/** Comes first, so that no consumer gets a job meanwhile. */
+/**
+ * Pauses the topic if the queue is paused. It runs before jobs are copied, so that no consumer
+ * receives one.
+ */
 async function copyPause({ topic, keys }: Source, { from, to, tally }: Parts): Promise<void> {
   if ((await from.ask(["HEXISTS", `${keys}meta`, "paused"])) !== 1) return;
   await to.pause(topic);
   tally.note(`Topic ${topic} is paused, as its queue is`);
 }
 
-/** As events they would run before their children. */
+/** Rejects the parent jobs of flows, which as events would run before their children. */
 async function refuseParents({ topic, keys }: Source, { from, tally }: Parts): Promise<void> {
   const key = `${keys}waiting-children`;
   const ids = (await from.ask(["ZRANGE", key, 0, PAGE - 1])) as readonly Buffer[];
@@ -124,12 +130,12 @@ async function refuseParents({ topic, keys }: Source, { from, tally }: Parts): P
 
 interface Job {
   readonly id: string;
-  /** Undefined: now. */
+  /** The due time, or undefined if the job is already due. */
   readonly at: number | undefined;
   readonly fields: Fields;
 }
 
-/** The jobs that are still to run, in batches of limited size. */
+/** Yields the delayed and waiting jobs in batches of limited size. */
 async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], void> {
   for (const state of ["delayed", "prioritized", "wait", "paused"]) {
     const isSorted = state === "delayed" || state === "prioritized";
@@ -154,7 +160,7 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
         const texts = await from.run(batch.map(({ id }) => ["HGETALL", `${keys}${id}`]));
         for (const reply of texts) if (reply instanceof RespError) throw from.refusal(reply);
         const read = batch.map((job, place) => ({ ...job, fields: fieldsOf(texts[place]) }));
-        // BullMQ 4 has markers in its lists, which are no jobs.
+        // BullMQ 4 puts markers in its lists, which have no job hash.
         yield read.filter(({ fields }) => fields.size > 0);
         first = at + 1;
         bytes = 0;
@@ -163,7 +169,10 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
   }
 }
 
-/** Retries are a setting of the topic, so a new topic gets those that most jobs have. */
+/**
+ * Creates the topic with the retry options that most jobs have, because retries are a per-topic
+ * setting.
+ */
 async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<void> {
   const retries = new JobRetries();
   for await (const jobs of jobsOf(source, from)) {
@@ -174,7 +183,10 @@ async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<
   for (const note of retries.notes(source.topic, settings)) tally.note(note);
 }
 
-/** Limits belong to a consumer group here, and the import cannot know its name. */
+/**
+ * Reports the queue's limits, which are not copied. In CronosDB they belong to a consumer group,
+ * whose name is unknown.
+ */
 async function noteQueueRules({ topic, keys }: Source, { from, tally }: Parts): Promise<void> {
   const meta = fieldsOf(await from.ask(["HGETALL", `${keys}meta`]));
   const advice = `of ${topic} is not copied: set it with limitGroup()`;
@@ -188,7 +200,9 @@ async function noteQueueRules({ topic, keys }: Source, { from, tally }: Parts): 
   }
 }
 
-/** Returns the jobs that schedules will publish themselves, and those that were published. */
+/**
+ * Publishes the queue's jobs as events. Returns the next run of each scheduler, by scheduler key.
+ */
 async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<string, NextRun>> {
   const { topic, keys } = source;
   const { from, to, tally } = parts;
@@ -246,14 +260,14 @@ interface NextRun {
   readonly key: string;
   readonly fields: Fields;
   readonly eventId: string;
-  /** Whether it becomes an event, which its schedule then does not publish. */
+  /** True if the run is imported as an event, so that its schedule must not publish it. */
   readonly isTaken: boolean;
-  /** Whether its delay, data or priority differs from what its scheduler gave it. */
+  /** True if the job's delay, data or priority was changed after its scheduler created it. */
   readonly isChanged: boolean;
   readonly movedTo: number | undefined;
 }
 
-/** Undefined: the job is not the next run of a scheduler. */
+/** Describes the job if it is the next run of a scheduler, and otherwise returns undefined. */
 async function nextRunOf(
   { id, at, fields, isRetry }: Job & { readonly isRetry: boolean },
   keys: string,
@@ -272,12 +286,15 @@ async function nextRunOf(
   const isMoved = Math.abs(at - planned) > DUE_ERROR_MS_MAX;
   const isChanged = isMoved || !isDeepStrictEqual(contentOf(fields), templateOf(own, fields));
   const isTaken = isChanged || at < Date.now() + SOON_MS;
-  // With the id of the schedule's own run, a second import cannot double it.
+  // Use the id that the schedule would give this run, so that a second import cannot duplicate it.
   const eventId = `${scheduleName(key)}@${next}`;
   return { key, fields, eventId, isTaken, isChanged, movedTo: isMoved ? at : undefined };
 }
 
-/** What later runs get. changePriority() affects one job, and leaves its options as they were. */
+/**
+ * Returns the content of the scheduler's future runs. The priority comes from the options, because
+ * changePriority() affects only one job and leaves them unchanged.
+ */
 function templateOf(own: Fields, job: Fields | undefined) {
   const fields = new Map([...(job ?? []), ...own]);
   const priority = optionsOf(own).priority ?? optionsOf(job).priority ?? 0;
@@ -292,7 +309,10 @@ function jobFault(topic: string, event: JobEvent, fields: Fields): string | unde
   return `${what} have ${bytes} bytes: expected at most ${META_BYTES_MAX}`;
 }
 
-/** Checked here, so that a dry run reports it. */
+/**
+ * Returns an error if the id or payload is too large. It is checked locally so that a dry run
+ * reports it.
+ */
 function sizeFault(id: string, payload: string): string | undefined {
   const bytes = Buffer.byteLength(payload);
   const characters = [...id].length;
@@ -313,7 +333,7 @@ function contentOf(fields: Fields) {
   };
 }
 
-/** A scheduler has it only among the options of its jobs. */
+/** Returns the priority of a job, or of a scheduler, which stores it only in its job options. */
 function priorityOf(fields: Fields): number {
   return Math.ceil(Number(fields.get("priority") ?? optionsOf(fields).priority)) || 0;
 }

@@ -1,4 +1,7 @@
-/** `cronosdb import influx`: points of a file, or all of a running server. */
+/**
+ * Implements `cronosdb import influx`, which imports a line protocol file or the contents of a
+ * running InfluxDB.
+ */
 import { isCronosError } from "../../base/errors.ts";
 import { copyInflux } from "./copy-influx.ts";
 import { copyUsers } from "./copy-users.ts";

@@ -38,7 +38,7 @@ async function run(from: string, given: MongoGiven): Promise<string> {
   return tally.summary();
 }
 
-/** What a collection is: its documents as bytes, its options and indexes. */
+/** Returns a collection's documents as bytes, with its options and indexes. */
 async function contentOf(name: string): Promise<unknown> {
   const db = client.db(name);
   const [about] = await db.listCollections({ name: "o" }).toArray();
@@ -61,7 +61,7 @@ test("importMongodb() copies collections of a server with options and indexes", 
   await assert.rejects(run(source, { db: "none" }), /No collections in none/);
 });
 
-test("importMongodb() reads what mongodump wrote, and refuses files that are cut", async (t) => {
+test("importMongodb() reads mongodump output, and rejects truncated files", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-dump-"));
   t.after(() => rmSync(folder, { recursive: true }));
   mkdirSync(join(folder, "dumped"));
@@ -117,7 +117,7 @@ test("importMongodb() keeps measurements that share an _id, and lets them expire
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-dump-"));
   t.after(() => rmSync(folder, { recursive: true }));
   mkdirSync(join(folder, "series"));
-  // CronosDB cannot be their source: it has each _id once.
+  // CronosDB cannot be the source in this test, because it does not allow duplicate _id values.
   const measurements = [1, 2, 3].map((v) => BSON.serialize({ v, _id: 1 }));
   writeFileSync(join(folder, "series/m.bson"), Buffer.concat(measurements));
   const options = { timeseries: { timeField: "t" }, expireAfterSeconds: 60 };
@@ -141,7 +141,7 @@ test("importMongodb() counts the writes of an oplog, and predicts refusals", asy
     { op: "n", ns: "" },
     { op: "i", ns: "live.o", o: { _id: 9 } },
   ]);
-  // As JSON, it has 36 MB.
+  // This document takes 36 MB as JSON.
   const large = { _id: 4, s: "\x01".repeat(6e6) };
   dump("live/o.bson", [{ _id: 1 }, { _id: 2, a: 1 }, { _id: [3] }, large]);
   const indexes = [{ key: { a: "geoHaystack" }, name: "old" }];
@@ -155,7 +155,7 @@ test("importMongodb() counts the writes of an oplog, and predicts refusals", asy
   assert.equal(await client.db("live").collection("o").countDocuments(), 3);
 });
 
-/** A dump with these files: documents, or the content of a metadata file. */
+/** Creates a dump whose files each contain either documents or metadata. */
 function dumpOf(t: TestContext, files: Readonly<Record<string, object>>): string {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-dump-"));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -167,7 +167,7 @@ function dumpOf(t: TestContext, files: Readonly<Record<string, object>>): string
   return folder;
 }
 
-/** The summary, which the dry run must predict. */
+/** Runs the import and returns its summary, which a dry run must predict. */
 async function predictedRun(from: string, given: MongoGiven = {}): Promise<string> {
   const predicted = await run(from, { ...given, dryRun: true });
   assert.equal(await run(from, given), predicted);
@@ -248,7 +248,7 @@ test("importMongodb() reports and predicts conflicts with existing collections",
   }
 });
 
-test("importMongodb() copies or counts all that is not MongoDB's own", async (t) => {
+test("importMongodb() copies or reports everything except MongoDB's internal collections", async (t) => {
   const copied = ["admin/mine", "config/mine", "local/mine", "app/system.js"];
   const own = ["admin/system.version", "config/chunks", "local/startup_log", "app/system.views"];
   const files = [...copied, ...own, "admin/system.users"].flatMap((path): [string, object][] => {

@@ -1,7 +1,8 @@
 /**
- * `cronosdb import mongodb`: collections with their options and indexes. Those are made over
- * MongoDB's protocol, which has all of them; documents go as in other imports, which is quicker,
- * unless they must bypass a validator, are large, or JSON would take a field of theirs for a type.
+ * Implements `cronosdb import mongodb`. Collections and indexes are created over the MongoDB
+ * protocol, which supports all their options. Documents are sent over HTTP, which is faster. They
+ * use the MongoDB protocol only if they must bypass a validator, are large, or have a field that
+ * Extended JSON would mistake for a type.
  */
 import type { Db, MongoClient } from "mongodb";
 import { must } from "../../base/assert.ts";
@@ -132,7 +133,10 @@ function senderTo(parts: Parts, collection: MongoCollection): CollectionTarget["
   };
 }
 
-/** Refuses a document that no bucket accepts. Checked here, so that a dry run reports it. */
+/**
+ * Returns false and counts a rejection if no bucket could store the document. It is checked locally
+ * so that a dry run reports it.
+ */
 function isStorable(document: Buffer, collection: MongoCollection, tally: TransferTally): boolean {
   let fault = `it has ${document.length} bytes: expected at most ${DOCUMENT_BYTES_MAX}`;
   try {
@@ -145,7 +149,10 @@ function isStorable(document: Buffer, collection: MongoCollection, tally: Transf
   return false;
 }
 
-/** A name such as $date ends with a zero. So do some texts, which only take the slower way. */
+/**
+ * Looks for a NUL-terminated field name such as $date. Strings can also match, which only selects
+ * the slower path.
+ */
 function mayHaveDollarName(document: Buffer): boolean {
   return /\$[A-Za-z]{3,}\0/.test(document.toString("latin1"));
 }

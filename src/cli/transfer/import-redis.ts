@@ -1,4 +1,7 @@
-/** `cronosdb import redis`: keys with their expiry, of a server or a dump. */
+/**
+ * Implements `cronosdb import redis`, which imports keys with their expiry from a server or an RDB
+ * file.
+ */
 import { dumpOf } from "./append-only-files.ts";
 import { CountedPart } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
@@ -55,7 +58,10 @@ export async function importRedis(
   }
 }
 
-/** A key that was interrupted is written again from its start. */
+/**
+ * Adds checkpoints between keys and skips those already stored. A partly written key is rewritten
+ * from its start.
+ */
 async function* marked(keys: ReturnType<typeof readRdb>, checkpoint: Checkpoint): MarkedKeys {
   const part = new CountedPart(checkpoint, "whole keys");
   let isSkipped = false;
@@ -70,8 +76,8 @@ async function* marked(keys: ReturnType<typeof readRdb>, checkpoint: Checkpoint)
 }
 
 /**
- * The mark is the number of a primary and its cursor of SCAN. It holds for as long as the same
- * processes have the same slots.
+ * Scans all primaries. The checkpoint is a primary's index and its SCAN cursor, which stay valid
+ * while the same processes own the same slots.
  */
 async function* scanned(
   { primaries, layout }: RedisNodes,
@@ -87,7 +93,7 @@ async function* scanned(
     else onOther(Number(number), Number(count));
   }
   const servers = `${about.match(/^run_id:\w+/gm)?.join() ?? "a server"} ${layout}`;
-  // Redis and Valkey count such hashes under these names.
+  // Redis and Valkey use different INFO names for the number of hashes with expiring fields.
   const hasExpiringFields = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/.test(about);
   for (const database of databases) {
     if (wanted === undefined && database > 0) {

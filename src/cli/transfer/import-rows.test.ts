@@ -10,7 +10,7 @@ import { importRows } from "./import-rows.ts";
 import type { RowsGiven } from "./import-rows.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
-test("importRows() reads tables and lines of JSON, and names wrong flags", async (t) => {
+test("importRows() reads CSV and NDJSON, and reports invalid flags", async (t) => {
   const { ask, fetchPath, close } = await httpDocuments();
   const server = new URL((await fetchPath("buckets")).url).origin;
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-import-"));

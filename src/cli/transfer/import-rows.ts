@@ -1,4 +1,7 @@
-/** `cronosdb import csv` and `ndjson`: rows of a file become documents or points. */
+/**
+ * Implements `cronosdb import csv` and `cronosdb import ndjson`, which turn the rows of a file into
+ * documents or points.
+ */
 import { CronosError } from "../../base/errors.ts";
 import { fixedZone } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
@@ -65,7 +68,7 @@ export async function importRows(
   const place = placeOf(given);
   const link = new ServerLink(given);
   const conversions = new Conversions();
-  // Lines of JSON become documents in one pass, so a pipe is imported while it is written.
+  // NDJSON documents need only one pass, so piped input is imported as it arrives.
   const isOnePass = format === "ndjson" && place === undefined;
   const input = isOnePass ? undefined : await repeatableInput(file, tally.read);
   let encoding = format === "csv" ? "utf-8" : undefined;
@@ -129,7 +132,10 @@ async function importPoints(job: RowsImport, place: MeasurementPlace): Promise<v
   tally.wrote(-Math.min(merged, tally.written));
 }
 
-/** `stored` has the types of the measurement; undefined: the rows become documents. */
+/**
+ * Opens the row source. `stored` has the measurement's existing types, and is undefined when
+ * importing documents.
+ */
 async function sourceOf(
   { format, given, types, zone, tally, text }: RowsImport,
   stored?: ReadonlyMap<string, FieldType>,
@@ -150,7 +156,7 @@ async function sourceOf(
     isAllText: given.allText,
     isPlain: given.plain,
     isSeries: stored !== undefined,
-    // The sinks find these columns by the names that the flags have.
+    // The sinks look up these columns by the spelling used in the flags.
     named: [given.id ?? [], given.time ?? [], stored === undefined ? [] : [...types.keys()]].flat(),
     note: (line) => tally.note(line),
   });
@@ -181,7 +187,10 @@ async function readRows(
   if (empty > 0) tally.note(`Left out: ${counted(empty, "rows")} without a value`);
 }
 
-/** If it exists, that is an error. The first documents report any other. */
+/**
+ * Creates the namespace and ignores errors, because it may already exist. Other problems surface
+ * with the first write.
+ */
 async function createNamespace(given: RowsGiven): Promise<void> {
   if (given.namespace === undefined) return;
   const body = { command: ["NAMESPACE", "CREATE", given.namespace] };
@@ -191,7 +200,7 @@ async function createNamespace(given: RowsGiven): Promise<void> {
 
 type Types = ReadonlyMap<string, ColumnType>;
 
-/** Undefined: the rows go into a bucket. */
+/** Returns the measurement named by --series, or undefined if the target is a bucket. */
 function placeOf({ bucket, series }: RowsGiven): MeasurementPlace | undefined {
   if ((bucket === undefined) === (series === undefined)) {
     const text = "Say --bucket name, or --series database.measurement";

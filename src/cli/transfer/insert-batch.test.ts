@@ -6,7 +6,7 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { insertBatch } from "./insert-batch.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 
-test("insertBatch() copies valid documents without the right to bypass a validator", async () => {
+test("insertBatch() copies valid documents without permission to bypass a validator", async () => {
   const command = async ({ bypassDocumentValidation }: Document): Promise<Document> => {
     if (bypassDocumentValidation === true) throw new MongoServerError({ code: 13 });
     const taken = { index: 0, errmsg: "E11000 duplicate key error index: _id_ dup key" };

@@ -1,4 +1,4 @@
-/** Inserts documents over MongoDB's protocol, which takes them whatever their fields are called. */
+/** Inserts documents over the MongoDB protocol, which accepts any field names. */
 import { BSON, MongoServerError } from "mongodb";
 import type { Db } from "mongodb";
 import { printExtendedValue } from "../../bson/extended-json.ts";
@@ -16,9 +16,9 @@ interface InsertAnswer {
 }
 
 export interface PreparedBatch {
-  /** Those that the driver would change. They are not sent. */
+  /** The documents that are not sent, because the driver would change their bytes. */
   readonly others: readonly Buffer[];
-  /** Resolves with the documents whose _id is taken. */
+  /** Sends the batch and returns the documents whose _id already exists. */
   readonly send: (db: Db, tally: TransferTally) => Promise<Buffer[]>;
 }
 
@@ -49,7 +49,9 @@ export function insertBatch(collection: MongoCollection, batch: readonly Buffer[
   return { others, send };
 }
 
-/** Documents may be older than the validator of their collection. */
+/**
+ * Inserts the documents, bypassing validation because they may predate the collection's validator.
+ */
 async function insert(
   db: Db,
   { name, options }: MongoCollection,
@@ -60,7 +62,8 @@ async function insert(
     try {
       return (await db.command({ ...command, bypassDocumentValidation: true })) as InsertAnswer;
     } catch (error) {
-      // That takes a right of its own. Without it, the valid ones are still copied.
+      // Bypassing validation needs a separate permission. Without it, the valid documents are still
+      // copied.
       if (!(error instanceof MongoServerError && error.code === UNAUTHORIZED)) throw error;
     }
   }

@@ -1,11 +1,17 @@
-/** Finds what parsing JSON would lose: digits of numbers and dates, and repeated members. */
+/**
+ * Detects information that JSON parsing would lose: digits of numbers and dates, and duplicate
+ * members.
+ */
 import { CronosError } from "../../base/errors.ts";
 import { fitsDecimal, fitsFloat, isInt64, isUnsignedOnly } from "./cell-numbers.ts";
 import { shownCell } from "./conversions.ts";
 
-/** Only such numbers can exceed a float. The pattern also matches within strings. */
+/** Matches numbers that may not fit a float. It can also match inside strings. */
 const longNumber = /[:,[]\s*-?\d(?:[\d.]{15}|[\d.]*e[+-]?\d{3})/i;
-/** A date with digits beyond milliseconds. Within a string its quotes would be escaped. */
+/**
+ * Matches a $date with sub-millisecond digits. It cannot match inside a string, where quotes are
+ * escaped.
+ */
 const preciseDate =
   /\{\s*"?\$date"?\s*:\s*"([\d:T-]{19}\.\d{3}0{0,5}[1-9]\d{0,5}[Z\d:+-]{1,6})"\s*\}/g;
 const NUMBER_CHARACTERS_MAX = 400;
@@ -15,7 +21,7 @@ interface Token {
   readonly at: number;
 }
 
-/** The strings, numbers, bare words, braces and colons of valid JSON. */
+/** Yields the strings, numbers, bare words, braces and colons of valid JSON. */
 function* tokensOf(json: string): Generator<Token, void, undefined> {
   const start = /["{}:]|[\w$.+-]+/g;
   for (let found = start.exec(json); found !== null; found = start.exec(json)) {
@@ -36,9 +42,9 @@ function isInexact(token: string): boolean {
 }
 
 /**
- * Valid JSON with decimals in the place of numbers that a float would round. `onDecimal` receives
- * each of them. Throws if a decimal cannot hold one either. With `hasUnsigned`, all integers that
- * need an unsigned field become decimals.
+ * Replaces numbers that a float would round with $numberDecimal values, and passes each to
+ * `onDecimal`. Throws if a number does not fit a decimal either. With `hasUnsigned`, all integers
+ * that need an unsigned field are replaced too.
  */
 export function withExactNumbers(
   json: string,
@@ -61,17 +67,20 @@ export function withExactNumbers(
   return result + json.slice(copied);
 }
 
-/** The dates of valid JSON that are more precise than a millisecond. */
+/** Returns the dates in the JSON text that are more precise than a millisecond. */
 export function preciseDates(json: string): string[] {
   return Array.from(json.matchAll(preciseDate), ([, date = ""]) => date);
 }
 
-/** Valid JSON with strings in the place of those dates. */
+/** Replaces $date values that have sub-millisecond digits with plain strings. */
 export function withPreciseDatesAsText(json: string): string {
   return json.replaceAll(preciseDate, '"$1"');
 }
 
-/** A name that occurs twice in one object of valid JSON. Only its last value would be kept. */
+/**
+ * Returns a member name that occurs twice in one object, if any. Parsing would keep only its last
+ * value.
+ */
 export function repeatedName(json: string): string | undefined {
   const objects: Set<string>[] = [];
   let last = "";
@@ -88,7 +97,7 @@ export function repeatedName(json: string): string | undefined {
   return undefined;
 }
 
-/** Whether the value of a JSON cell has all that its text has, including the zero of [1.10]. */
+/** Returns true if parsing a JSON cell loses nothing, not even the trailing zero of [1.10]. */
 export function isExactJson(json: string): boolean {
   for (const { text } of tokensOf(json)) {
     if (isInexact(text) || /^-?\d+\.\d+0$/.test(text)) return false;

@@ -1,4 +1,6 @@
-/** The commands that write the pieces of keys, which must come in their order. */
+/**
+ * Builds the Redis commands that write a key. The chunks of a large key must be passed in order.
+ */
 import { keyToBytes, keyU48Max } from "../../base/key.ts";
 import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
 import { idText } from "../../models/keys/streams/stream-id.ts";
@@ -16,7 +18,10 @@ export class KeyCommands {
   /** The consumer group that the following consumers and pending entries belong to. */
   #group: Buffer = Buffer.alloc(0);
 
-  /** All parts are in one command or transaction, so a rate limit refuses all of them or none. */
+  /**
+   * Returns the commands for one chunk. Its elements are in one command or transaction, so a rate
+   * limit rejects all or none.
+   */
   of({ key, parts, expiresAt: given, isMore = false }: RedisKey): RespCommand[] {
     const expiresAt = given === undefined ? undefined : Math.min(given, keyU48Max);
     const [first] = parts;
@@ -26,7 +31,7 @@ export class KeyCommands {
     const commands: RespCommand[] = isMore ? [] : [["DEL", key]];
     const name = first && adding[first.kind];
     if (name === undefined) {
-      // No command creates an empty stream without a group.
+      // No command creates an empty stream without a group, so add an entry and trim it.
       const isEmpty = first?.kind === "stream" && !isMore;
       commands.push(["MULTI"], ...(isEmpty ? [["XADD", key, "MAXLEN", 0, "0-1", "", ""]] : []));
       commands.push(...parts.map((part) => this.#ofStream(key, part)), ["EXEC"]);

@@ -1,7 +1,7 @@
 /**
- * Judges text that is not Unicode. Bytes do not say which code page they are in, so Windows-1252 is
- * accepted only where it gives plausible words: in Western languages few letters in a row are
- * outside ASCII, and symbols do not occur within words.
+ * Checks whether non-Unicode text is Windows-1252. Bytes do not identify their code page, so it is
+ * accepted only if it gives plausible words: Western languages have few consecutive non-ASCII
+ * letters, and no symbols inside words.
  */
 import { TextDecoder } from "node:util";
 import { CronosError } from "../../base/errors.ts";
@@ -9,11 +9,14 @@ import { shownCell } from "./conversions.ts";
 
 const impossible = /[\x80-\x9f]|Ã[\xa0-\xbf]|â€/;
 const implausible = /[^\0-\x7f]{4}|^[À-ÿ]{2,3}$|\p{Ll}[À-ÞŠŒŽŸ]|[ƒ†‡ˆ‰˜¤¨¯¸]|[£¥±³¹¼¾‚„]\p{L}/u;
-/** The text is refused if one of so many words outside ASCII is implausible. */
+/** The text is rejected if at least one in this many non-ASCII words is implausible. */
 const WORDS_PER_IMPLAUSIBLE = 4;
 const suggested = ["windows-1250", "windows-1251", "shift_jis", "gbk", "big5", "euc-kr"];
 
-/** `text` is `bytes` read as Windows-1252. Returns its first word outside ASCII, or throws. */
+/**
+ * Checks `text`, which is `bytes` decoded as Windows-1252. Returns its first non-ASCII word, or
+ * throws if the text is implausible.
+ */
 export function checkWestern(text: string, bytes: Buffer): string | undefined {
   const found = text.matchAll(/[A-Za-z\x80-\uffff]+/g);
   const words = [...found].filter(([word]) => /[^\0-\x7f]/.test(word));

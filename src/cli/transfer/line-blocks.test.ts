@@ -16,7 +16,7 @@ async function linesOf(parts: readonly string[], skipped = 0): Promise<string[]>
   return found;
 }
 
-test("lineBlocks() never cuts a string, even if its content looks like lines", async () => {
+test("lineBlocks() never splits a string, even if its content looks like lines", async () => {
   const parts = ["m v=1 1\r\n\n", `m s="${"x".repeat(4 * 1024 * 1024)} 5\n# DDL\n`, '" 2\nm v=3'];
   assert.deepEqual(await linesOf(parts), ["1 m v=1 1", '3 m s="x 5\n# DDL\n" 2', "6 m v=3"]);
   assert.deepEqual(await linesOf(parts, 3), ["6 m v=3"]);

@@ -1,6 +1,6 @@
 /**
- * Cuts a file of line protocol into blocks of whole lines. Files of `influx_inspect export` also
- * say where their lines belong:
+ * Splits a line protocol file into blocks of whole lines. Files from `influx_inspect export` also
+ * have directives that set the target database and policy:
  *
  *   # DDL
  *   CREATE DATABASE "home" WITH NAME "autogen"
@@ -20,7 +20,7 @@ const BLOCK_BYTES = 4 * 1024 * 1024;
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
 const directive = /^# (DDL|DML|CONTEXT-DATABASE:|CONTEXT-RETENTION-POLICY:)\s*(.*)$/;
 
-/** A line that is neither empty nor a comment: its number in the file, and its place in `bytes`. */
+/** The line number and byte range of a line that is neither empty nor a comment. */
 export interface PointLine {
   readonly line: number;
   readonly start: number;
@@ -30,7 +30,7 @@ export interface PointLine {
 export interface LineBlock {
   readonly target: PointTarget;
   readonly bytes: Buffer;
-  /** Not empty. */
+  /** The lines that contain points. There is at least one. */
   readonly points: readonly PointLine[];
 }
 
@@ -39,7 +39,7 @@ export interface Definition {
   readonly line: number;
 }
 
-/** Points up to line `skipped` are left out. */
+/** Yields the file's blocks and DDL statements, omitting the points up to line `skipped`. */
 export async function* lineBlocks(
   parts: AsyncIterable<Buffer>,
   target: Partial<PointTarget>,
@@ -121,7 +121,10 @@ class Cutter {
   }
 }
 
-/** For ascending positions: the next place of a byte, or the end. No byte is searched twice. */
+/**
+ * Returns a function that finds the next occurrence of a byte, or the buffer's length. Positions
+ * must ascend, so that no byte is searched twice.
+ */
 function finder(bytes: Buffer, code: number): (from: number) => number {
   let found = -1;
   return (from) => {

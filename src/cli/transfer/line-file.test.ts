@@ -24,7 +24,7 @@ m,h=1 f=3 3
 m,h=1
 `;
 
-test("LineFile writes exports of InfluxDB to where their lines belong", async (t) => {
+test("LineFile writes an InfluxDB export to the databases and policies that it names", async (t) => {
   const { server, post } = await influxServer();
   t.after(() => server.close());
   const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });

@@ -12,7 +12,9 @@ import { ask, databases, quotedName } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-/** Marks of the checkpoint: the last line that is stored, and the time of untimed lines. */
+/**
+ * The checkpoint entries: the last stored line, and the time given to lines without a timestamp.
+ */
 const marks = { line: "line", now: "now" } as const;
 
 export interface LineFileTarget extends Partial<PointTarget> {
@@ -45,7 +47,7 @@ export class LineFile {
     if (isDryRun) tally.wrote(survey.lines.accepted);
     else await this.#sendAll(blocks(), survey);
     tally.wrote(-Math.min(survey.lines.replaced, tally.written));
-    // They come last: they would run while points come in.
+    // Create continuous queries last, so that they do not run while points are arriving.
     const queries = survey.definitions.filter(isQuery).map(({ statement, line }) => {
       return { text: statement, place: `Line ${line}` };
     });
@@ -86,8 +88,9 @@ export class LineFile {
   }
 
   /**
-   * The valid lines, all with a timestamp, because PointSink may send a line again. Expired points
-   * are a batch of their own: the server's answer counts only one kind of refusal.
+   * Batches the valid lines and gives each a timestamp, because PointSink may resend a line.
+   * Expired points get a separate batch, because the server's response counts only one kind of
+   * rejection.
    */
   #batchesOf(block: LineBlock, survey: LineSurvey): PointBatch[] {
     const { target } = block;
@@ -114,7 +117,10 @@ function isQuery({ statement }: Definition): boolean {
   return /^CREATE\s+CONTINUOUS\s+QUERY\s/i.test(statement);
 }
 
-/** Comments between the lines are sent too, unless a quote in one could hide the next lines. */
+/**
+ * Returns the block as one batch. Comments are sent too, unless a quote in a comment could swallow
+ * the following lines.
+ */
 function wholeBatch({ target, bytes, points }: LineBlock): PointBatch {
   const lines = () => {
     return points.map(({ line, start, end }) => {

@@ -10,7 +10,7 @@ function stamped(bytes: Buffer, precision: string): string {
   return typeof point === "string" ? point : reader.stamped(point);
 }
 
-test("LinePoints gives each line a timestamp in the unit of the file, or its fault", () => {
+test("LinePoints returns each line with a timestamp in the file's unit, or its parse error", () => {
   const cases = [
     ['m s="é 5" ', "ms", /^m s="é 5" 7200500$/],
     ["m v=1", "h", /^m v=1 2$/],

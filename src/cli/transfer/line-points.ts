@@ -19,7 +19,7 @@ import { fieldsOf, tagsOf, timeOf } from "../../models/series/lines/line-writer.
 import type { LineBlock, PointLine } from "./line-blocks.ts";
 import type { FieldKind } from "./series-schema.ts";
 
-/** Lines and reasons in a refusal are cut here. */
+/** The maximum length of a line or reason that is quoted in an error. */
 const SHOWN_MAX = 1000;
 const SERIES_CACHED_MAX = 100_000;
 
@@ -55,7 +55,7 @@ export class LinePoints {
     this.#isForeign = !isUtf8(bytes.subarray(points[0]?.start, points.at(-1)?.end));
   }
 
-  /** The point, or why the server cannot parse the line. */
+  /** Returns the parsed point, or the error that the server would report for the line. */
   read({ line, start, end }: PointLine): LinePoint | string {
     const bytes = this.#bytes;
     const foreign = this.#isForeign ? foreignByte(bytes.subarray(start, end), line) : undefined;
@@ -74,7 +74,9 @@ export class LinePoints {
     return { series: this.#seriesOf(parts), fields, time, parts };
   }
 
-  /** The line with its timestamp, so that sending it twice stores one point. */
+  /**
+   * Returns the line with an explicit timestamp, so that sending it twice stores only one point.
+   */
   stamped({ parts, time }: LinePoint): string {
     const count = nanosecondsAt(time) / this.#source.precision.ns;
     return `${this.#bytes.toString("utf8", parts.key.start, parts.fields.end)} ${count}`;

@@ -1,11 +1,11 @@
-/** Points as lines of InfluxDB's line protocol. */
+/** Escapes names and values for InfluxDB's line protocol. */
 import { CronosError } from "../../base/errors.ts";
 
 export function escapedMeasurement(name: string): string {
   return checkedName(name).replaceAll(/[, ]/g, "\\$&");
 }
 
-/** The key or value of a tag, or the name of a field. */
+/** Escapes a tag key, tag value or field name. */
 export function escapedKey(text: string): string {
   return checkedName(text).replaceAll(/[,= ]/g, "\\$&");
 }
@@ -20,7 +20,7 @@ function checkedName(text: string): string {
   throw new CronosError("INVALID_ARGUMENT", `${JSON.stringify(text)}: ${reason}`);
 }
 
-/** As String(), which drops the sign of -0. */
+/** Like String(), but keeps the sign of -0. */
 export function signedText(value: unknown): string {
   return Object.is(value, -0) ? "-0" : String(value);
 }

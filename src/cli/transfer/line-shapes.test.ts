@@ -18,7 +18,7 @@ const lines = [
   ["broken", false],
 ] as const;
 
-test("LineShapes accepts only lines that get the verdict of an earlier one", () => {
+test("LineShapes accepts only lines that are equivalent to an earlier accepted line", () => {
   const text = lines.map(([line]) => line).join("\n");
   let end = -1;
   const points = lines.map(([own], line) => {

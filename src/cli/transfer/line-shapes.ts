@@ -1,7 +1,7 @@
 /**
  * The fast path of line-survey.ts. Most lines repeat the series, fields and types of an earlier
- * line in the same shard group, and so get the same verdict: one regular expression recognizes
- * them. Any other line is parsed exactly.
+ * line in the same shard group, so they are accepted too. One regular expression recognizes such
+ * lines, and all others are fully parsed.
  */
 import { precisionOf } from "../../models/series/catalog/precision.ts";
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
@@ -15,10 +15,13 @@ import type { TimeSpan } from "./stored-points.ts";
 const SHAPES_MAX = 100_000;
 const PATTERNS_MAX = 1000;
 const FIELDS_MAX = 200;
-/** Later shard groups contain times that are out of range. */
+/**
+ * Shard groups that end after this time may contain out-of-range timestamps, so they use the slow
+ * path.
+ */
 const SECONDS_MAX = 9_000_000_000;
 
-/** Values that are certainly valid, and that no field rounds. */
+/** Patterns for values that are always valid and are stored without rounding. */
 const values: Readonly<Record<FieldKind, string>> = {
   float: String.raw`-?\d{1,30}(?:\.\d{1,30})?`,
   integer: String.raw`-?\d{1,15}i`,
@@ -27,13 +30,13 @@ const values: Readonly<Record<FieldKind, string>> = {
   string: String.raw`"[ !#-[\]-~]*"`,
 };
 
-/** What was found about an accepted line. */
+/** The state to remember for an accepted line, so that similar lines can skip parsing. */
 export interface Verdict {
-  /** The seconds in which the same rules apply: `from` is included, `to` is not. */
+  /** The half-open range of Unix seconds in which the same rules apply. */
   readonly seconds: { readonly from: number; readonly to: number };
-  /** The times of the measurement. */
+  /** The range of timestamps seen in the measurement. */
   readonly all: TimeSpan;
-  /** The times of each field of the series. */
+  /** The range of timestamps seen in each field of the series. */
   readonly fields: readonly TimeSpan[];
 }
 
@@ -44,7 +47,7 @@ interface Shape extends Omit<Verdict, "seconds"> {
 }
 
 export class LineShapes {
-  /** By the measurement and tags as they are written. */
+  /** The known shapes, keyed by the raw text of the measurement and tags. */
   readonly #shapes = new Map<string, Shape>();
   readonly #patterns = new Map<string, RegExp>();
   #target: PointTarget | undefined;
@@ -61,7 +64,10 @@ export class LineShapes {
     this.#unitNs = precisionOf(target.precision ?? "").ns;
   }
 
-  /** Whether the line is like an accepted one and overwrites nothing. If so, its time is added. */
+  /**
+   * Returns true, and records the timestamp, if the line matches a known shape and cannot overwrite
+   * an earlier point.
+   */
   accepts({ start, end }: PointLine): boolean {
     const keyEnd = this.#text.slice(start, end).indexOf(" ") + start;
     const shape = this.#shapes.get(this.#text.slice(start, keyEnd));
@@ -82,7 +88,7 @@ export class LineShapes {
     const hasRoom = this.#shapes.size < SHAPES_MAX || this.#shapes.has(key);
     if (!hasRoom || fields.length > FIELDS_MAX || seconds.to > SECONDS_MAX) return;
     if (key.includes("\\") || !fields.every(({ name }) => /^\w+$/.test(name))) return;
-    // Shorter timestamps may be in another unit, which the survey counts.
+    // Shorter timestamps may be in the wrong unit, so they go to the slow path, which counts them.
     const digits = this.#target?.precision === undefined ? 17 : 1;
     const pairs = fields.map(({ name, kind }) => `${name}=${values[kind]}`);
     const source = ` ${pairs.join(",")} (\\d{${digits},19})`;

@@ -9,7 +9,7 @@ import { ServerLink } from "./server-link.ts";
 const month = "# DDL\nCREATE RETENTION POLICY p ON DB DURATION 30d REPLICATION 1 DEFAULT\n# DML\n";
 const expired = "m v=1 1\n".repeat(30);
 
-/** A file, its summary, and how many values of v are stored. */
+/** Each case lists a file, its summary, and the number of stored values of v. */
 const cases = [
   ["m v=1\nbroken", /^1 line without a timestamp gets .*\n1 item written, 1 refused\nLine 2/, 1],
   ['m v=1\nm,t=a v="x"', /\n1 item written, 1 refused\nLine 2: field type conflict/, 1],

@@ -26,10 +26,16 @@ import type { TransferTally } from "./transfer-tally.ts";
 import { incompleteNote, WriteRules } from "./write-rules.ts";
 import type { MeasurementRules } from "./write-rules.ts";
 
-/** Fields of series whose times are remembered. Measurements with more are sorted. */
+/**
+ * The maximum number of (series, field) time ranges kept in memory. Beyond it, overwrites are found
+ * by sorting.
+ */
 const SPANS_MAX = 500_000;
 
-/** The digits that timestamps since 1973 have in each unit. As nanoseconds they are in 1970. */
+/**
+ * The digit counts of timestamps since 1973 in each unit. Read as nanoseconds, they would all fall
+ * in 1970.
+ */
 const units = [
   { name: "seconds", flag: "s", digits: [9, 10, 11] },
   { name: "milliseconds", flag: "ms", digits: [12, 13, 14] },
@@ -50,11 +56,11 @@ export interface SurveyJob {
 
 interface Measured {
   readonly place: MeasurementPlace;
-  /** Distinguishes its series from those of other measurements. */
+  /** The prefix that makes this measurement's series keys unique. */
   readonly prefix: string;
   readonly rules: MeasurementRules;
   readonly span: TimeSpan;
-  /** By series and field; undefined: the measurement must be sorted. */
+  /** The time ranges by series and field, or undefined if overwrites must be found by sorting. */
   spans: Map<string, Map<string, TimeSpan>> | undefined;
 }
 
@@ -64,14 +70,19 @@ interface Surveyed {
 }
 
 export class LineSurvey {
-  /** Lines that the server will accept, and those of them that later lines replace. */
+  /**
+   * The number of lines that the server will accept, and how many of those are overwritten by later
+   * lines.
+   */
   readonly lines = { accepted: 0, replaced: 0 };
-  /** Lines without a timestamp. */
+  /** The number of lines without a timestamp. */
   untimed = 0;
-  /** Whether the file can be sent as it is: all lines are valid, new enough and timestamped. */
+  /**
+   * True if the file can be sent unchanged, because all lines are valid, unexpired and timestamped.
+   */
   isPlain = true;
   readonly definitions: Definition[] = [];
-  /** By line: the statements to run in place of one that defines a database or a policy. */
+  /** The statements to run instead of each database or policy definition, keyed by line number. */
   readonly planned = new Map<number, readonly string[]>();
   readonly #job: SurveyJob;
   readonly #rules: WriteRules;
@@ -86,7 +97,10 @@ export class LineSurvey {
     this.#rules = new WriteRules(job.link);
   }
 
-  /** `created` is the database of --db. A dry run also reports the refusals that it predicts. */
+  /**
+   * Examines the file. `created` is the database given with --db. A dry run also reports the
+   * predicted rejections.
+   */
   async run(created: string | undefined): Promise<void> {
     const { tally, blocks } = this.#job;
     if (created !== undefined) await this.#rules.create(created);
@@ -98,7 +112,7 @@ export class LineSurvey {
     await this.#findOverwrites();
   }
 
-  /** Whether the point is older than its retention policy keeps. */
+  /** Returns true if the point is older than its retention policy allows. */
   isExpired(target: PointTarget, { series, time }: LinePoint): boolean {
     const measured = this.#measurements.get(keyOf(target, series));
     return measured !== undefined && time.seconds < measured.rules.oldest;
@@ -162,7 +176,7 @@ export class LineSurvey {
     if (measured === undefined) {
       const rules = await this.#rules.of(target, measurement);
       const place = { database: target.database, policy: rules.policy, measurement };
-      // The default policy may also be named.
+      // The file may refer to the default policy both implicitly and by name.
       measured = this.#measurements.get(keyOf(place, series));
       const prefix = String(this.#measurements.size);
       measured ??= { place, prefix, rules, span: new TimeSpan(), spans: new Map() };
@@ -273,7 +287,10 @@ function keyOf({ database, policy = "" }: PointTarget, { measurement }: LineSeri
   return JSON.stringify([database, policy, measurement]);
 }
 
-/** In the order and the words of the server. */
+/**
+ * Returns the error that the server would report for the point, checking in the same order as the
+ * server.
+ */
 function refusalOf(point: LinePoint, rules: MeasurementRules): string | undefined {
   const { series, fields, time } = point;
   const isTimeTag = series.tags.some(([name]) => name === "time");
@@ -284,7 +301,7 @@ function refusalOf(point: LinePoint, rules: MeasurementRules): string | undefine
   return `invalid ${what} "time" on measurement "${series.measurement}" is invalid`;
 }
 
-/** An integer in a field of floats becomes a float. */
+/** Returns the value as it will be stored. An integer written to a float field becomes a float. */
 function storedValue(
   { time }: LinePoint,
   { name, value }: { readonly name: string; readonly value: unknown },

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { encodeDocument } from "../../bson/write.ts";
 import { documentsIn } from "./mongo-collections.ts";
 
-test("documentsIn() finds the documents wherever the file is cut into parts", async () => {
+test("documentsIn() finds the documents however the file is split into chunks", async () => {
   const documents = [1, 2, 3].map((n) => encodeDocument(new Map([["n", "x".repeat(n)]])));
   const bytes = Buffer.concat(documents);
   for (const size of [1, 3, 5, 16, 100]) {

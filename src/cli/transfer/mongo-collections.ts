@@ -1,4 +1,6 @@
-/** Collections of a running MongoDB, or of a folder that mongodump wrote. Documents stay BSON. */
+/**
+ * Reads collections from a running MongoDB or a mongodump folder. Documents are kept as raw BSON.
+ */
 import { readdir, stat } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
 import { MongoServerError } from "mongodb";
@@ -23,26 +25,28 @@ const DOCUMENT_BYTES_MAX = 64 * 1024 * 1024;
 export interface MongoCollection extends Definition {
   readonly database: string;
   readonly name: string;
-  /** A dump has its documents, but no options and indexes. */
+  /** True if the dump has the collection's documents but no metadata file. */
   readonly lacksDefinition?: boolean;
-  /** All of them, or those behind the one with this mark. */
+  /** Yields all documents, or only those after the checkpoint position `after`. */
   readonly documents: (after?: string) => AsyncIterable<MarkedDocument>;
 }
 
 export interface Selection {
-  /** The only database of interest. */
+  /** The database to read, or undefined for all databases. */
   readonly wanted: string | undefined;
-  /** Receives what cannot be read. */
+  /** The tally to which unreadable collections are reported. */
   readonly tally: TransferTally;
 }
 
 export interface MarkedDocument {
   readonly document: Buffer;
-  /** Absent where reading cannot go on behind a document. */
+  /** Returns the document's checkpoint position. It is absent if the source cannot be resumed. */
   readonly mark?: (() => string) | undefined;
 }
 
-/** `isMongodb`: the server has collections of its own, which are left out. */
+/**
+ * Yields the server's collections. With `isMongodb`, MongoDB's internal collections are skipped.
+ */
 export async function* serverCollections(
   client: MongoClient,
   { wanted, tally, isMongodb }: Selection & { readonly isMongodb: boolean },
@@ -51,7 +55,7 @@ export async function* serverCollections(
   for (const { name: database } of databases) {
     if (wanted !== undefined && database !== wanted) continue;
     const db = client.db(database);
-    // The roles that read all databases exclude those of MongoDB itself.
+    // MongoDB's roles for reading any database do not cover its internal databases.
     const mayBeClosed = (error: unknown): error is MongoServerError => {
       return error instanceof MongoServerError && isOwnDatabase(database) && wanted === undefined;
     };
@@ -73,7 +77,7 @@ export async function* serverCollections(
 
 async function serverCollection(db: Db, about: ListedCollection): Promise<MongoCollection> {
   const collection = db.collection(about.name);
-  // Capped ones must keep their order, and time series have no index of _id.
+  // Capped collections must keep their natural order, and time series have no _id index.
   const isById = about.type === "collection" && about.options.get("capped") !== true;
   const documents = (after?: string) => {
     return isById ? foundById(collection, after) : foundInOrder(collection);
@@ -81,7 +85,9 @@ async function serverCollection(db: Db, about: ListedCollection): Promise<MongoC
   return { ...about, database: db.databaseName, indexes: await listIndexes(db, about), documents };
 }
 
-/** The mark is the _id, as a document in base64. */
+/**
+ * Yields documents in _id order. The checkpoint position is a base64-encoded document with the _id.
+ */
 async function* foundById(
   collection: Collection,
   after: string | undefined,
@@ -100,7 +106,7 @@ async function* foundInOrder(collection: Collection): AsyncGenerator<MarkedDocum
   for await (const document of asBytes(collection.find({}, { raw: true }))) yield { document };
 }
 
-/** The mark is the count. */
+/** Yields the documents of a dump file. The checkpoint position is the number of documents read. */
 async function* foundInFile(path: string, after = "0"): AsyncGenerator<MarkedDocument, void> {
   let count = 0;
   for await (const document of documentsIn(sourceBytes(path), basename(path))) {
@@ -109,7 +115,7 @@ async function* foundInFile(path: string, after = "0"): AsyncGenerator<MarkedDoc
   }
 }
 
-/** Of a whole dump, or of one database in it. */
+/** Yields the collections in `folder`, which is a whole dump or one database of a dump. */
 export async function* folderCollections(
   folder: string,
   { wanted, tally }: Selection,
@@ -177,7 +183,10 @@ async function dumpedCollection(
   return { ...place, ...definition, lacksDefinition: true, documents };
 }
 
-/** The path of the oplog of `mongodump --oplog`. A collection of that name has metadata. */
+/**
+ * Returns the path of the oplog from `mongodump --oplog`, if any. A collection named "oplog" is
+ * recognized by its metadata file.
+ */
 export async function oplogOf(folder: string): Promise<string | undefined> {
   const names = (await entriesOf(folder)).map(({ name }) => name);
   if (names.some((name) => name.startsWith("oplog.metadata.json"))) return undefined;
@@ -187,7 +196,7 @@ export async function oplogOf(folder: string): Promise<string | undefined> {
 
 const collectionFile = /^(.+)\.(bson|metadata\.json)(?:\.gz)?$/;
 
-/** mongodump writes names as in the query of a URL; old versions wrote them as they are. */
+/** Decodes a file name. mongodump URL-encodes collection names, but old versions did not. */
 function nameOf(encoded: string): string {
   return orUndefined(() => decodeURIComponent(encoded.replaceAll("+", " "))) ?? encoded;
 }
@@ -218,14 +227,14 @@ async function definitionIn(file: string): Promise<Definition & { readonly name?
   const options = documentIn(about, "options");
   const listed = about.get("indexes");
   const name = about.get("collectionName");
-  // Old versions wrote no type.
+  // Old versions of mongodump did not write the type.
   const type = options.has("viewOn") ? "view" : String(about.get("type") || "collection");
   const indexes = isArray(listed) ? listed.filter(isDocument) : [];
-  // The name of the file is cut if that of the collection is long.
+  // Prefer the name in the metadata, because long file names are truncated.
   return { type, options, indexes, ...(typeof name === "string" ? { name } : {}) };
 }
 
-/** One document after the other, each with its length in front. */
+/** Splits a byte stream into length-prefixed BSON documents and validates each. */
 export async function* documentsIn(
   parts: AsyncIterable<Buffer>,
   file: string,

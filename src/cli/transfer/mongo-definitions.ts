@@ -1,7 +1,7 @@
 /**
- * Options and indexes of collections. They are read as bytes, kept as BsonDocuments and sent as
- * maps: the driver's plain objects lose the order of numeric field names, the types of numbers and
- * some flags of regular expressions.
+ * Reads, creates and compares the options and indexes of collections. They are read as bytes, kept
+ * as BsonDocuments and sent as maps, because the driver's plain objects lose the order of numeric
+ * field names, number types and some regular expression flags.
  */
 import { BSON, MongoServerError } from "mongodb";
 import type { Db, Document } from "mongodb";
@@ -17,10 +17,10 @@ import { asBytes, driverDocument } from "./driver-document.ts";
 
 /** MongoDB before 6.2 rounds the size of a capped collection up to a multiple of this. */
 const CAPPED_SIZE_STEP = 256;
-/** What MongoDB lists for a capped collection without a limit of documents. */
+/** The `max` that MongoDB reports for a capped collection without a document limit. */
 const CAPPED_COUNT_MAX = 2 ** 31 - 1;
 
-/** Options that only concern the files of the server. */
+/** The options that affect only the storage engine, and are ignored in comparisons. */
 const storageOptions =
   "uuid storageEngine indexOptionDefaults flags autoIndexId recordIdsReplicated";
 
@@ -62,7 +62,7 @@ export async function listIndexes(db: Db, about: ListedCollection): Promise<Bson
   return found;
 }
 
-/** Resolves with the reason if the collection is not created. */
+/** Creates a collection. Returns the error message if it is rejected. */
 export function createCollection(
   db: Db,
   name: string,
@@ -71,15 +71,16 @@ export function createCollection(
   return refusalOf(db, new Map([["create", name], ...withoutFields(options, "uuid")]));
 }
 
-/** Resolves with the reason if the index is not created. */
+/** Creates an index. Returns the error message if it is rejected. */
 export function createIndex(
   db: Db,
   name: string,
   index: BsonDocument,
 ): Promise<string | undefined> {
-  // Without a collation it would get that of the collection. MongoDB does not list "simple".
+  // MongoDB does not list the "simple" collation. State it, or the index would inherit the
+  // collection's collation.
   const collation = index.get("collation") ?? documentFrom({ locale: "simple" });
-  // Old versions wrote the collection into its indexes.
+  // Old MongoDB versions stored the collection's name in the `ns` field of each index.
   const whole = new Map([...withoutFields(index, "ns"), ["collation", collation]]);
   return refusalOf(db, documentFrom({ createIndexes: name, indexes: [whole] }));
 }
@@ -103,14 +104,15 @@ export function differingOptions(a: BsonDocument, b: BsonDocument): string[] {
   return [...names].filter((name) => {
     const own = effectiveOption(a, name);
     const other = effectiveOption(b, name);
-    // The type of a constant changes the result of an expression.
+    // Pipelines and validators are compared as bytes, because a constant's type can change an
+    // expression's result.
     if (name !== "pipeline" && name !== "validator") return !areEqual(own, other);
     const bytesOf = (value: BsonValue = null) => encodeDocument(documentFrom({ value }));
     return !bytesOf(own).equals(bytesOf(other));
   });
 }
 
-/** An option in one form, however the server or the dump wrote it. */
+/** Normalizes an option, so that equivalent notations compare as equal. */
 function effectiveOption(options: BsonDocument, name: string): BsonValue | undefined {
   const value = options.get(name) ?? defaultOptions.get(name);
   const number = directionOf(value ?? null) ?? 0;

@@ -1,6 +1,6 @@
 /**
- * The collections that MongoDB keeps for itself. All others are user data, also system.js and
- * those that applications have created in the databases admin, config and local.
+ * Identifies MongoDB's internal collections. All others are user data, including system.js and
+ * collections that applications created in the admin, config and local databases.
  */
 
 /** The definitions of views and the buckets of time series are copied with their collections. */
@@ -30,17 +30,17 @@ export function isOwnDatabase(database: string): boolean {
   return inOwnDatabase.has(database);
 }
 
-/** Whether a collection has users or roles. */
+/** Returns true if the collection stores users or roles. */
 export function hasAccounts(name: string): boolean {
   return accounts.test(name);
 }
 
-/** Whether an import leaves a collection out without a report. `wanted` is the value of --db. */
+/** Returns true if an import silently skips the collection. `wanted` is the value of --db. */
 export function isLeftOut(database: string, name: string, wanted: string | undefined): boolean {
   if (wanted !== undefined && database !== wanted) return true;
   if (hasAccounts(name)) return false;
   if (everywhere.test(name) || name === "$admin.system.version") return true;
   const isInternal = inOwnDatabase.get(database)?.test(name) === true;
-  // Whoever names such a database gets its bookkeeping too.
+  // If --db names an internal database, its collections are copied, except for system.*.
   return isInternal && (wanted === undefined || name.startsWith("system."));
 }

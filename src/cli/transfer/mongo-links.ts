@@ -1,4 +1,4 @@
-/** Clients for imports and exports of collections: of MongoDB, and of CronosDB. */
+/** Opens MongoDB driver connections to MongoDB and to CronosDB, for imports and exports. */
 import { MongoClient } from "mongodb";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -28,7 +28,8 @@ export async function openOwnMongo(
 ): Promise<MongoClient> {
   const url = ownUrl(given);
   const client = await connected(url, "CronosDB; start it with --mongo-addr", waitMs);
-  // The default port is also that of a MongoDB on the same host, which is often the source.
+  // Check that the server is CronosDB. The default port may belong to a local MongoDB, which is
+  // often the source.
   const about = await client
     .db("admin")
     .command({ buildInfo: 1 })

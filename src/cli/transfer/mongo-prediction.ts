@@ -1,6 +1,7 @@
 /**
- * The target of a dry run for one collection. The rehearsal database first gets the options and
- * indexes that the server has, so that the source's definitions meet the same conflicts.
+ * Simulates the target of one collection in a dry run. The server's existing options and indexes
+ * are first copied to a scratch database, so that the source's definitions meet the same conflicts
+ * as in a real import.
  */
 import { MongoServerError } from "mongodb";
 import type { Db } from "mongodb";
@@ -26,9 +27,9 @@ import { noteUnchecked } from "./unchecked-limits.ts";
 const UNAUTHORIZED = 13;
 
 interface Parts {
-  /** The rehearsal database. */
+  /** The in-memory scratch database. */
   readonly db: Db;
-  /** Undefined: the server does not run. */
+  /** The real target database, or undefined if the server is not running. */
   readonly stored: Db | undefined;
   readonly tally: TransferTally;
 }
@@ -73,7 +74,7 @@ export async function predictingTarget(
   return { db, stored, sender, indexFault, isDryRun: true };
 }
 
-/** Copies the server's definition of the collection into the rehearsal database. */
+/** Copies the server's definition of the collection to the scratch database. */
 async function mirror(
   { db, stored, tally }: Parts,
   { database, name }: MongoCollection,

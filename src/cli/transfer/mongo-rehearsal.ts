@@ -1,6 +1,6 @@
 /**
- * An empty database in memory. A dry run creates its collections and indexes there, without
- * documents, so the server's own code decides which definitions are refused.
+ * Opens an empty in-memory scratch database. A dry run creates its collections and indexes there,
+ * without documents, so that the real server code decides which definitions are rejected.
  */
 import type { MongoClient } from "mongodb";
 import { open } from "../../engine/open/open.ts";
@@ -23,7 +23,7 @@ export async function openRehearsal(): Promise<MongoRehearsal> {
     engine,
     commands: mongoCommands,
     memoryBytes: () => 0,
-    // The command fails as well, and is reported as refused.
+    // Faults need no logging, because the command also fails and is reported as rejected.
     onFault: () => {},
   });
   const client = await openMongodb(`mongodb://127.0.0.1:${listener.port}/?directConnection=true`);

@@ -1,7 +1,7 @@
 /**
- * A time series collection of MongoDB as an ordinary one. Measurements may lack an _id, share one,
- * or be identical. Each gets an _id that depends only on its content and on the number of identical
- * ones before it, so a later run gives it the same _id in whatever order it reads them.
+ * Converts a MongoDB time series collection to an ordinary collection. Measurements may lack an
+ * _id, share one, or be identical. A generated _id depends only on the content and on the number of
+ * identical measurements before it, so every run assigns the same ids regardless of the read order.
  */
 import { createHash } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
@@ -26,7 +26,10 @@ function timeFieldOf({ options }: Definition): string {
   return String(documentIn(options, "timeseries").get("timeField"));
 }
 
-/** Its options and indexes. If measurements expire, an index of their time removes them. */
+/**
+ * Returns the options and indexes of the equivalent ordinary collection. Expiry becomes a TTL index
+ * on the time field.
+ */
 export function asOrdinary(definition: Definition): Omit<Definition, "type"> {
   if (!isTimeseries(definition)) return definition;
   const { indexes } = definition;
@@ -46,8 +49,9 @@ export function asOrdinary(definition: Definition): Omit<Definition, "type"> {
 }
 
 /**
- * The measurements, sorted in a temporary file so that identical ones are adjacent. Different ones
- * still share their _id: only the target knows which of them has it.
+ * Yields the measurements, sorted on disk so that identical ones are adjacent. Different
+ * measurements may still share an _id, because only the target knows which of them is already
+ * stored under it.
  */
 export async function* measurementsOf(
   collection: MongoCollection,
@@ -91,7 +95,7 @@ export async function* measurementsOf(
   note(shared, "with a repeated or invalid _id: it becomes {id, digest}");
 }
 
-/** The first part of an ObjectId. */
+/** Returns the timestamp part of an ObjectId, as eight hex digits. */
 function secondsOf(time: BsonValue | undefined): string {
   const seconds = time instanceof BsonDate ? Math.floor(time.ms / 1000) : 0;
   return (seconds >>> 0).toString(16).padStart(8, "0");
@@ -107,7 +111,10 @@ function hasValidId(measurement: Buffer): boolean {
   }
 }
 
-/** A measurement that cannot keep its _id. `copy` counts the identical ones before it. */
+/**
+ * Gives a measurement a unique compound _id. `copy` is the number of identical measurements before
+ * it.
+ */
 export function withOwnId(measurement: Buffer, copy = 0): Buffer {
   const document = readDocument(measurement);
   const id = document.get("_id") ?? null;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ndjsonSource } from "./ndjson-source.ts";
 
-test("ndjsonSource() keeps for points the digits that documents lose", async () => {
+test("ndjsonSource() keeps digits in points that documents would lose", async () => {
   const date = "2024-01-31T10:00:00.000001Z";
   const inText = `{"$date":"${date}"}`;
   const json = `{"d":${inText},"u":18446744073709551615,"s":${JSON.stringify(inText)}}`;

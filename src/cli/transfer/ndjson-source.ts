@@ -1,4 +1,4 @@
-/** A document for each line of JSON. */
+/** Reads NDJSON input as one document per line. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { printDecimal } from "../../bson/decimal-text.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
@@ -58,7 +58,10 @@ function rowOf(
   }
 }
 
-/** Points hold more than documents: nanoseconds, and unsigned integers. */
+/**
+ * Parses the line again to keep nanoseconds and unsigned integers, which points can store but
+ * documents cannot.
+ */
 function pointValues(json: string, parsed: BsonDocument): BsonDocument {
   const exact = withExactNumbers(withPreciseDatesAsText(json), () => {}, true);
   if (exact === json) return parsed;
@@ -73,7 +76,7 @@ async function* linesOf(text: AsyncIterable<string>): AsyncGenerator<string[], v
   let begun = "";
   for await (const part of text) {
     const whole = begun + part;
-    // A carriage return at the end may be half of a line end.
+    // A trailing carriage return may be the first half of a CRLF.
     const end = whole.endsWith("\r") ? whole.length - 1 : whole.length;
     const lines = whole.slice(0, end).split(/\r\n?|\n/);
     begun = (lines.pop() ?? "") + whole.slice(end);

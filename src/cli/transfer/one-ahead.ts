@@ -1,15 +1,18 @@
 /**
- * Sends one thing while the next is made. Order is kept: of two points or documents with the same
- * identity the later one must arrive later.
+ * Sends one batch while the caller prepares the next. Only one batch is in flight, so points or
+ * documents with the same identity arrive in input order.
  */
 export class OneAhead {
   #sending: Promise<void> = Promise.resolve();
 
-  /** Resolves when the one before has been sent. Rejects if that failed. */
+  /**
+   * Waits for the previous task, then starts `task` without waiting for it. Rejects if the previous
+   * task failed.
+   */
   async send(task: () => Promise<void>): Promise<void> {
     await this.#sending;
     this.#sending = task();
-    // It is told by the next call.
+    // The next send() or end() reports the error.
     this.#sending.catch(() => {});
   }
 

@@ -1,6 +1,6 @@
 /**
- * oplog.bson, which `mongodump --oplog` writes beside the folders of the databases. It has the
- * writes that were made while the dump ran. They are not applied, so they are reported as refused.
+ * Reads the oplog.bson file of `mongodump --oplog`, which holds the writes made during the dump.
+ * The import does not apply these writes, so it reports them as rejected.
  */
 import { readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
@@ -15,7 +15,7 @@ const REASON =
   "oplog.bson, with the writes made during the dump, is not applied. Restore the dump " +
   "with mongorestore --oplogReplay, and import from that server";
 
-/** `wanted` is the only database of interest. */
+/** Counts the oplog's writes as rejected. If `wanted` is set, other databases are ignored. */
 export async function refuseOplog(
   folder: string,
   wanted: string | undefined,
@@ -39,7 +39,10 @@ export async function refuseOplog(
   if (counts.size === 0) tally.note("oplog.bson has no writes to the imported databases");
 }
 
-/** "database.collection" for each write of an entry. A transaction is one entry with several. */
+/**
+ * Returns "database.collection" for each write in an oplog entry. A transaction's entry has several
+ * writes.
+ */
 function writtenPlaces(field: (name: string) => BsonValue | undefined): string[] {
   if (field("op") === "n") return [];
   const command = field("op") === "c" ? field("o") : undefined;

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { CronosError } from "../../base/errors.ts";
 import { withOutput } from "./output.ts";
 
-test("withOutput() leaves a whole file, or what was there", async (t) => {
+test("withOutput() either writes the whole file or keeps the previous one", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-output-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const file = join(folder, "a");

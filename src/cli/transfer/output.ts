@@ -1,6 +1,6 @@
 /**
- * Where an export goes: standard output, or a file, which appears when it is complete. A reader
- * that is slow holds the export up.
+ * Writes an export to standard output, or to a file that is renamed into place when complete. A
+ * slow reader applies backpressure to the export.
  */
 import { once } from "node:events";
 import { createWriteStream } from "node:fs";
@@ -15,7 +15,7 @@ const PART_CHARACTERS = 64 * 1024;
 export type WriteText = (text: string) => Promise<void>;
 type Write = (part: string | Buffer) => Promise<void>;
 
-/** Runs `run` with a function that writes. `-` is standard output. */
+/** Calls `run` with a function that writes to `file`. `-` stands for standard output. */
 export async function withOutput(
   file: string,
   run: (write: Write) => Promise<void>,
@@ -25,7 +25,7 @@ export async function withOutput(
   const stream = createWriteStream(partial, { flush: true });
   try {
     await once(stream, "open");
-    // A write may fail while nobody waits for it, as on a full disk.
+    // Also watch the stream, because a buffered write can fail later, for example on a full disk.
     await Promise.all([finished(stream), writing(stream, run).then(() => stream.end())]);
     await rename(partial, file);
   } catch (cause) {

@@ -1,6 +1,6 @@
 /**
- * Lines as UTF-8 without a byte-order mark, ended by line feeds, however an editor or PowerShell
- * has saved them. Unlike source-text.ts it does not decode what is so already.
+ * Normalizes files saved by editors or PowerShell to UTF-8 with line feeds and no byte-order mark.
+ * Unlike source-text.ts, it does not decode input that is already UTF-8.
  */
 import { TextDecoder } from "node:util";
 import { utf16Of } from "../../base/plain-text.ts";
@@ -23,7 +23,7 @@ export async function* plainLines(
       isFirst = false;
     }
     if (decoder !== undefined) part = Buffer.from(decoder.decode(part, { stream: true }));
-    // A text may have a carriage return in a file whose lines end otherwise.
+    // Treat CR as the line ending only if no LF was seen, because a string value may contain a CR.
     if (part.includes(lineFeed)) endsWithReturns ??= false;
     else if (part.subarray(0, -1).includes(carriageReturn)) endsWithReturns ??= true;
     if (endsWithReturns !== true) yield part;

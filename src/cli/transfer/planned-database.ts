@@ -1,8 +1,8 @@
 /**
- * The retention policies of a target database, as an import plans to change them. An import adds
- * policies, but changes neither an existing one nor the default: a shorter duration would delete
- * the database's own points, and another default would hide them from queries. The exception is a
- * database that is new, or empty and as a plain CREATE DATABASE leaves it.
+ * Plans the changes that an import makes to a database's retention policies. An import adds
+ * policies, but never changes an existing policy or the default. A shorter duration would delete
+ * existing points, and a different default would hide them from queries. The exception is a
+ * database that is new, or is empty and has default settings.
  */
 import type { Statement } from "../../influxql/ast.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
@@ -12,7 +12,7 @@ import type { TransferTally } from "./transfer-tally.ts";
 
 export interface Policy {
   readonly name: string;
-  /** 0: unlimited. */
+  /** The retention period, or 0 for unlimited. */
   readonly durationNs: bigint;
   readonly groupNs: bigint;
 }
@@ -28,7 +28,7 @@ export interface WantedPolicy {
 interface DatabaseState {
   readonly policies: readonly Policy[];
   readonly defaultPolicy: string;
-  /** Those that the server has; undefined: the import creates the database. */
+  /** The existing measurements, or undefined if the import creates the database. */
   readonly measurements?: ReadonlySet<string>;
 }
 
@@ -44,7 +44,10 @@ export class PlannedDatabase {
   defaultPolicy: string;
   readonly #name: string;
   readonly #mayChange: boolean;
-  /** An export states its default policy twice. */
+  /**
+   * The conflicts already reported. An export states its default policy twice, which must count
+   * once.
+   */
   readonly #reported = new Set<string>();
 
   constructor(name: string, { policies, defaultPolicy, measurements }: DatabaseState) {
@@ -56,7 +59,10 @@ export class PlannedDatabase {
     this.#mayChange = measurements === undefined || (measurements.size === 0 && isPlain);
   }
 
-  /** The statements that define the policy. Differences that remain are counted as refused. */
+  /**
+   * Returns the statements that define the policy. A difference that may not be applied is counted
+   * as rejected.
+   */
   define(wanted: WantedPolicy, tally: TransferTally): Statement[] {
     const { name, durationNs, shardDurationNs } = wanted;
     const known = this.policies.get(name);

@@ -27,11 +27,13 @@ export interface Point {
   readonly tags: readonly (readonly [string, string])[];
   readonly fields: readonly PointField[];
   readonly time: bigint;
-  /** As in line protocol, without the measurement. */
+  /** The point in line protocol, without the measurement. */
   readonly text: string;
 }
 
-/** The type of a column with this value besides those that gave `known`. Text becomes a tag. */
+/**
+ * Returns a column type that can hold both `value` and values of type `known`. Text becomes a tag.
+ */
 export function widenedType(known: FieldType | undefined, value: BsonValue): FieldType {
   const whole = typeof value === "bigint" && value > INT64_MAX ? "unsigned" : "integer";
   const number = isWhole(value) ? whole : "float";
@@ -41,7 +43,7 @@ export function widenedType(known: FieldType | undefined, value: BsonValue): Fie
   return known === "float" || own === "float" ? "float" : "unsigned";
 }
 
-/** Throws why the row cannot be a point. */
+/** Converts a row to a point. Throws INVALID_ARGUMENT if that is not possible. */
 export function pointOf(row: BsonDocument, layout: PointLayout, count: CountConversion): Point {
   const { times, types } = layout;
   const time = timeOfRow(row, times, count);
@@ -68,7 +70,7 @@ export function pointOf(row: BsonDocument, layout: PointLayout, count: CountConv
   return { tags, fields, time, text: `${tagsText(tags)} ${pairs.join(",")} ${time}` };
 }
 
-/** Of a number or boolean in line protocol. */
+/** Parses a line protocol number or boolean. */
 function valueIn(text: string): number | bigint | boolean {
   if (text === "true" || text === "false") return text === "true";
   return /[iu]$/.test(text) ? BigInt(text.slice(0, -1)) : Number(text);

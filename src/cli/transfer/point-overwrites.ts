@@ -6,7 +6,7 @@ import { counted } from "./counted.ts";
 import { sortable, SortedLines } from "./sorted-lines.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-/** The line number of a point that the server has already. */
+/** The placeholder line number for a point that is already on the server. */
 export const STORED = 0;
 const SAMPLE_ROWS_MAX = 2000;
 const SAMPLE_CHARACTERS_MAX = 1024 * 1024;
@@ -16,7 +16,7 @@ const LOST_SHOWN_MAX = 10;
 type Fields = readonly (readonly [name: string, value: string])[];
 
 export interface ComparedPoint {
-  /** Identifies its series. */
+  /** The key of the point's series. */
   readonly tags: string;
   readonly time: bigint;
   readonly fields: Fields;
@@ -24,21 +24,21 @@ export interface ComparedPoint {
 
 interface Row {
   readonly line: number;
-  /** Its fields that no later row has. */
+  /** The number of the row's fields that no later row repeats. */
   own: number;
   isLost: boolean;
 }
 
 export interface Overwrites {
-  /** Rows that lose a value to a later row. */
+  /** The number of rows that lose a value to a later row. */
   readonly lost: number;
-  /** Rows that are part of an earlier row's point. */
+  /** The number of rows that merge into an earlier row's point. */
   readonly merged: number;
-  /** Rows whose values are all repeated by later rows. */
+  /** The number of rows whose values are all repeated by later rows. */
   readonly repeated: number;
-  /** Points of the server in which a value changes. */
+  /** The number of existing points in which a value changes. */
   readonly replaced: number;
-  /** Fields that would keep such rows apart as tags, if they look like identifiers. */
+  /** The identifier-like fields that would separate the colliding rows if they were tags. */
   readonly tags: readonly string[];
 }
 
@@ -125,7 +125,10 @@ export class PointOverwrites {
     this.#lines.close();
   }
 
-  /** The rows that share their key with another one, each with its place among them. */
+  /**
+   * Yields the rows that share their series and time with another row, each with its index in that
+   * group.
+   */
   *#shared() {
     let last: { key: string; line: number; json: string; place: number } | undefined;
     for (const text of this.#lines.sorted()) {
@@ -138,7 +141,10 @@ export class PointOverwrites {
     }
   }
 
-  /** An identifier has most of its values at each time; a measured value has many more. */
+  /**
+   * Chooses fields that would separate the colliding rows as tags. An identifier has about as many
+   * distinct values as there are rows per timestamp, while a measured value has many more.
+   */
   #separating(groups: readonly (readonly Fields[])[]): string[] {
     const largest = Math.max(0, ...groups.map((rows) => rows.length));
     const names = new Set(groups.flatMap((rows) => rows.flat().map(([name]) => name)));
@@ -151,7 +157,7 @@ export class PointOverwrites {
       return groups.reduce((sum, rows) => sum + new Set(rows.map(keyOf)).size, 0);
     };
     const tags: string[] = [];
-    // A point needs one field.
+    // Leave at least one field, which every point needs.
     for (const name of candidates.slice(0, 20)) {
       if (tags.length + 1 >= names.size) break;
       if (keyCount([...tags, name]) > keyCount(tags)) tags.push(name);

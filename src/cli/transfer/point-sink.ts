@@ -1,6 +1,6 @@
 /**
- * Writes line protocol. Of lines that the server refuses the first ones are found by writing halves
- * of them again, which changes nothing about those that are stored if every line has a timestamp.
+ * Writes line protocol to the server. If a batch is partly rejected, the first bad lines are found
+ * by bisection. Resending stored lines is harmless as long as every line has a timestamp.
  */
 import { errorIn } from "../http-answer.ts";
 import type { ServerLink } from "./server-link.ts";
@@ -12,7 +12,7 @@ export interface PointTarget {
   readonly precision?: string | undefined;
 }
 
-/** A line and its place in the input, such as "Line 7". */
+/** A line and its location in the input, such as "Line 7". */
 export interface PlacedLine {
   readonly text: string;
   readonly place: string;
@@ -22,7 +22,7 @@ export interface PointBatch {
   readonly target: PointTarget;
   readonly body: string | Buffer;
   readonly count: number;
-  /** Made only when some are refused. */
+  /** Returns the individual lines. It is called only if the server rejects part of the batch. */
   readonly lines: () => readonly PlacedLine[];
 }
 
@@ -41,7 +41,7 @@ export class PointSink {
     await this.#search(target, lines(), reason);
   }
 
-  /** `reason` is what the server says about all of these lines. */
+  /** Finds the rejected lines by bisection. `reason` is the server's error for all of `lines`. */
   async #search(target: PointTarget, lines: readonly PlacedLine[], reason: string): Promise<void> {
     const [first] = lines;
     if (first === undefined) return;
@@ -63,7 +63,10 @@ export class PointSink {
     }
   }
 
-  /** What is wrong with some of the lines; undefined: all are stored. */
+  /**
+   * Writes the lines. Returns the server's error if any were rejected, or undefined if all were
+   * stored.
+   */
   async #refusal(target: PointTarget, body: string | Buffer): Promise<string | undefined> {
     const { database: db, policy: rp, precision } = target;
     const answer = await this.#link.ask("/write", { query: { db, rp, precision }, body });
@@ -74,7 +77,7 @@ export class PointSink {
   }
 }
 
-/** How many points an error is about; undefined: none of them was stored. */
+/** Returns the number of rejected points in an error, or undefined if the whole request failed. */
 function refusedIn(reason: string): number | undefined {
   const dropped = Number(/ dropped=(\d+)$/.exec(reason)?.[1] ?? 0);
   const unreadable = reason.match(/^(?:partial write: )?unable to parse /gm)?.length ?? 0;

@@ -1,4 +1,6 @@
-/** A part of an answer to a query, with exact integers: JSON.parse() rounds large ones. */
+/**
+ * Parses a chunk of a query response, preserving the large integers that JSON.parse() would round.
+ */
 import type { SeriesTable } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 
@@ -13,7 +15,7 @@ interface QueryChunk {
 const hasLargeInteger = /[,[]-?\d{16,}[,\]]/;
 const stringOrLargeInteger = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[,[])-?\d{16,}(?=[,\]])/g;
 
-/** The tables of one statement that come with this line. Throws what the server says instead. */
+/** Returns the series in one line of a chunked response. Throws if the line contains an error. */
 export function tablesIn(text: string, link: ServerLink): readonly SeriesTable[] {
   if (text === "") return [];
   const isLarge = hasLargeInteger.test(text);
@@ -24,7 +26,10 @@ export function tablesIn(text: string, link: ServerLink): readonly SeriesTable[]
   return result?.series ?? [];
 }
 
-/** Large integers are parsed as {"digits": "…"}: no other cell of a row is an object. */
+/**
+ * Wraps large integers as {"digits": "…"} while parsing. This is unambiguous because no other cell
+ * is an object.
+ */
 function parseExactly(text: string): unknown {
   const marked = text.replaceAll(stringOrLargeInteger, (found) => {
     return found.startsWith('"') ? found : `{"digits":"${found}"}`;

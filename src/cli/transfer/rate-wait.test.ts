@@ -11,7 +11,7 @@ function limit(link: ServerLink, whose: string, limits: object): Promise<string>
   return link.text(`/api/v1/limits/${whose}`, { method: "PUT", headers, body });
 }
 
-test("transfers wait for rates over both protocols, and keep their order", async (t) => {
+test("transfers wait for rate limits over both protocols, and keep their order", async (t) => {
   const { http: server, resp: address } = await wholeServer(t);
   const link = new ServerLink({ server });
   await ask(link, "CREATE DATABASE d");
@@ -28,7 +28,7 @@ test("transfers wait for rates over both protocols, and keep their order", async
   assert.equal((await ask(link, "SELECT count(c) FROM d..m"))[0]?.values?.[0]?.[1], 600);
 });
 
-test("a quota ends a transfer, and is no mistake in its flags", async (t) => {
+test("an exceeded quota ends a transfer, and is not a usage error", async (t) => {
   const { http: server } = await wholeServer(t);
   const link = new ServerLink({ server });
   await limit(link, "namespaces/global", { pendingEvents: 1 });
