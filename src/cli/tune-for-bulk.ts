@@ -1,10 +1,10 @@
-/** For commands that pass gigabytes through a small heap. */
+/** Tunes V8's garbage collector for commands that stream gigabytes through a small heap. */
 import { setFlagsFromString } from "node:v8";
 
 /**
- * Node gives each read of a socket or stream a new buffer, so V8 collects the whole heap all the
- * time. In steps and beside the program, that takes a third of the command's processor time, which
- * a server on the same machine lacks. Nobody waits for a command's short pauses.
+ * Disables incremental marking. Node allocates a buffer for each stream read, so V8 runs full
+ * collections constantly. Running them incrementally takes a third of the command's CPU time away
+ * from a server on the same machine. The resulting short pauses do not matter in a batch command.
  */
 export function tuneForBulk(): void {
   setFlagsFromString("--no-incremental-marking");

@@ -1,4 +1,7 @@
-/** What `cronosdb` without arguments says once its server is ready. */
+/**
+ * Builds the message that `cronosdb` prints when it was started without arguments and its server is
+ * ready.
+ */
 import { resolve } from "node:path";
 import type { ReadyLine } from "../server/server.ts";
 
@@ -36,7 +39,7 @@ export function welcomeText(ready: ReadyLine, { dataDir, consoleUrl, program }: 
   ].join("\n");
 }
 
-/** For somebody who has typed only the program's name. */
+/** Prints the welcome message if the program was started without arguments. */
 export function welcome(ready: ReadyLine, start: Omit<Start, "program">): void {
   if (process.argv.length > 2) return;
   const program = process.env["npm_command"] === "exec" ? "npx cronosdb" : "cronosdb";

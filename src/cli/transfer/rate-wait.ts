@@ -1,6 +1,9 @@
-/** Imports and exports slow down to the rates that their user is allowed. */
+/** Recognizes rate limit errors, so that imports and exports can slow down to the allowed rate. */
 
-/** Ms, if the server's error is of a rate; a quota does not end by waiting. */
+/**
+ * Returns the milliseconds to wait after a rate limit error, or undefined for other errors. Waiting
+ * does not help with a quota.
+ */
 export function rateWaitMs(error: string): number | undefined {
   const [, ms] = / exceeded: at most \d+ \w+ a second; retry after (\d+) ms/.exec(error) ?? [];
   return ms === undefined ? undefined : Number(ms);

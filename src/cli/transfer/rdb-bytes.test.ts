@@ -10,7 +10,7 @@ function bytesOf(...parts: readonly (readonly number[])[]): RdbBytes {
   return new RdbBytes(given());
 }
 
-test("RdbBytes reads lengths of all sizes, and texts that are numbers or packed", async () => {
+test("RdbBytes reads lengths of all sizes, and integer-encoded and compressed strings", async () => {
   const lengths = bytesOf([5, 0x41], [0x02, 0x80, 0, 1, 0], [0, 0x81, 0, 0, 0, 1, 0, 0, 0, 0]);
   const read = [await lengths.length(), await lengths.length(), await lengths.length()];
   assert.deepEqual([...read, await lengths.length()], [5, 258, 65_536, 2 ** 32]);
@@ -23,7 +23,7 @@ test("RdbBytes reads lengths of all sizes, and texts that are numbers or packed"
   await assert.rejects(texts.text(), /it ends too early/);
 });
 
-test("unpackedLzf() refuses copies from before the text, and a wrong size", () => {
+test("unpackedLzf() rejects out-of-range back-references and a wrong size", () => {
   assert.throws(() => unpackedLzf(Buffer.from([0x20, 0x09]), 3), /a packed text is wrong/);
   assert.throws(() => unpackedLzf(Buffer.from([0, 0x61]), 2), /a packed text is wrong/);
 });

@@ -1,4 +1,4 @@
-/** The bytes of a dump of Redis: numbers, texts and lengths, read from parts as they come. */
+/** Reads the numbers, strings and lengths of a Redis RDB file from a stream of chunks. */
 import { CronosError } from "../../base/errors.ts";
 import { Crc64 } from "../../models/keys/rdb/crc64.ts";
 import { damaged, RdbInput, TEXT_BYTES_MAX } from "../../models/keys/rdb/rdb-input.ts";
@@ -36,7 +36,7 @@ export class RdbBytes {
     return held.length === 0 ? last : Buffer.concat([...held, last]);
   }
 
-  /** Reads the checksum of all before it, which ends the dump. Redis may leave it at 0. */
+  /** Verifies the checksum at the end of the dump. Redis writes 0 if checksums are disabled. */
   async verify(): Promise<void> {
     this.#crc.add(this.#part.subarray(0, this.#at));
     const expected = this.#crc.bytes;
@@ -45,7 +45,10 @@ export class RdbBytes {
     throw damaged("its checksum is wrong, so keys that were written may have wrong values");
   }
 
-  /** Throws if more follows the dump. `redis-cli --rdb -` ends with a mark of 40 hex digits. */
+  /**
+   * Throws if data follows the dump, except for the 40-digit hex marker that `redis-cli --rdb -`
+   * appends.
+   */
   async checkEnd(): Promise<void> {
     let rest = this.#part.toString("latin1", this.#at, this.#at + 41);
     while (rest.length <= 40) {
@@ -61,17 +64,17 @@ export class RdbBytes {
     return (await this.bytes(1))[0] ?? 0;
   }
 
-  /** A length or a number. */
+  /** Reads a length-encoded integer. */
   length(): Promise<number> {
     return this.#read(this.#input.length());
   }
 
-  /** A text, which may be packed or a number. */
+  /** Reads a string, which may be compressed or encoded as an integer. */
   text(): Promise<Buffer> {
     return this.#read(this.#input.text());
   }
 
-  /** The parts of a value, in groups of about the size of a piece. */
+  /** Yields the elements of a value in batches, bounded by PIECE_PARTS and PIECE_BYTES. */
   async *value(read: (input: RdbInput) => Reading<void, ValuePart>): AsyncGenerator<ValuePart[]> {
     const reading = read(this.#input);
     let parts: ValuePart[] = [];

@@ -10,7 +10,10 @@ import type { RespReply } from "../reply-reader.ts";
 import { bytesOfKey, PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
 import type { RespCommand, RespLink } from "./resp-link.ts";
 
-/** It is small because elements may have megabytes. Their sizes decide on the following pages. */
+/**
+ * The first page is small because elements may be megabytes long. Their sizes determine the later
+ * page sizes.
+ */
 const firstPage: Page = { from: "0", count: 24 };
 
 interface Page {
@@ -23,7 +26,7 @@ interface PagedType {
   parse(reply: RespReply, page: Page): { parts: ValuePart[]; next?: string | undefined };
 }
 
-/** By the reply of TYPE. */
+/** The reader for each key type, keyed by the reply to TYPE. */
 const types: Readonly<Record<string, PagedType>> = {
   string: {
     command: (key) => ["GET", key],
@@ -63,12 +66,18 @@ export interface BegunKey {
   readonly first: RespReply;
 }
 
-/** Undefined: CronosDB does not have the type. */
+/**
+ * Returns the command that reads a key's first page, or undefined if CronosDB does not support the
+ * type.
+ */
 export function firstCommand(key: Buffer, type: string): RespCommand | undefined {
   return types[type]?.command(key, firstPage);
 }
 
-/** Pages may be empty. They end early if the key is deleted or replaced meanwhile. */
+/**
+ * Yields a key's elements in pages, which may be empty. It stops early if the key is deleted or
+ * replaced.
+ */
 export async function* readElements(
   link: RespLink,
   { key, type, first }: BegunKey,
@@ -86,7 +95,9 @@ export async function* readElements(
   if (type === "stream") yield* readGroups(link, key, now);
 }
 
-/** The counters and the groups of a stream. Servers before Redis 7 have fewer counters. */
+/**
+ * Yields the counters and consumer groups of a stream. Servers before Redis 7 have fewer counters.
+ */
 async function* readGroups(
   link: RespLink,
   key: Buffer,
@@ -137,7 +148,9 @@ async function ask(link: RespLink, command: RespCommand): Promise<RespReply> {
   return unlessGone(link, (await link.run([command]))[0] ?? null);
 }
 
-/** Null if the key or the group no longer exists. Throws other errors. */
+/**
+ * Returns the reply, or null if the key or group no longer exists. Throws for other error replies.
+ */
 function unlessGone(link: RespLink, reply: RespReply): RespReply {
   if (!(reply instanceof RespError)) return reply;
   if (/^(?:WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message)) return null;
@@ -156,7 +169,7 @@ function idOf(text: RespReply | undefined): StreamId {
   return must(parseId(String(text)));
 }
 
-/** Exclusive ranges would need Redis 6.2. */
+/** Returns the next possible stream id, because exclusive ranges would require Redis 6.2. */
 function idAfter(id: StreamId | undefined): string | undefined {
   const next = id && adjacentId(id, 1);
   return next && idText(next);

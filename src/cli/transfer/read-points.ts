@@ -1,9 +1,9 @@
 /**
- * Reads the points of a measurement from a server that speaks InfluxQL, as line protocol. Results
- * come as JSON in chunks: unlike CSV it has errors, and tells an empty text from none.
+ * Reads the points of a measurement from an InfluxQL server and converts them to line protocol. It
+ * uses chunked JSON, which unlike CSV reports errors and distinguishes an empty string from null.
  *
- * A query converts the values of a field to one type, and leaves out those that it cannot convert.
- * So where a field has several types, no query reads more than one shard group.
+ * A query converts all values of a field to one type and omits those that it cannot convert. If a
+ * field has several types, each query therefore reads at most one shard group.
  */
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
 import { escapedKey, quotedField, signedText } from "./line-protocol.ts";
@@ -17,14 +17,14 @@ const CHUNK_ROWS = 10_000;
 const DAY_SECONDS = 86_400;
 const FIRST_SPAN_NS = BigInt(DAY_SECONDS) * SECOND_NS;
 const SPAN_POINTS_MIN = 500_000;
-/** The latest time that InfluxQL has. */
+/** The largest timestamp that InfluxQL supports. */
 const TIME_MAX = 2n ** 63n - 2n;
 
 export interface PointsPlace extends MeasurementPlace {
   readonly policy: string;
 }
 
-/** The lines of all points, without line ends. */
+/** Yields all points as batches of lines without line endings. */
 export async function* readPoints(
   link: ServerLink,
   place: PointsPlace,
@@ -38,13 +38,16 @@ export async function* readPoints(
 
 export interface SpanOfPoints {
   readonly lines: string[];
-  /** All points before this time, in nanoseconds, have come before. */
+  /**
+   * The start of the current time range in nanoseconds. All earlier points have already been
+   * yielded.
+   */
   readonly spanStart: bigint;
 }
 
 /**
- * The same in spans of time, from `since` on, so that a copy can go on where it was. Spans grow and
- * shrink to have some million points.
+ * Like readPoints(), but reads consecutive time ranges starting at `since`, so that a copy can be
+ * resumed. The ranges are resized to hold a few million points.
  */
 export async function* readPointsByTime(
   link: ServerLink,
@@ -76,8 +79,8 @@ function isMixed(types: Types): boolean {
 }
 
 /**
- * Shard groups begin at multiples of this. It is a day at most, so that it also fits the groups of
- * whole days that were made before the policy was altered.
+ * Returns an interval whose multiples include all shard group boundaries. It is at most one day, so
+ * it also fits whole-day groups created before the policy was altered.
  */
 async function groupStep(link: ServerLink, { database, policy }: PointsPlace): Promise<bigint> {
   const policies = await valuesOf(link, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
@@ -99,7 +102,7 @@ async function firstTime(
   since: bigint | undefined,
 ): Promise<bigint | undefined> {
   const where = since === undefined ? "" : ` WHERE time >= ${since}`;
-  // Without casts, points that have only values of a field's other types would be passed over.
+  // Without the casts, the query would skip points that have only values of a field's other types.
   const casts = [...place.types].flatMap(([name, kinds]) => {
     return kinds.length === 1 ? [] : kinds.map((kind) => `, ${quotedName(name)}::${kind}`);
   });
@@ -141,7 +144,10 @@ function hasNumbers({ columns, values = [] }: SeriesTable, name: string): boolea
   return values.some((row) => typeof row[at] === "number" || typeof row[at] === "bigint");
 }
 
-/** JSON shows 1.0 as 1. Arithmetic tells them apart: a float cannot hold 2^53 + 1. */
+/**
+ * Determines a field's numeric type in a time range. JSON prints 1.0 as 1, so it uses arithmetic: a
+ * float cannot hold 2^53 + 1.
+ */
 async function numberKind(
   link: ServerLink,
   place: TypedPlace,
@@ -197,7 +203,10 @@ function fieldText(value: unknown, kind: FieldKind | undefined): string {
 let hour = "";
 let hourSeconds = 0;
 
-/** Of a time such as 2024-01-31T10:00:00.123456789Z; most follow one of the same hour. */
+/**
+ * Converts a time such as 2024-01-31T10:00:00.123456789Z to Unix nanoseconds. The last hour is
+ * cached, because consecutive points usually share it.
+ */
 export function nanosecondsOf(time: string): string {
   const own = time.slice(0, 13);
   if (own !== hour) {

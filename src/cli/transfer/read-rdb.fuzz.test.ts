@@ -6,7 +6,7 @@ import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { readRdb } from "./read-rdb.ts";
 
-test("readRdb() reads any value of any type to an end, or throws INVALID_ARGUMENT", async () => {
+test("readRdb() either reads an arbitrary value completely or throws INVALID_ARGUMENT", async () => {
   const byte = fc.oneof(fc.nat(4), fc.constantFrom(0x40, 0x80, 0x81, 0xc3, 0xff), fc.nat(255));
   const type = fc.oneof(fc.nat(30), fc.integer({ min: 0xf0, max: 0xff }));
   const start = fc.constantFrom("REDIS0003", "REDIS0012", "VALKEY080");

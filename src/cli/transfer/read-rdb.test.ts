@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { flatParts } from "../../../test/support/value-parts.ts";
 import { readRdb } from "./read-rdb.ts";
 
-/** Of Redis 7.0, with a key of each type and form. */
+/** A dump from Redis 7.0, with a key of each type and encoding. */
 const dump = Buffer.from(
   `
 UkVESVMwMDEw+glyZWRpcy12ZXIGNy4wLjE1+gpyZWRpcy1iaXRzwED6BWN0aW1lwviYK2v6CHVzZWQtbWVtwrj1FQD6
@@ -49,14 +49,14 @@ test("readRdb() reads all types", async () => {
   assert.deepEqual(await read(dump, 3), { other: "1" });
 });
 
-test("readRdb() refuses a dump that is cut or changed, and what is none", async () => {
+test("readRdb() rejects truncated and corrupted dumps, and other files", async () => {
   const changed = Buffer.from(dump.toString("latin1").replace("hello", "hallo"), "latin1");
   await assert.rejects(read(changed), /its checksum is wrong/);
   await assert.rejects(read(dump.subarray(0, 200)), /The dump cannot be read: it ends too early/);
   await assert.rejects(read(Buffer.from("id,name\n1,Ann")), /no dump of Redis: it must begin with/);
 });
 
-/** Of Redis 8.8: the stream has a producer, and an entry that was given back. */
+/** A dump from Redis 8.8. Its stream has a producer, and an entry that a consumer released. */
 const newDump = Buffer.from(
   `
 UkVESVMwMDE0+glyZWRpcy12ZXIFOC44LjD6CnJlZGlzLWJpdHPAQPoFY3RpbWXClvIua/oIdXNlZC1tZW3CWEwPAPoI
@@ -69,7 +69,7 @@ aW5nIHZhbHVl/8LNAW+ClIVq`,
   "base64",
 );
 
-/** Of Valkey 9.1. */
+/** A dump from Valkey 9.1. */
 const valkeyDump = Buffer.from(
   `
 VkFMS0VZMDgw+gp2YWxrZXktdmVyBTkuMS4w+gpyZWRpcy1iaXRzwED6BWN0aW1lwpbyLmv6CHVzZWQtbWVtwtDuDwD6
@@ -78,7 +78,7 @@ MnkpuN8b`,
   "base64",
 );
 
-test("readRdb() passes over the types of Redis 8.8 and of Valkey 9", async () => {
+test("readRdb() skips the unsupported types of Redis 8.8 and Valkey 9", async () => {
   const both = { he: "a hash with fields that expire", k: "v" };
   const x = "entry,entry,entry,stream,group,consumer,pending,pending";
   const others = { ins: "an array", arr: "an array", x };
@@ -86,8 +86,8 @@ test("readRdb() passes over the types of Redis 8.8 and of Valkey 9", async () =>
   assert.deepEqual(await read(valkeyDump), { ...both, h: "a,1" });
 });
 
-test("readRdb() names a key of an unknown type, and the way around it", async () => {
-  // Redis has a type 24, and Valkey has not.
+test("readRdb() reports a key of an unknown type, with a workaround", async () => {
+  // Type 24 exists in Redis but not in Valkey.
   for (const start of ["REDIS0099\x63", "VALKEY099\x18"]) {
     const message = /the key new has the type \d+, which is unknown.* import from there: redis:/;
     await assert.rejects(read(Buffer.from(`${start}\x03new`, "latin1")), message);

@@ -1,7 +1,7 @@
 /**
- * Reads the keys of a dump of Redis (dump.rdb), of versions up to 8.8, or of
- * Valkey up to 9.1. Types that CronosDB lacks are skipped and named.
- * Values do not say how long they are, so nothing can be read behind one of an unknown type.
+ * Reads the keys of an RDB file from Redis up to 8.8 or Valkey up to 9.1. Types that CronosDB does
+ * not support are skipped and reported. Values have no length prefix, so reading cannot continue
+ * after a value of an unknown type.
  */
 import { CronosError } from "../../base/errors.ts";
 import { damaged } from "../../models/keys/rdb/rdb-input.ts";
@@ -11,9 +11,9 @@ import { hasCommands, RdbBytes } from "./rdb-bytes.ts";
 import { EXPIRING_FIELDS, isWantedDatabase, shownKey } from "./redis-keys.ts";
 import type { DatabaseStart, OtherKey, RedisKey } from "./redis-keys.ts";
 
-/** Codes from here on are no types of values. */
+/** Codes from this value up are opcodes, not value types. */
 const OPCODE_MIN = 0xf0;
-/** Valkey and Redis give the types behind this one different meanings. */
+/** The last type code that means the same in Valkey and Redis. */
 const SHARED_TYPE_MAX = 21;
 const VALKEY_EXPIRING_HASH = 22;
 
@@ -32,7 +32,7 @@ const opcodes = {
 } as const;
 
 export interface RdbDatabase {
-  /** Its number. Undefined: all that CronosDB has. */
+  /** The number of the database to read, or undefined for all databases that CronosDB supports. */
   readonly wanted: number | undefined;
   /** Called for the keys of other databases; by default `count` is 1. */
   readonly onOther: (database: number, count?: number) => void;
@@ -59,7 +59,7 @@ export async function* readRdb(
   for (;;) {
     const code = await from.byte();
     if (code === opcodes.end) {
-      // Checksums came with version 5.
+      // Checksums were added in RDB version 5.
       if (!/^REDIS000[1-4]/.test(start)) await from.verify();
       return from.checkEnd();
     }
@@ -104,7 +104,10 @@ function unknown(what: string): CronosError {
   return damaged(`${what}, which is unknown. If a newer version wrote it, ${how}`);
 }
 
-/** The value, in pieces if it is large; or what it is instead. Undefined: that is unknown. */
+/**
+ * Yields a value in one or more pieces. It yields a description for an unsupported type, and
+ * undefined for an unknown type.
+ */
 async function* readValue(
   from: RdbBytes,
   type: number,
@@ -118,7 +121,10 @@ async function* readValue(
   } else yield await skipValue(from, type);
 }
 
-/** Reads a value that CronosDB has no type for, and says what it is. */
+/**
+ * Skips a value of an unsupported type. Returns its description, or undefined if the type is
+ * unknown.
+ */
 async function skipValue(from: RdbBytes, type: number): Promise<string | undefined> {
   switch (type) {
     case 7:
@@ -158,7 +164,7 @@ async function skipArray(from: RdbBytes): Promise<void> {
   if (hasCursor) await from.length();
   for (let left = count; left > 0; left--) {
     await from.length();
-    // Behind the index is the form: 1 and 2 are numbers, 0 and 3 texts.
+    // The index is followed by the encoding: 1 and 2 are numbers, 0 and 3 are strings.
     const form = await from.length();
     await (form === 1 || form === 2 ? from.bytes(8) : from.text());
   }
@@ -172,7 +178,7 @@ async function skipLengths(from: RdbBytes, count: number): Promise<void> {
   for (let left = count; left > 0; left--) await from.length();
 }
 
-/** Values of modules say what follows. */
+/** Skips a module value, in which each item is preceded by its type code. */
 async function skipModule(from: RdbBytes): Promise<void> {
   await from.length();
   for (;;) {

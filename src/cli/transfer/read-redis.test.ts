@@ -8,7 +8,7 @@ import type { RespCommand, RespLink } from "./resp-link.ts";
 
 const texts = (...words: readonly string[]): Buffer[] => words.map((word) => Buffer.from(word));
 
-/** What is read of a server that gives these replies. */
+/** Returns the keys that are read from a server that sends these replies. */
 async function read(
   replies: Readonly<Record<string, RespReply>>,
   hasExpiringFields = false,
@@ -32,7 +32,7 @@ async function read(
   return found;
 }
 
-test("readRedis() joins the small pages of a hash, and leaves out what is gone", async () => {
+test("readRedis() merges the small pages of a hash, and omits deleted keys", async () => {
   const found = await read({
     "SCAN 7 COUNT": ["9", texts("gone", "h")],
     "TYPE gone": "none",
@@ -60,7 +60,7 @@ test("readRedis() takes the time of an expiry from the server", async () => {
   assert.deepEqual(found, ["7 k v 77 false"]);
 });
 
-test("readRedis() gives no part of a hash in which any field expires", async () => {
+test("readRedis() copies nothing of a hash that has an expiring field", async () => {
   const replies = {
     "SCAN 7 COUNT": ["0", texts("large", "plain", "small")],
     ...Object.fromEntries(["large", "plain", "small"].map((key) => [`TYPE ${key}`, "hash"])),

@@ -1,4 +1,4 @@
-/** Reads all keys of a running Redis server, some hundred at a time. */
+/** Reads all keys of a running Redis server, a few hundred at a time. */
 import { firstCommand, readElements } from "./read-elements.ts";
 import type { BegunKey } from "./read-elements.ts";
 import { bytesOfKey, EXPIRING_FIELDS, PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
@@ -8,13 +8,13 @@ import type { RespReply } from "../reply-reader.ts";
 import type { RespCommand, RespLink } from "./resp-link.ts";
 
 const KEYS = 500;
-/** Of the strings that are read at a time. */
+/** The approximate total size of the string values that are read in one batch. */
 const STRING_BYTES = 16 * 1024 * 1024;
 
 export interface KeysPage {
-  /** Reading from here gives this page again. */
+  /** The SCAN cursor that returns this page. */
   readonly cursor: string;
-  /** To be read before the next page. */
+  /** The page's keys, which must be consumed before the next page is requested. */
   readonly keys: RedisKeys;
 }
 
@@ -39,7 +39,7 @@ export async function* readRedis(
 }
 
 async function* readPage(link: RespLink, keys: readonly Buffer[], scan: KeysScan): RedisKeys {
-  // Keys of other types answer with an error.
+  // STRLEN returns an error for other types, which counts as size 0.
   const sizes = await link.run(keys.map((key) => ["STRLEN", key]));
   let first = 0;
   let bytes = 0;
@@ -54,7 +54,7 @@ async function* readPage(link: RespLink, keys: readonly Buffer[], scan: KeysScan
 
 async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan): RedisKeys {
   const askedAt = scan.now();
-  // A key that may not be read must not pass for one of an unknown type.
+  // Throw on error replies, so that a permission error is not mistaken for an unknown type.
   const facts = await allReplies(
     link,
     keys.flatMap((key) => [
@@ -75,7 +75,7 @@ async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan
   for (const [at, each] of begun.entries()) {
     const { key, type } = each;
     const left = Number(facts[at * 2 + 1]);
-    // It has expired or was deleted meanwhile.
+    // The key has expired or was deleted since the scan.
     if (type === "none" || left === -2) continue;
     const expiresAt = left >= 0 ? (times.get(key) ?? askedAt + left) : undefined;
     if (expiring.has(key)) yield { key, kind: EXPIRING_FIELDS };
@@ -84,7 +84,7 @@ async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan
   }
 }
 
-/** Joins small pages, so that a small key is one piece. */
+/** Yields the pieces of a key. Small pages are merged, so that a small key is a single piece. */
 async function* readKey(
   link: RespLink,
   begun: BegunKey & { readonly expiresAt?: number | undefined },
@@ -101,7 +101,7 @@ async function* readKey(
   if (piece.parts.length > 0) yield piece;
 }
 
-/** Throws the first refusal. */
+/** Runs the commands and returns their replies. Throws the first error reply. */
 async function allReplies(
   link: RespLink,
   commands: readonly RespCommand[],
@@ -112,7 +112,10 @@ async function allReplies(
   return replies;
 }
 
-/** To the millisecond. Servers before Redis 7 tell only how much time is left, and give none. */
+/**
+ * Returns the exact expiry time of each key. The map is empty before Redis 7, which lacks
+ * PEXPIRETIME.
+ */
 async function expiryTimes(link: RespLink, keys: readonly Buffer[]): Promise<Map<Buffer, number>> {
   const times = new Map<Buffer, number>();
   const replies = keys.length === 0 ? [] : await link.run(keys.map((key) => ["PEXPIRETIME", key]));
@@ -123,7 +126,10 @@ async function expiryTimes(link: RespLink, keys: readonly Buffer[]): Promise<Map
   return times;
 }
 
-/** Large hashes are read for this to their end, before any part of them is copied. */
+/**
+ * Returns the hashes that have expiring fields. A large hash may have to be read completely before
+ * any of it is copied.
+ */
 async function withExpiringFields(
   link: RespLink,
   hashes: readonly BegunKey[],

@@ -1,4 +1,4 @@
-/** Imports from real servers: their dumps, and a Redis Cluster. */
+/** Tests imports from real Redis servers, using their dumps and a Redis Cluster. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { createReadStream, mkdtempSync, rmSync } from "node:fs";
@@ -104,7 +104,7 @@ test("keys and queues move to and from all primaries of a Redis Cluster", async 
   assert.equal(await own.ask(["DBSIZE"]), 2400);
   own.close();
 
-  // These names are in the slots of three nodes.
+  // These names hash to slots on three different nodes.
   for (const topic of ["{a}", "{b}", "{c}"]) {
     const body = JSON.stringify({ events: [{ id: "job", payload: "{}" }] });
     const request = { headers: { "content-type": "application/json" }, body };

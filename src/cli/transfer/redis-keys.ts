@@ -1,4 +1,7 @@
-/** Keys of Redis, wherever they come from. Large ones travel in pieces. */
+/**
+ * Defines how Redis keys are represented during imports and exports. Large keys are transferred in
+ * pieces.
+ */
 import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
 import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
 import { DATABASES } from "../../models/namespaces/databases.ts";
@@ -6,41 +9,44 @@ import { DATABASES } from "../../models/namespaces/databases.ts";
 /** A key, or a piece of a large one. */
 export interface RedisKey {
   readonly key: Buffer;
-  /** At least one. */
+  /** The elements of the value. There is at least one. */
   readonly parts: readonly ValuePart[];
-  /** Unix time in milliseconds; undefined: it stays. */
+  /** The expiry time in Unix milliseconds, or undefined if the key does not expire. */
   readonly expiresAt: number | undefined;
-  /** Not the first piece of its key. */
+  /** True if this piece continues the previous piece's key. */
   readonly isMore?: boolean;
 }
 
-/** A key that CronosDB has no type for. */
+/** A key whose type CronosDB does not support. */
 export interface OtherKey {
   readonly key: Buffer;
-  /** What it is, such as "an array". */
+  /** A description of the type, such as "an array". */
   readonly kind: string;
   readonly expiresAt?: number | undefined;
 }
 
-/** The keys that follow belong in this numbered database. */
+/** A marker that says which numbered database the following keys belong to. */
 export interface DatabaseStart {
   readonly database: number;
 }
 
-/** Without a wanted one, all databases that CronosDB has are copied. */
+/**
+ * Returns true if the database should be copied. Without `wanted`, that is every database that
+ * CronosDB supports.
+ */
 export function isWantedDatabase(database: number, wanted: number | undefined): boolean {
   return wanted === undefined ? database < DATABASES : database === wanted;
 }
 
 export const EXPIRING_FIELDS = "a hash with fields that expire";
 
-/** They are code for the whole server, so copying keys must not replace them. */
+/** Function libraries apply to the whole server, so copying keys must not replace them. */
 export const LIBRARIES_NOT_COPIED =
   "Function libraries were not copied: use FUNCTION DUMP and FUNCTION RESTORE";
 
 export type RedisKeys = AsyncIterable<RedisKey | OtherKey>;
 
-/** The lowest value of --command-max-items. */
+/** The maximum number of elements per piece, equal to the lowest allowed --command-max-items. */
 export const PIECE_PARTS = 1000;
 export const PIECE_BYTES = 4 * 1024 * 1024;
 const SHOWN_MAX = 100;
@@ -54,7 +60,10 @@ export function bytesOfKey({ key, parts }: Pick<RedisKey, "key" | "parts">): num
   return parts.reduce((sum, part) => sum + bytesOfPart(part), key.length);
 }
 
-/** Each piece has at most PIECE_PARTS parts and PIECE_BYTES, or one part. */
+/**
+ * Splits a key into pieces of at most PIECE_PARTS elements and PIECE_BYTES. A larger element gets
+ * its own piece.
+ */
 export function* piecesOf(whole: RedisKey): Generator<RedisKey, void> {
   const { parts, isMore = false } = whole;
   let first = 0;

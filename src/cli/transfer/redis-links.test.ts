@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { databaseOf, openOwnResp, openRedis } from "./redis-links.ts";
 
-test("databaseOf() takes the flag, or else the URL", () => {
+test("databaseOf() prefers the flag to the URL", () => {
   const found = [databaseOf("dump.rdb"), databaseOf("redis://a/3"), databaseOf("redis://a/3", "4")];
   assert.deepEqual(found, [0, 3, 4]);
   assert.throws(() => databaseOf("redis://a/x"), /Invalid database x: expected a number/);
   assert.throws(() => databaseOf("a", "-1"), /Invalid --db -1: expected a number/);
 });
 
-test("links log in as the URL or the flags say, and show no password", async (t) => {
+test("connections use the credentials from the URL or flags, and never print a password", async (t) => {
   const { resp, http } = await wholeServer(t, { requirepass: "p@ss" });
   const server = http.replace("//", "//default:p%40ss@");
   const links = [

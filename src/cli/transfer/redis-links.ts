@@ -1,4 +1,4 @@
-/** Connections for imports and exports of keys: to a server of Redis, and to that of CronosDB. */
+/** Opens RESP connections to Redis and to CronosDB, for imports and exports of keys. */
 import { CronosError } from "../../base/errors.ts";
 import { basePath, databaseOfPath, DATABASES } from "../../models/namespaces/databases.ts";
 import { shownTarget, targetUrl } from "../http-target.ts";
@@ -17,7 +17,7 @@ export function isRedisUrl(text: string): boolean {
   return /^rediss?:\/\//.test(text);
 }
 
-/** The numbered database of `--db`, or else of the URL. */
+/** Returns the database number from `--db`, or otherwise from the URL. The default is 0. */
 export function databaseOf(place: string, db?: string): number {
   const text = db ?? (isRedisUrl(place) ? targetUrl(place).pathname.slice(1) : "");
   if (/^\d{0,9}$/.test(text)) return Number(text);
@@ -25,7 +25,10 @@ export function databaseOf(place: string, db?: string): number {
   throw new CronosError("INVALID_ARGUMENT", `Invalid ${what} ${text}: expected a number`);
 }
 
-/** The same, but undefined if nothing names a database: then all are copied. */
+/**
+ * Like databaseOf(), but returns undefined if no database is specified, in which case all are
+ * copied.
+ */
 export function namedDatabase(place: string, given: RedisGiven): number | undefined {
   const isInUrl = isRedisUrl(place) && targetUrl(place).pathname.length > 1;
   const isNamed = isInUrl || given.db !== undefined || databaseOfPath(given.namespace ?? "") > 0;
@@ -49,7 +52,7 @@ export async function openRedis(url: string, db?: string): Promise<RespLink> {
   return link;
 }
 
-/** The server's port of the Redis protocol, on the host of its HTTP interface. */
+/** Connects to CronosDB over RESP, by default on the host of its HTTP interface. */
 export async function openOwnResp(
   given: RedisGiven,
   { createsNamespace }: { readonly createsNamespace: boolean },
@@ -61,7 +64,8 @@ export async function openOwnResp(
   const isTls = http.protocol === "https:";
   const link = await RespLink.open({ ...placeOf(url, 5484), isTls, user, password });
   if (namespace === undefined) return link;
-  // If it exists, that is an error. The next command tells all others.
+  // Ignore errors, because the namespace may already exist. NAMESPACE USE reports any other
+  // problem.
   if (createsNamespace) await link.run([["NAMESPACE", "CREATE", basePath(namespace)]]);
   await link.askOrClose(["NAMESPACE", "USE", namespace]);
   return link;

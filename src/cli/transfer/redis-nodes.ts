@@ -1,4 +1,4 @@
-/** Connections to a Redis server, or to all primaries of a Redis Cluster. */
+/** Manages the connections to a Redis server, or to all primaries of a Redis Cluster. */
 import { must } from "../../base/assert.ts";
 import { keySlot, SLOTS } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -18,7 +18,7 @@ interface SlotRange {
 
 export class RedisNodes {
   readonly primaries: RespLink[] = [];
-  /** Which node has which slots; empty without a cluster. */
+  /** The assignment of slots to nodes as JSON, or "" for a standalone server. */
   layout = "";
   readonly #seed: RespLink;
   readonly #bySlot: RespLink[] = [];
@@ -44,7 +44,10 @@ export class RedisNodes {
     return must(this.#bySlot[keySlot(typeof key === "string" ? Buffer.from(key) : key)]);
   }
 
-  /** `keys` has the key that decides on the node of each command; default: its first argument. */
+  /**
+   * Sends each command to the node that owns its entry in `keys`, which defaults to the command's
+   * first argument.
+   */
   async run(
     commands: readonly RespCommand[],
     keys = commands.map(([, key]) => key),
@@ -58,7 +61,7 @@ export class RedisNodes {
     return links.map((link) => replies.get(link)?.next().value ?? null);
   }
 
-  /** Throws if slots move or have moved: a scan can miss their keys. */
+  /** Throws if slots are moving or have moved, because a scan could miss their keys. */
   async checkStable(): Promise<void> {
     if (this.layout === "") return;
     let isStable = JSON.stringify(await slotRanges(this.#seed)) === this.layout;
@@ -88,7 +91,7 @@ export class RedisNodes {
     for (const { from, to, host, port } of ranges) {
       let link = links.get(`${host}:${port}`);
       if (link === undefined) {
-        // A node that does not know its own address announces none.
+        // A node that does not know its own address reports an empty host.
         link = await RespLink.open({ ...seed, host: host || seed.host, port });
         links.set(`${host}:${port}`, link);
         this.primaries.push(link);
@@ -98,7 +101,7 @@ export class RedisNodes {
   }
 }
 
-/** Undefined: the server is not part of a cluster. */
+/** Returns the cluster's slot ranges, or undefined if the server is not part of a cluster. */
 async function slotRanges(link: RespLink): Promise<SlotRange[] | undefined> {
   const [about, slots] = await link.run([
     ["INFO", "cluster"],

@@ -1,4 +1,4 @@
-/** Imports and exports of all types of keys, with a real Redis at the other end. */
+/** Tests imports and exports of all key types against a real Redis server. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,6 @@
 /**
- * Input that can be read several times with the same result. A pipe is copied to a temporary file.
- * Of a file that is still growing, each pass reads the length that it had at the start.
+ * Provides input that can be read several times with the same result. A pipe is copied to a
+ * temporary file. If a file is still growing, each pass reads only its initial length.
  */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
@@ -19,7 +19,7 @@ export async function repeatableInput(
   file: string,
   onRead: (share: number) => void,
 ): Promise<RepeatableInput> {
-  // sourceBytes() reports what is wrong with a file that cannot be examined.
+  // If stat() fails, sourceBytes() reports the error.
   const found = file === "-" ? undefined : await stat(file).catch(() => undefined);
   if (found === undefined || !found.isFile() || found.size === 0) {
     return spooled(sourceBytes(file), onRead);

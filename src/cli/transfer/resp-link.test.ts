@@ -9,7 +9,7 @@ import { RespLink } from "./resp-link.ts";
 
 const answer = "+OK\r\n:7\r\n$-1\r\n$5\r\na\r\nbc\r\n*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n-ERR no\r\n";
 
-test("RespLink reads replies wherever they are cut, and tells of a lost server", async () => {
+test("RespLink reads replies however they are split, and reports a lost connection", async () => {
   let asked = "";
   const server = createServer((socket) => {
     socket.setNoDelay(true);

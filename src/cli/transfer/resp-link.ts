@@ -1,4 +1,4 @@
-/** The RESP client of all commands; many commands can be sent at a time. */
+/** The RESP client for all `cronosdb` commands. It supports pipelining. */
 import { once } from "node:events";
 import { connect, isIP } from "node:net";
 import type { Socket } from "node:net";
@@ -20,7 +20,7 @@ export interface RespPlace {
 }
 
 interface LinkOptions {
-  /** Replies are their bytes, and are read with take(). */
+  /** If true, replies are returned as raw bytes and must be read with take(). */
   readonly isRaw?: boolean;
   readonly signal?: AbortSignal;
 }
@@ -29,7 +29,10 @@ export class RespLink {
   readonly #socket: Socket;
   readonly #shown: string;
   readonly #reader: ReplyReader;
-  /** Replies that nobody has taken. The socket is not read while there are more than expected. */
+  /**
+   * The replies that have not been consumed yet. The socket is paused while there are more than
+   * expected.
+   */
   readonly #arrived: RespReply[] = [];
   #expected = 0;
   #lost: string | undefined;
@@ -45,7 +48,7 @@ export class RespLink {
     socket.on("close", () => this.close());
   }
 
-  /** Throws NoConnection and the signal's reason. */
+  /** Connects and logs in. Throws NoConnection or the signal's abort reason. */
   static async open(
     { host, port, isTls, user, password }: RespPlace,
     { isRaw = false, signal }: LinkOptions = {},
@@ -75,14 +78,17 @@ export class RespLink {
     return this.#lost === undefined;
   }
 
-  /** The reply to one command. Throws if it is an error. */
+  /** Sends one command and returns its reply. Throws if the reply is an error. */
   async ask(command: RespCommand): Promise<RespReply> {
     const [reply = null] = await this.run([command]);
     if (!(reply instanceof RespError)) return reply;
     throw this.refusal(reply);
   }
 
-  /** For setup commands: after a failure, an open connection would keep the process alive. */
+  /**
+   * Runs a setup command and closes the connection if it fails, because an open socket would keep
+   * the process alive.
+   */
   async askOrClose(command: RespCommand): Promise<void> {
     await this.ask(command).catch((error: unknown) => {
       this.close();
@@ -95,9 +101,9 @@ export class RespLink {
   }
 
   /**
-   * The replies to all commands, errors included. One call at a time. From the first that is over a
-   * rate on, all are sent again, so that they take effect in their order. A transaction is sent
-   * again from its MULTI.
+   * Pipelines the commands and returns all replies, including errors. Calls must not overlap. If a
+   * command hits a rate limit, it and all later commands are resent to preserve their order. A
+   * transaction is resent from its MULTI.
    */
   async run(commands: readonly RespCommand[]): Promise<readonly RespReply[]> {
     const waitOf = (reply: RespReply | undefined): number | undefined => {
@@ -120,7 +126,10 @@ export class RespLink {
     if (this.isOpen) this.#socket.write(Buffer.concat(commands.flatMap(encoded)));
   }
 
-  /** The next replies or pushes. One call at a time. Throws NoConnection. */
+  /**
+   * Returns the next `count` replies or push messages. Calls must not overlap. Throws NoConnection
+   * if the connection is lost.
+   */
   async take(count: number): Promise<RespReply[]> {
     while (this.#arrived.length < count) {
       if (this.#lost !== undefined) {

@@ -5,7 +5,7 @@ import { timeColumns, timeOfRow } from "./row-times.ts";
 
 const rowOf = (row: object) => parseExtendedDocument(JSON.stringify(row));
 
-/** The time of the last row, when all but `later` are the sample. */
+/** Returns the time of the last row, using all rows except `later` as the sample. */
 function timeOf(rows: readonly object[], later = rows.at(-1) ?? {}): string {
   const columns = timeColumns(rows.map(rowOf), undefined, { others: new Set() });
   return new Date(Number(timeOfRow(rowOf(later), columns) / 1_000_000n)).toISOString();
@@ -28,11 +28,11 @@ const cases: readonly (readonly [readonly object[], string])[] = [
   [["31.02.2024", "31.01.2024"].map((Date) => ({ Date, Time: "10:30" })), "2024-01-31T10:30"],
 ];
 
-test("timeOfRow() reads dates of digits, and a day with its time of day", () => {
+test("timeOfRow() reads YYYYMMDD dates, and a date with a separate time of day", () => {
   for (const [rows, time] of cases) assert.equal(timeOf(rows).slice(0, 16), time);
 });
 
-test("timeOfRow() refuses a row that is not like the first ones", () => {
+test("timeOfRow() rejects a row whose format differs from the first rows", () => {
   assert.throws(() => timeOf([{ date: 20240131 }], { date: 20240231 }), /date is 20240231: expec/);
   const day = { date: "2024-01-31" };
   assert.throws(() => timeOf([{ ...day, time: "10:30" }], day), /time is empty: expected a time/);
@@ -41,12 +41,12 @@ test("timeOfRow() refuses a row that is not like the first ones", () => {
   assert.throws(() => timeOf(rows, { date: "2024-01-31 08:00", time: "9:00" }), /expected a day/);
 });
 
-test("timeColumns() doubts numbers that are hardly Unix time", () => {
+test("timeColumns() warns about numbers that are unlikely to be Unix times", () => {
   const { doubt = "" } = timeColumns([rowOf({ date: 202401 })], undefined, { others: new Set() });
   assert.match(doubt, /^date has small numbers/);
 });
 
-test("timeOfRow() counts dates of digits, unless the column is declared as integers", () => {
+test("timeOfRow() counts YYYYMMDD conversions, unless the column is declared as integers", () => {
   const row = rowOf({ ts: 2024013110 });
   const counts = new Array<string>();
   for (const isInteger of [() => false, () => true]) {

@@ -1,4 +1,7 @@
-/** Finds the columns with the times of points, and reads them. The first rows decide how. */
+/**
+ * Finds the columns that hold the timestamps of points, and parses them. The format is inferred
+ * from the first rows.
+ */
 import { DAY_MS, daysAt } from "../../base/calendar.ts";
 import { CronosError } from "../../base/errors.ts";
 import { timeOfLocal, utc } from "../../base/time-zone.ts";
@@ -13,13 +16,15 @@ import type { CountConversion } from "./conversions.ts";
 import { isDayNumber } from "./csv-columns.ts";
 
 const TIME_MAX = 2n ** 63n - 2n;
-/** Unix time in seconds has been larger since 1973. */
+/** Unix times below this many seconds are from 1973 or earlier, which is suspicious. */
 const SECONDS_USUAL_MIN = 100_000_000;
 
 const timeNames = /^_?(?:time|timestamp|date|datetime|date_?time|ts)$/i;
 const clockNames = /^(?:time|time[ _]?of[ _]?day|zeit|uhrzeit|heure|hora)$/i;
 
-/** Up to here a number of that unit is before the year 5000. */
+/**
+ * For each Unix time unit: its upper bound (around the year 5000), its nanoseconds and its name.
+ */
 const units = [
   [1e11, 1_000_000_000n, "seconds"],
   [1e14, 1_000_000n, "milliseconds"],
@@ -30,22 +35,24 @@ export interface TimeColumns {
   readonly time: string;
   /** The column with the time of day, if `time` has only days. */
   readonly clock: string | undefined;
-  /** Whether numbers are dates such as 20240131, and no Unix time. */
+  /** True if numbers are dates such as 20240131 instead of Unix times. */
   readonly hasDigits: boolean;
-  /** How times that are text are read. */
+  /** The options for parsing times that are strings. */
   readonly form?: DateForm;
-  /** What the user should know. */
+  /** A warning for the user if the times may be misread. */
   readonly doubt: string | undefined;
 }
 
 interface KnownColumns extends DateForm {
   /** Columns that are tags or fields. */
   readonly others: ReadonlySet<string>;
-  /** Whether the user has declared a column as integers: as a time, it is then Unix time. */
+  /**
+   * Returns true if the user declared the column as integers, which are then read as Unix times.
+   */
   readonly isInteger?: (name: string) => boolean;
 }
 
-/** `given` is the column that the user named. */
+/** Chooses the time columns from sample rows. `given` is the column that the user named, if any. */
 export function timeColumns(
   sample: readonly BsonDocument[],
   given: string | undefined,
@@ -66,7 +73,8 @@ export function timeColumns(
       sample,
     );
   const times = valuesOf(time);
-  // Few Unix times look like dates, and one mistyped date must not turn the others into Unix time.
+  // The majority decides. Few Unix times look like dates, and one mistyped date must not turn the
+  // others into Unix times.
   const dates = times.filter((value) => digitsDate(value) !== undefined);
   const hasDigits = isInteger?.(time) !== true && dates.length > times.length / 2;
   const readable = hasDigits ? dates : times.filter(isTime);
@@ -84,13 +92,16 @@ export function timeColumns(
   return { time, clock, hasDigits, doubt };
 }
 
-/** Whether it is a date or a number, and so can be the time of a point by itself. */
+/** Returns true if the value is a date or a number, and so can be a complete timestamp. */
 function isTime(value: BsonValue): boolean {
   if (value instanceof BsonDate || numberText(value) !== undefined) return true;
   return typeof value === "string" && readDate(value.trim()) !== undefined;
 }
 
-/** Days of spreadsheets are refused one by one. */
+/**
+ * Returns true for an implausibly small Unix time. Spreadsheet day numbers are excluded, because
+ * their rows are rejected.
+ */
 function isSmall(value: BsonValue): boolean {
   const number = Number(numberText(value));
   return Math.abs(number) < SECONDS_USUAL_MIN && !isDayNumber(number);
@@ -107,7 +118,9 @@ function timeColumn(names: readonly string[], [first]: readonly BsonDocument[]):
   throw refusal(`No column is called time: say --time with one of ${names.join(", ")}`);
 }
 
-/** Nanoseconds since 1970. Throws why the row has none. */
+/**
+ * Returns the row's time in Unix nanoseconds. Throws INVALID_ARGUMENT if it is missing or invalid.
+ */
 export function timeOfRow(row: BsonDocument, columns: TimeColumns, count = uncounted): bigint {
   const { time, clock, hasDigits, form = {} } = columns;
   const value = row.get(time);
@@ -159,7 +172,10 @@ function isDay(value: BsonValue, hasDigits: boolean, { zone }: DateForm): boolea
   return date !== undefined && startsDay(date, { zone });
 }
 
-/** In some zones a day begins at 01:00 when daylight saving time starts. */
+/**
+ * Returns true if `date` is the first instant of its day. In some zones that is 01:00 when daylight
+ * saving time starts.
+ */
 function startsDay(date: Instant, form: DateForm): boolean {
   return timeOfLocal(form.zone ?? utc, midnightOf(date, form)) === date.ms;
 }
@@ -178,7 +194,7 @@ function clockOf(value: BsonValue): CellDate | undefined {
   return typeof value === "string" ? timeOfDayIn(value.trim()) : undefined;
 }
 
-/** In the unit that gives a date near ours. */
+/** Converts a Unix time to nanoseconds, inferring its unit from its magnitude. */
 function unixTime(name: string, given: BsonValue, count: CountConversion): bigint {
   const text = numberText(given);
   if (isDayNumber(Number(text))) {
@@ -196,14 +212,15 @@ function unixTime(name: string, given: BsonValue, count: CountConversion): bigin
   return scaled / divisor;
 }
 
-/** The digits of a number, with a point if it has a fraction; undefined: it is no number. */
+/** Returns a number in plain decimal notation, or undefined if the value is not a usable number. */
 function numberText(value: BsonValue): string | undefined {
   const plain = value instanceof Double ? value.value : value;
-  // Such a float has lost digits of the time.
+  // A float this large has already lost digits of the timestamp.
   if (typeof plain === "number" && Math.abs(plain) > Number.MAX_SAFE_INTEGER) return undefined;
   if (typeof plain === "object" && !(plain instanceof Decimal128)) return undefined;
   const text = plain instanceof Decimal128 ? printDecimal(plain) : String(plain);
-  // 1,234 may be a thousand.
+  // Accept a decimal comma only after four or more digits, because in 1,234 it may be a thousands
+  // separator.
   const pointed = text.replace(/^(-?\d{4,}),/, "$1.");
   return /^-?\d{1,19}(?:\.\d{1,30})?$/.test(pointed) ? pointed : undefined;
 }

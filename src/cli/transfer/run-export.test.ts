@@ -16,7 +16,7 @@ import { ServerLink } from "./server-link.ts";
 const definitions = `CREATE DATABASE d;
   CREATE RETENTION POLICY weeks ON d DURATION 520w REPLICATION 1 SHARD DURATION 2w;
   CREATE CONTINUOUS QUERY q ON d BEGIN SELECT mean(f) INTO weeks.n FROM m GROUP BY time(99d) END`;
-/** With the first and the last time that there is. */
+/** The points include the earliest and latest possible timestamps. */
 const lines = String.raw`m,t\ 1=x\,y f=1,i=9007199254740993i,s="q\"uo\\te",b=true 17
 m f=2.5 -9223372036854775806
 m f=3 9223372036854775806`;

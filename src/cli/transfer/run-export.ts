@@ -1,4 +1,7 @@
-/** `cronosdb export csv`, `ndjson` and `influx`: finds what is to be exported, and writes it. */
+/**
+ * Implements `cronosdb export csv`, `ndjson` and `influx` by choosing the exporter that matches the
+ * flags.
+ */
 import { CronosError } from "../../base/errors.ts";
 import { copyInflux } from "./copy-influx.ts";
 import { exportLines, exportTable } from "./export-documents.ts";

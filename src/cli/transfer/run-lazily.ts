@@ -1,4 +1,6 @@
-/** Runs a transfer. Its code is loaded only then, so that other commands start quickly. */
+/**
+ * Loads run-transfer.ts only when an import or export runs, so that other commands start quickly.
+ */
 import type { TransferTally } from "./transfer-tally.ts";
 
 export const runImport: typeof import("./run-transfer.ts").runImport = async (...all) => {

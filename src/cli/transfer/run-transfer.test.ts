@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { CronosError } from "../../base/errors.ts";
 import { runImport } from "./run-transfer.ts";
 
-test("runImport() tells how to go on after a failure, and forgets what has ended", async (t) => {
+test("runImport() explains how to resume after a failure, and removes the checkpoint on success", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "cronosdb-state-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const run = async (source: string, resume: boolean, end: number): Promise<string> => {

@@ -1,4 +1,4 @@
-/** Runs an import or export as a command: tells what it did, and gives the exit status. */
+/** Runs an import or export, prints its summary and returns the exit status. */
 import { statSync } from "node:fs";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
@@ -17,10 +17,10 @@ const refusedText = "The interrupted run has refused data: run without --resume 
 type Run = (tally: TransferTally) => Promise<void>;
 
 interface Transfer {
-  /** What is written: "documents", "points". */
+  /** The plural noun for the transferred items, such as "documents" or "points". */
   readonly what: string;
   readonly given: TransferGiven;
-  /** A dry run names the quotas that apply there. */
+  /** The target whose quotas a dry run lists. */
   readonly scope?: QuotaScope | undefined;
 }
 
@@ -43,7 +43,7 @@ export function runTransfer(
   return runAndReport(new TransferTally(what, terminalProgress()), whole, { tell, isDryRun });
 }
 
-/** The same for an import that can be resumed. */
+/** Like runTransfer(), but saves a checkpoint so that the import can be resumed. */
 export async function runImport(
   about: ImportRun & Transfer,
   run: Run,
@@ -106,7 +106,7 @@ async function runAndReport(
     fault = `cronosdb: ${toCronosError(error).message}\n${mayGoOn ? resumeText : ""}`;
   }
   tally.end();
-  // What was written before a fault stays, and is worth knowing.
+  // Print the summary after a failure too, because the data already written remains.
   const isEmpty = tally.written + tally.skipped + tally.refused === 0;
   tell((fault !== "" && isEmpty ? "" : tally.summary({ isDryRun })) + fault);
   return status;

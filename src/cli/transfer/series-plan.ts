@@ -21,7 +21,7 @@ import { addStored, comparedFields, seriesText, TimeSpan } from "./stored-points
 import type { TransferTally } from "./transfer-tally.ts";
 import type { MeasurementRules } from "./write-rules.ts";
 
-/** The part of the checkpoint that counts the rows with any value. */
+/** The name of the checkpoint entry that counts the non-empty rows. */
 export const ROWS_PART = "rows";
 const SAMPLE_ROWS = 1000;
 
@@ -48,7 +48,10 @@ async function* readable(source: RowSource): AsyncGenerator<SourceRow[], void, u
   }
 }
 
-/** Undefined: the input has no row that can be read. */
+/**
+ * Chooses the time columns and the type of every other column. Returns undefined if there is no
+ * readable row.
+ */
 export async function layoutOf({ source, target }: SeriesImport): Promise<PointLayout | undefined> {
   const fixed = new Map(target.stored);
   for (const [name, type] of target.types) {
@@ -88,9 +91,9 @@ export async function layoutOf({ source, target }: SeriesImport): Promise<PointL
 }
 
 /**
- * Reports the rows that lose values, and returns how many rows add no point of their own. Throws if
- * a field was evidently meant as a tag: its type could not be changed after the import. The rows
- * that an interrupted run has stored are not counted.
+ * Reports the rows that lose values, and returns the number of rows that merge into another row's
+ * point. Throws if a field was evidently meant to be a tag, because that cannot be changed after
+ * the import. Rows stored by an interrupted run are not counted.
  */
 export async function checkOverwrites(
   job: SeriesImport,
@@ -129,7 +132,7 @@ export async function checkOverwrites(
   }
 }
 
-/** Invalid rows are reported when the points are written. */
+/** Returns undefined for an invalid row, which is reported later when the points are written. */
 function pointIfValid(
   document: BsonDocument,
   layout: PointLayout,

@@ -4,7 +4,7 @@ import { influxServer } from "../../../test/support/influx-server.ts";
 import { ask, fieldTypes, quotedName, tagKeys } from "./series-schema.ts";
 import { ServerLink } from "./server-link.ts";
 
-test("fieldTypes() and tagKeys() know a measurement, and none that does not exist", async () => {
+test("fieldTypes() and tagKeys() describe a measurement, and are empty if it does not exist", async () => {
   const { server, post } = await influxServer();
   const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
   await post("/write?db=db", String.raw`a"b,t=1 f=1,i=1i,s="x" 1`);

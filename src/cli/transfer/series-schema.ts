@@ -1,11 +1,14 @@
-/** Tags and fields of measurements, from a server that speaks InfluxQL. */
+/** Reads databases, tag keys and field types from an InfluxQL server, and builds DDL statements. */
 import { CronosError } from "../../base/errors.ts";
 import type { ServerLink } from "./server-link.ts";
 
 export interface MeasurementPlace {
   readonly database: string;
   readonly measurement: string;
-  /** Undefined: the default one, or in CronosDB all. */
+  /**
+   * The retention policy. If omitted, InfluxDB uses the default policy and CronosDB uses all
+   * policies.
+   */
   readonly policy?: string;
 }
 
@@ -26,13 +29,13 @@ interface QueryAnswer {
   }[];
 }
 
-/** The tables that the first statement gives. Throws if any of them fails. */
+/** Runs a query and returns the series of its first statement. Throws if any statement fails. */
 export async function ask(
   link: ServerLink,
   q: string,
   db?: string,
 ): Promise<readonly SeriesTable[]> {
-  // Not in the URL, which proxies log: a statement may have a password.
+  // Send the query in the body, because it may contain a password and proxies log URLs.
   const body = new URLSearchParams({ q });
   const answer = await link.text("/query", { body, query: { db } });
   const { results } = JSON.parse(answer) as QueryAnswer;
@@ -41,25 +44,31 @@ export async function ask(
   return results[0]?.series ?? [];
 }
 
-/** The rows of a statement's only table, as texts. */
+/** Runs a query and returns the rows of its first series as strings. */
 export async function valuesOf(link: ServerLink, q: string): Promise<string[][]> {
   const [table] = await ask(link, q);
   return (table?.values ?? []).map((row) => row.map(String));
 }
 
-/** `wanted`, or all but InfluxDB's own. Throws NOT_FOUND. */
+/**
+ * Returns `wanted`, or all databases except _internal if it is undefined. Throws NOT_FOUND if
+ * `wanted` does not exist.
+ */
 export async function chosenDatabases(
   link: ServerLink,
   wanted: string | undefined,
 ): Promise<string[]> {
   const all = (await databases(link)).filter((name) => name !== "_internal");
   if (wanted === undefined) return all;
-  // SHOW DATABASES leaves the server's own out.
+  // SHOW DATABASES does not list the internal _server database.
   if (all.includes(wanted) || wanted === "_server") return [wanted];
   throw new CronosError("NOT_FOUND", `No database ${wanted}: there are ${all.join(", ")}`);
 }
 
-/** For these rows of SHOW RETENTION POLICIES. A plain statement would add "autogen" to them. */
+/**
+ * Builds CREATE DATABASE from rows of SHOW RETENTION POLICIES. It names a policy if the plain
+ * statement would add an unwanted "autogen".
+ */
 export function databaseStatement(database: string, policies: readonly string[][]): string {
   const plain = `CREATE DATABASE ${quotedName(database)}`;
   const policy = policies.find(([, , , , isDefault]) => isDefault === "true") ?? policies[0];
@@ -67,7 +76,7 @@ export function databaseStatement(database: string, policies: readonly string[][
   return `${plain} WITH ${durationsOf(policy)} NAME ${quotedName(policy[0] ?? "")}`;
 }
 
-/** The statement that makes a policy like a row of SHOW RETENTION POLICIES. */
+/** Builds the statement that reproduces a row of SHOW RETENTION POLICIES. */
 export function policyStatement(
   verb: "CREATE" | "ALTER",
   database: string,
@@ -87,14 +96,20 @@ export function quotedName(name: string): string {
   return `"${name.replaceAll(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;
 }
 
-/** Empty if the database or measurement does not exist. */
+/**
+ * Returns the measurement's tag keys, or an empty list if the database or measurement does not
+ * exist.
+ */
 export async function tagKeys(link: ServerLink, place: MeasurementPlace): Promise<string[]> {
   if (!(await databases(link)).includes(place.database)) return [];
   const [table] = await ask(link, showOf("TAG", place), place.database);
   return (table?.values ?? []).map(([name]) => String(name));
 }
 
-/** A field with several types has the first of fieldKinds, as in queries. */
+/**
+ * Returns one type per field. As in queries, a field with several types gets the first in
+ * `fieldKinds`.
+ */
 export async function fieldTypes(
   link: ServerLink,
   place: MeasurementPlace,
@@ -107,7 +122,7 @@ export function firstKind(kinds: readonly FieldKind[]): FieldKind {
   return fieldKinds.find((kind) => kinds.includes(kind)) ?? "float";
 }
 
-/** A field can have another type in each shard group. */
+/** Returns all types of each field, which can differ between shard groups. */
 export async function allFieldTypes(
   link: ServerLink,
   place: MeasurementPlace,

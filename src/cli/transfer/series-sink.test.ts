@@ -25,7 +25,7 @@ async function importer(t: TestContext) {
   return { write, query, post };
 }
 
-test("SeriesSink keeps the types of a measurement, and makes text to tags", async (t) => {
+test("SeriesSink keeps the existing types of a measurement, and stores text as tags", async (t) => {
   const { write, query } = await importer(t);
   const time = "1970-01-01T00:00:00.000000007Z";
   const first = await write(`{"time":"${time}","room":"a,b","temp":21.5,"count":3}`);

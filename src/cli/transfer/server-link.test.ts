@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { ServerLink } from "./server-link.ts";
 
-test("ServerLink sends the user, asks a busy server again, and reads lines", async () => {
+test("ServerLink sends credentials, retries a busy server, and reads lines", async () => {
   const seen: string[] = [];
   const server = createServer(({ headers, url }, answer) => {
     const { authorization = "" } = headers;
@@ -29,7 +29,7 @@ test("ServerLink sends the user, asks a busy server again, and reads lines", asy
   await assert.rejects(link.text("/x"), /^CronosError: No answer from http:\/\/127.0.0.1:\d+: /);
 });
 
-test("ServerLink keeps the path, sends no unnamed password, refuses a cut answer", async (t) => {
+test("ServerLink keeps the base path, sends only explicit passwords, and rejects a truncated response", async (t) => {
   const seen: string[] = [];
   const server = createServer(({ headers, url }, answer) => {
     seen.push(`${url} ${headers.authorization}`);

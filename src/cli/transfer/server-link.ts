@@ -1,10 +1,9 @@
 /**
- * A running server, as imports and exports use it: over HTTP, with the credentials of its URL. A
- * request that the server could not take is made again, because what is imported may be written
- * twice without harm.
+ * The HTTP client for imports and exports. It retries requests after a lost connection or status
+ * 503, which is safe because imports are idempotent.
  *
- * The same class connects to other servers, so it never reads a password from the environment: it
- * sends only the credentials that it is given.
+ * The class also connects to third-party servers, so it never reads a password from the
+ * environment. It sends only the credentials that it is given.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemCode } from "../../base/any-realm.ts";
@@ -24,7 +23,9 @@ const RETRIES_MAX = 5;
 const backoff = { firstMs: 500, maxMs: 8000 };
 const QUERY_PATH = "/query";
 
-/** Where a server is; what is missing comes from CRONOS_URL, or is the default. */
+/**
+ * The address and credentials of a server. The address defaults to CRONOS_URL, then to localhost.
+ */
 export interface ServerPlace {
   readonly server?: string;
   readonly user?: string;
@@ -52,7 +53,10 @@ export class ServerLink {
     this.#shown = this.#client.shown;
   }
 
-  /** The answer, whatever its status is. It waits for a rate, and throws for another limit. */
+  /**
+   * Returns the response, even with an error status. It retries after a rate limit, and throws
+   * LIMIT_EXCEEDED for other limits.
+   */
   async ask(path: string, given: LinkRequest = {}): Promise<HttpAnswer> {
     for (;;) {
       const answer = await this.#askUntilReady(path, given);
@@ -76,7 +80,7 @@ export class ServerLink {
         if (answer.status !== 503 || isLast) return answer;
         await answer.text();
       } catch (error) {
-        // Without a first answer the address is probably wrong.
+        // A refused connection is not retried, because the address is probably wrong.
         const isLost = error instanceof NoConnection && systemCode(error.cause) !== "ECONNREFUSED";
         if (isLast || !isLost) throw error;
       }
@@ -84,7 +88,7 @@ export class ServerLink {
     }
   }
 
-  /** The answer as text. Throws what the server says if it refuses. */
+  /** Returns the response body as text. Throws the server's error if the request fails. */
   async text(path: string, request: LinkRequest = {}): Promise<string> {
     const answer = await this.ask(path, request);
     const text = await answer.text();
@@ -92,7 +96,7 @@ export class ServerLink {
     throw this.refusal(answer.status, text);
   }
 
-  /** The lines of an answer, read as fast as the loop takes them. */
+  /** Yields the lines of the response, with backpressure. */
   async *lines(path: string, request: LinkRequest = {}): AsyncGenerator<string, void, undefined> {
     const answer = await this.ask(path, request);
     if (!answer.ok) throw this.refusal(answer.status, await answer.text());

@@ -5,7 +5,7 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { exportPoints } from "./export-series.ts";
 import { ServerLink } from "./server-link.ts";
 
-/** Values before SET TYPE, the type, a value after it, and the summary. */
+/** Each case lists the values before SET TYPE, the new type, a later value, and the summary. */
 const cases = [
   ['"1.5" "oops"', "float", "2.5", /1 value converted.*\n2 items written, 1 refused\n.*oops is/],
   ["1.7 2", "integer", "9007199254740993i", /\n3 items written, 1 refused\n.*: 1.7 becomes 1: /],

@@ -1,7 +1,8 @@
 /**
- * Counts what an export changes after SET TYPE. It reads fields in their set type, as queries do,
- * because a shard group of the target accepts only one type. A cast to the type in which a value
- * was written returns the original, which is compared with the exported value.
+ * Counts the values that an export changes because of SET TYPE. An export reads each field in its
+ * declared type, as queries do, because a shard group on the target accepts only one type. Casting
+ * to the type in which a value was written returns the original, which is compared with the
+ * exported value.
  */
 import { shownCell } from "./conversions.ts";
 import { counted } from "./counted.ts";
@@ -20,7 +21,7 @@ interface SetField extends MeasurementPlace {
   readonly setKind: FieldKind;
 }
 
-/** Values that are left out or changed are counted as refused. `wanted` undefined: all. */
+/** Counts omitted or changed values as rejected, in the database `wanted` or in all databases. */
 export async function reportSetTypes(
   link: ServerLink,
   wanted: string | undefined,
@@ -70,14 +71,20 @@ async function compare(
   tally.note(`${place}: ${counted(converted, "values")} converted to ${setKind} by SET TYPE`);
 }
 
-/** The first and the last shard group extend beyond the times that a query accepts. */
+/**
+ * Builds the WHERE clause for a span. It omits the bounds of the first and last shard groups, which
+ * are out of range for queries.
+ */
 function whereOf({ from, to }: TypeSpan): string {
   const limit = 9_223_372_036;
   const bounds = [from > -limit && `time >= ${from}s`, to < limit && `time < ${to}s`];
   return bounds.some(Boolean) ? ` WHERE ${bounds.filter(Boolean).join(" AND ")}` : "";
 }
 
-/** A cast between numbers also returns the values that were written in the set type. */
+/**
+ * Returns true if the difference is caused only by the cast. A numeric cast also returns values
+ * that were written in the declared type.
+ */
 function isOnlyCast(
   shown: Value | null,
   written: Value,

@@ -6,7 +6,7 @@ import { StringDecoder } from "node:string_decoder";
 import { TemporaryFile } from "./temporary-file.ts";
 
 const BUFFER_CHARACTERS_MAX = 8 * 1024 * 1024;
-/** The read buffers of all runs together. */
+/** The total size of the read buffers of all runs. */
 const MERGE_BYTES = 4 * 1024 * 1024;
 const PART_BYTES_MIN = 1024;
 
@@ -34,7 +34,7 @@ export class SortedLines {
     this.#characters = 0;
   }
 
-  /** In the order of `<`. */
+  /** Returns all lines in JavaScript's default string order. */
   sorted(): Lines {
     const partBytes = Math.max(PART_BYTES_MIN, Math.floor(MERGE_BYTES / (this.#runs.length + 1)));
     const runs = this.#runs.map(({ start, end }) => {
@@ -71,7 +71,7 @@ function* merged(runs: readonly Lines[]): Lines {
   for (; next.done !== true; next = right.next()) yield next.value;
 }
 
-/** A number that sorts correctly as text. */
+/** Pads a number with zeros so that it sorts correctly as a string. */
 export function sortable(count: number): string {
   return String(count).padStart(13, "0");
 }

@@ -1,4 +1,4 @@
-/** The bytes of a file or of standard input; what gzip has compressed is unpacked. */
+/** Reads the bytes of a file or of standard input, and decompresses gzip automatically. */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import type { Readable } from "node:stream";
@@ -9,15 +9,15 @@ import { isError, systemCode } from "../../base/any-realm.ts";
 const PART_BYTES = 256 * 1024;
 
 /**
- * `-` is standard input. `onRead` is told how much of a file was read, from 0 to 1. Throws
- * NOT_FOUND and INVALID_ARGUMENT with the name of the file.
+ * Yields the bytes of `file`, where `-` is standard input. `onRead` receives the fraction read,
+ * from 0 to 1. Throws NOT_FOUND or INVALID_ARGUMENT with the file's name.
  */
 export async function* sourceBytes(
   file: string,
   onRead?: (share: number) => void,
 ): AsyncGenerator<Buffer, void, undefined> {
   if (file === "-") return yield* unpacked(process.stdin, "Standard input");
-  // Reading tells what is wrong with it.
+  // If stat() fails, the read below reports the error.
   const size = await stat(file).then(
     (found) => found.size,
     () => 0,

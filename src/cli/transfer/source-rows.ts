@@ -1,10 +1,10 @@
-/** What all inputs of rows provide. */
+/** Defines the interface that the CSV and NDJSON row sources share. */
 import type { BsonDocument } from "../../bson/types.ts";
 import type { CountConversion } from "./conversions.ts";
 import type { CsvColumn } from "./csv-columns.ts";
 
 export interface SourceRow {
-  /** In the file, from 1. */
+  /** The 1-based line number in the file. */
   readonly line: number;
   readonly document: BsonDocument;
 }
@@ -16,7 +16,7 @@ export interface RefusedRow {
 }
 
 export interface RowSource {
-  /** By name; empty for JSON, whose values have their own types. */
+  /** The columns by name. The map is empty for JSON, whose values carry their own types. */
   readonly columns: ReadonlyMap<string, CsvColumn>;
   /** Lines for the summary about columns that may have been meant as another type. */
   readonly hints: readonly string[];
@@ -28,7 +28,9 @@ export interface RowSource {
 
 const SAMPLE_CHARACTERS = 256 * 1024;
 
-/** The beginning of a text. If that is all of it, it ends with a line end. */
+/**
+ * Returns the beginning of the input. If that is the whole input, it always ends with a newline.
+ */
 export async function sampleOf(text: AsyncIterable<string>): Promise<string> {
   let sample = "";
   for await (const part of text) {

@@ -6,7 +6,7 @@ import { unpacked } from "./source-bytes.ts";
 import { sourceText } from "./source-text.ts";
 
 async function read(bytes: Buffer, encoding?: string): Promise<string> {
-  // Parts of three bytes: letters are cut.
+  // Use three-byte chunks, so that multi-byte characters are split.
   const parts = Array.from({ length: Math.ceil(bytes.length / 3) }, (_, at) => {
     return bytes.subarray(at * 3, at * 3 + 3);
   });
@@ -29,7 +29,7 @@ test("sourceText() reads the encodings that spreadsheets save", async () => {
   assert.equal(await read(Buffer.from("\xb1", "latin1"), "iso-8859-2"), "ą");
 });
 
-test("sourceText() refuses text that stops being UTF-8, with the place", async () => {
+test("sourceText() rejects text that stops being UTF-8, and reports the position", async () => {
   const damaged = Buffer.concat([Buffer.from("Zoë\nab"), Buffer.from([0xff, 0x0a])]);
   await assert.rejects(
     read(damaged),

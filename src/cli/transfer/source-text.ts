@@ -1,10 +1,10 @@
 /**
- * The text of a file, in the encodings that people and spreadsheets save:
+ * Decodes a file in the encodings that editors and spreadsheets commonly use:
  *
- *   UTF-8, UTF-16     with a byte-order mark or without
- *   Windows-1252      what is not UTF-8 from its first character behind ASCII on, if plausible
+ *   UTF-8, UTF-16     with or without a byte-order mark
+ *   Windows-1252      if the first non-ASCII bytes are not UTF-8 and the result is plausible
  *
- * A file that is UTF-8 and then is not any more is refused, with the place.
+ * A file that starts as UTF-8 but later has invalid bytes is rejected with their position.
  */
 import { isUtf8 } from "node:buffer";
 import { TextDecoder } from "node:util";
@@ -15,7 +15,7 @@ import { checkWestern } from "./legacy-encoding.ts";
 
 const lineFeed = 0x0a;
 
-/** Without bytes it ends the text. */
+/** Decodes a chunk. Calling it without bytes flushes the decoder at the end of the input. */
 type Decode = (bytes?: Buffer) => string;
 
 /** `onEncoding` receives a description of the encoding unless it is UTF-8 by default. */
@@ -60,7 +60,9 @@ export async function* sourceText(
   else throw notText(Buffer.concat([begun, held]), line);
 }
 
-/** For the encoding that a byte-order mark, the user or the zeros of UTF-16 indicate. */
+/**
+ * Returns a decoder if a byte-order mark, --encoding or UTF-16's zero bytes determine the encoding.
+ */
 function declaredDecoder(
   first: Buffer,
   encoding: string | undefined,
@@ -114,12 +116,12 @@ function decoderOf(encoding: string): TextDecoder {
   }
 }
 
-/** Pairs of bytes only: a first part may end anywhere. */
+/** Truncates a chunk to an even length, because it may end in the middle of a UTF-16 code unit. */
 function evenPart(part: Buffer): Buffer {
   return part.subarray(0, part.length - (part.length % 2));
 }
 
-/** Where the last character that is complete ends. */
+/** Returns the offset after the last complete UTF-8 character. */
 function wholeEnd(bytes: Buffer): number {
   for (let back = 1; back <= Math.min(3, bytes.length); back++) {
     const byte = bytes[bytes.length - back] ?? 0;
@@ -131,7 +133,10 @@ function wholeEnd(bytes: Buffer): number {
   return bytes.length;
 }
 
-/** Whether the text has more letters that are UTF-8 than others: then it is damaged UTF-8. */
+/**
+ * Returns true if valid multi-byte characters outnumber invalid ones, which indicates damaged
+ * UTF-8.
+ */
 function hasMoreUtf8(bytes: Buffer): boolean {
   const text = bytes.toString("utf8");
   const wrong = text.match(/\ufffd/g)?.length ?? 0;
@@ -139,7 +144,7 @@ function hasMoreUtf8(bytes: Buffer): boolean {
   return right > wrong;
 }
 
-/** Columns in messages are counted up to here. */
+/** The number of bytes of a line that are kept to compute the column in an error message. */
 const BEGUN_BYTES_MAX = 64 * 1024;
 
 function lastLine(begun: Buffer, part: Buffer): Buffer {

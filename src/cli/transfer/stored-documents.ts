@@ -10,13 +10,16 @@ import { asBytes, driverDocument } from "./driver-document.ts";
 const UNAUTHORIZED = 13;
 
 export interface Comparison {
-  /** No stored document has their _id. */
+  /** The documents whose _id is not in the collection. */
   readonly missing: readonly Buffer[];
   readonly same: readonly Buffer[];
   readonly different: readonly Buffer[];
 }
 
-/** Each document has an _id. Undefined: the user may not read the collection. */
+/**
+ * Compares the documents, which must each have an _id. Returns undefined if the user may not read
+ * the collection.
+ */
 export async function compareWithStored(
   collection: Collection,
   documents: readonly Buffer[],

@@ -1,6 +1,6 @@
 /**
- * Stored documents as the server prints them, in canonical Extended JSON. That format has no escape
- * for a stored object that looks like one of its types, such as {"$date": "x"}.
+ * Parses the canonical Extended JSON in which the server returns documents. That format has no
+ * escape for a stored object that looks like a type wrapper, such as {"$date": "x"}.
  */
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { JsonParser, MeaningError } from "../../bson/json-parser.ts";
@@ -8,7 +8,7 @@ import { typedValue } from "../../bson/typed-json.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 
-/** Objects that are invalid as a type remain objects. */
+/** Parses a document. An object that is not a valid type wrapper is kept as an ordinary object. */
 export function parseStored(line: string): BsonDocument {
   return parse(line).document;
 }
@@ -22,7 +22,10 @@ const commonTypes = [
 ];
 const rareType = new RegExp(String.raw`\{"\$(?!(?:${commonTypes.join("|")})\})`);
 
-/** Whether an import would refuse the line, or read one of its objects as another value. */
+/**
+ * Returns true if an import would reject the line, or would read one of its objects as a different
+ * value.
+ */
 export function isMisread(line: string): boolean {
   if (!rareType.test(line)) return false;
   const { document, isValid } = parse(line);
@@ -42,6 +45,6 @@ function parse(line: string): { readonly document: BsonDocument; readonly isVali
       return object;
     }
   }).parse();
-  // The document itself may look like a type.
+  // The top-level document may itself look like a type wrapper.
   return isDocument(value) ? { document: value, isValid } : { document: last, isValid: false };
 }

@@ -8,7 +8,10 @@ import type { MeasurementPlace } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-/** Stored points are compared if there are at most so many, plus so many for each row. */
+/**
+ * Stored points are compared only if there are at most `points`, plus `perRow` for each imported
+ * row.
+ */
 const comparedMax = { points: 100_000, perRow: 4 } as const;
 
 /** The number of points of an import, and their first and last time. */
@@ -32,7 +35,7 @@ export interface StoredRange {
   readonly tally: TransferTally;
   readonly place: MeasurementPlace;
   readonly span: TimeSpan;
-  /** See seriesText(). */
+  /** The prefix that distinguishes this measurement in series keys (see seriesText()). */
   readonly prefix?: string;
 }
 
@@ -49,7 +52,10 @@ export function seriesText(tags: Tags, prefix = ""): string {
   return prefix + filled.sort().join("");
 }
 
-/** Equal values have equal texts. Of a name that occurs twice, the last value counts. */
+/**
+ * Converts field values to strings that are equal if the values are. For a duplicate name, the last
+ * value wins.
+ */
 export function comparedFields(fields: Fields): ComparedPoint["fields"] {
   const texts = fields.map(({ name, value }) => {
     return [name, typeof value === "string" ? `"${value}` : String(value)] as const;

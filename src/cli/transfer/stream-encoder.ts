@@ -1,4 +1,7 @@
-/** Collects the parts of a stream as an RDB value, which is valid even if the stream changed. */
+/**
+ * Encodes a Redis stream as an RDB value. The value is valid even if the stream changed while it
+ * was read.
+ */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";

@@ -1,10 +1,16 @@
-/** Subscriptions are never copied: the target would start to send its points to other hosts. */
+/**
+ * Lists InfluxDB subscriptions for the summary. They are never copied, because the target would
+ * start sending its points to other hosts.
+ */
 import { isCronosError } from "../../base/errors.ts";
 import { ask } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-/** Their names for messages. Destinations are left out, because they may contain passwords. */
+/**
+ * Returns a label for each subscription. Destinations are omitted because they may contain
+ * passwords.
+ */
 export async function subscriptionsOf(
   link: ServerLink,
   database: string | undefined,

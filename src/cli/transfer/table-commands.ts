@@ -1,4 +1,4 @@
-/** The commands that import and export tables and lines of JSON. */
+/** Defines the subcommands that import and export CSV and NDJSON. */
 import type { Command } from "commander";
 import type { RowsGiven } from "./import-rows.ts";
 import type { ExportGiven } from "./run-export.ts";

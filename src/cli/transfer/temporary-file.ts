@@ -31,7 +31,7 @@ export class TemporaryFile {
     }
   }
 
-  /** The bytes from `start` to `end`, in parts of at most `partBytes`. */
+  /** Yields the bytes from `start` to `end`, in chunks of at most `partBytes`. */
   *read(start: number, end: number, partBytes: number): Generator<Buffer, void, undefined> {
     for (let at = start; at < end && this.#descriptor !== undefined;) {
       const part = Buffer.allocUnsafe(Math.min(partBytes, end - at));

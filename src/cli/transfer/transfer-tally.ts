@@ -1,6 +1,6 @@
 /**
- * What an import or export has done so far: progress for people who watch, and the summary. Lines
- * that were refused are counted, and the first ones kept.
+ * Counts the items that an import or export writes, skips and rejects, and prints the progress and
+ * summary. Reasons are kept only for the first few rejections.
  */
 import { noCheckpoint } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
@@ -10,14 +10,14 @@ const SHOWN_MAX = 10;
 const PROGRESS_MS = 250;
 
 export interface Progress {
-  /** Undefined: nobody watches. */
+  /** Writes the progress line. It is undefined if there is no terminal. */
   readonly write: ((text: string) => void) | undefined;
   readonly now: () => number;
 }
 
 export class TransferTally {
   written = 0;
-  /** What was there already. */
+  /** The number of items that already existed on the target. */
   skipped = 0;
   refused = 0;
   readonly checkpoint: Checkpoint;
@@ -29,7 +29,7 @@ export class TransferTally {
   #shownAt = 0;
   #share: number | undefined;
 
-  /** `what` is written: "documents", "points". */
+  /** `what` is the plural noun for the items, such as "documents" or "points". */
   constructor(what: string, progress: Progress, checkpoint = noCheckpoint) {
     this.checkpoint = checkpoint;
     this.#startedAt = progress.now();
@@ -38,7 +38,7 @@ export class TransferTally {
     this.#shownAt = progress.now();
   }
 
-  /** Whether further reasons would be shown. */
+  /** True if the summary can still list more rejection reasons. */
   get hasRoom(): boolean {
     return this.#refusals.length < SHOWN_MAX;
   }
@@ -48,29 +48,29 @@ export class TransferTally {
     this.#show();
   }
 
-  /** Tells how much of the input was read, from 0 to 1. */
+  /** Records the fraction of the input that has been read, from 0 to 1. */
   readonly read = (share: number): void => {
     this.#share = share;
     this.#show();
   };
 
-  /** `place` is where it is in the input, such as "Line 7". */
+  /** Counts a rejected item. `place` is its location in the input, such as "Line 7". */
   refuse(place: string, reason: string): void {
     this.refused++;
     if (this.hasRoom) this.#refusals.push(`${place}: ${reason}`);
   }
 
-  /** Whose places and reasons are not known. */
+  /** Counts rejected items without recording their locations or reasons. */
   refuseMany(count: number): void {
     this.refused += count;
   }
 
-  /** Something that the user should know; once. */
+  /** Adds a line to the summary. Duplicate lines are shown once. */
   note(text: string): void {
     this.#notes.add(text);
   }
 
-  /** The last lines that the user sees. */
+  /** Returns the final summary: the notes, the counts and the first rejections. */
   summary({ isDryRun = false }: { readonly isDryRun?: boolean } = {}): string {
     const verb = isDryRun ? "would be written" : "written";
     const skipped = this.skipped === 0 ? "" : `, ${this.skipped} skipped (already there)`;
@@ -82,7 +82,7 @@ export class TransferTally {
     return [...this.#notes, ...lines, ""].join("\n");
   }
 
-  /** Removes the line of progress. */
+  /** Clears the progress line. */
   end(): void {
     this.#progress.write?.("\r\u001b[K");
   }

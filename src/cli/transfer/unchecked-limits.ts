@@ -1,16 +1,21 @@
-/** Names in the summary of a dry run the limits of the server that it does not apply. */
+/**
+ * Adds a note to a dry run's summary that lists the server limits that the dry run does not check.
+ */
 import { isCronosError } from "../../base/errors.ts";
 import { ServerLink } from "./server-link.ts";
 import type { ServerPlace } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-/** Where an import writes. Without a name, it may be any namespace or database. */
+/** The target of an import. Without a name, it may be any namespace or database. */
 export interface QuotaScope {
   readonly data: keyof typeof quotas;
   readonly name?: string | undefined;
 }
 
-/** Rates only slow an import down. */
+/**
+ * The quotas that can reject each kind of data. Rate limits are omitted because they only slow an
+ * import down.
+ */
 const quotas = {
   documents: { kind: "namespaces", limits: ["storageBytes"] },
   keys: { kind: "namespaces", limits: ["storageBytes"] },
@@ -49,7 +54,10 @@ export async function noteUncheckedLimits(
   noteUnchecked(tally, [...named, ...(scope.data === "points" ? await seriesLimits(link) : [])]);
 }
 
-/** The server lists only the settings that were set, and 0 is no limit. */
+/**
+ * Returns the configured series limits. The server lists only explicit settings, and 0 means no
+ * limit.
+ */
 async function seriesLimits(link: ServerLink): Promise<string[]> {
   const { settings = {} } = (await answerOf<About>(link, "/api/v1/server")) ?? {};
   return ["max-series-per-database", "max-values-per-tag"]
@@ -60,11 +68,11 @@ async function seriesLimits(link: ServerLink): Promise<string[]> {
 function applies({ kind, name, limit }: Limit, scope: QuotaScope): boolean {
   if (kind !== quotas[scope.data].kind || !quotas[scope.data].limits.includes(limit)) return false;
   if (scope.name === undefined || scope.name === name) return true;
-  // The quotas of a namespace include those below it.
+  // A namespace's quotas also cover its child namespaces.
   return kind === "namespaces" && scope.name.startsWith(`${name}.`);
 }
 
-/** Undefined: there is no server, or it does not show this to the user. */
+/** Fetches JSON. Returns undefined if the server is unreachable or denies access. */
 async function answerOf<Answer>(link: ServerLink, path: string): Promise<Answer | undefined> {
   try {
     return JSON.parse(await link.text(path)) as Answer;

@@ -25,7 +25,7 @@ test("wholeAnswer() joins the chunks of tables, and notices a missing end", () =
   fc.assert(property, { seed: testSeed, numRuns: rounds(100, 10_000) });
 });
 
-test("wholeAnswer() gives an answer or UNAVAILABLE for JSON of any shape", () => {
+test("wholeAnswer() returns a response or throws UNAVAILABLE for JSON of any shape", () => {
   const any = fc.jsonValue({ maxDepth: 1 });
   const listOf = (item: fc.Arbitrary<unknown>) => fc.oneof(any, fc.array(fc.oneof(any, item)));
   const table = fc.record({ values: any, partial: fc.boolean() });

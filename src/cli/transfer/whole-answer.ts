@@ -1,8 +1,8 @@
 /**
- * Complete answers to InfluxQL queries. InfluxDB cuts a plain answer at its max-row-limit, and does
- * not even mark it as partial if the limit falls between two tables. The limit does not apply to
- * chunked answers, so every query asks for chunks: one line of JSON each, and all but the last of a
- * statement are marked as partial.
+ * Assembles complete responses to InfluxQL queries. InfluxDB truncates an unchunked response at its
+ * max-row-limit, and does not mark it as partial if the limit falls between two series. The limit
+ * does not apply to chunked responses, so every query requests chunks. Each chunk is one line of
+ * JSON, and all but a statement's last chunk are marked as partial.
  */
 import { CronosError } from "../../base/errors.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
@@ -24,7 +24,7 @@ interface Chunk {
   readonly results?: readonly Result[];
 }
 
-/** Joins the chunks into the answer that a server without a limit gives. */
+/** Merges the chunks into the response that a server without a row limit would return. */
 export function wholeAnswer(text: string, server: string): string {
   const results = new Map<number, Result>();
   for (const line of text.split("\n")) {
@@ -41,7 +41,7 @@ export function wholeAnswer(text: string, server: string): string {
   return JSON.stringify({ results: all });
 }
 
-/** Throws if more should have followed this line, which is the last of an answer. */
+/** Throws if the last line of a response shows that the response is incomplete. */
 export function checkLastChunk(line: string, server: string): void {
   if (line === "" || chunkOf(line, server).results?.some(isPartial)) throw truncated(server);
 }
@@ -66,7 +66,10 @@ function chunkOf(line: string, server: string): Chunk {
   throw new CronosError("UNAVAILABLE", text);
 }
 
-/** Whether it is an object with the first list, if any, whose items are such for the others. */
+/**
+ * Checks the nesting of a chunk. Each name must be absent or an array, whose items are checked
+ * against the remaining names.
+ */
 function hasLists(value: unknown, [name = "", ...inner]: readonly string[]): boolean {
   if (typeof value !== "object" || value === null) return false;
   const list: unknown = Reflect.get(value, name);

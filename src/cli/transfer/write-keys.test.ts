@@ -8,7 +8,7 @@ import { writeKeys } from "./write-keys.ts";
 const string = (value: Buffer) => [{ kind: "string", value } as const];
 const field = (name: Buffer, value = name) => ({ kind: "hash", name, value }) as const;
 
-test("writeKeys() replaces hashes once, leaves out what has expired, tells refusals", async () => {
+test("writeKeys() replaces hashes once, skips expired keys and reports rejections", async () => {
   const done: string[] = [];
   const link: Pick<RespLink, "run"> = {
     run: async (commands) => {

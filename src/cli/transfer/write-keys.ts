@@ -13,30 +13,30 @@ import type { RespCommand } from "./resp-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const COMMANDS_MAX = 500;
-/** Added for each element, so that a batch of tiny ones is limited, too. */
+/** The overhead that is counted per element, so that batches of tiny elements are also bounded. */
 const PART_BYTES = 256;
 const BATCH_BYTES = 4 * 1024 * 1024;
 
-/** Among the keys: is called when those before it are stored. */
+/** A marker in the stream of keys. `onStored` is called once all earlier keys are stored. */
 export interface KeysMark {
   readonly onStored: () => void;
 }
 
-/** What exceeds them is refused before it is sent, so that a dry run refuses it too. */
+/** Size limits that are checked before sending, so that a dry run rejects the same keys. */
 export interface KeyLimits {
   readonly stringBytes: number;
-  /** Of a key with its string, or with one element. */
+  /** The maximum size of a key name together with its string value or one element. */
   readonly writeBytes: number;
 }
 
-/** Of CronosDB. An operation writes at most 32 MB, a little of which its rows need themselves. */
+/** CronosDB's limits. An operation can write 32 MB, a little of which is row overhead. */
 export const ownLimits: KeyLimits = {
   stringBytes: STRING_BYTES_MAX,
   writeBytes: 32 * 1024 * 1024 - 4096,
 };
 
 export interface KeysTarget {
-  /** Undefined: keys are only counted. */
+  /** The target server, or undefined in a dry run, which only counts the keys. */
   readonly to: Pick<RedisNodes, "run"> | undefined;
   readonly limits?: KeyLimits;
 }
@@ -71,7 +71,7 @@ export async function writeKeys(
       await ahead.send(() => sender.select(key.database));
       continue;
     }
-    // The first piece of a key decides for all of it.
+    // Check expiry only on a key's first piece, so that a key is never copied in part.
     if ("kind" in key || key.isMore !== true) {
       hasExpired = (key.expiresAt ?? Infinity) <= Date.now();
       if (hasExpired) expired++;
@@ -84,7 +84,8 @@ export async function writeKeys(
     }
     if ((key.expiresAt ?? 0) > keyU48Max) tally.note("Expiry times end with the year 10889");
     for (const part of piecesOf(key)) {
-      // After a rate limit, the rest of a batch is sent again. Appending twice would be wrong.
+      // Start a new batch for a continuation piece. After a rate limit the rest of a batch is
+      // resent, which must not append elements twice.
       if (part.isMore === true && batch.length > 0) await flush();
       batch.push(part);
       bytes += bytesOfKey(part) + PART_BYTES * part.parts.length;
@@ -109,9 +110,9 @@ class KeySender {
   readonly #tally: TransferTally;
   readonly #commands = new KeyCommands();
   #database = 0;
-  /** Pending entries of streams that XCLAIM did not create. */
+  /** The number of pending stream entries that XCLAIM did not create. */
   unclaimed = 0;
-  /** Whether the key of the last part was refused. */
+  /** True if the key of the previous piece was rejected. */
   #isRefused = false;
 
   constructor(target: KeysTarget, tally: TransferTally) {
@@ -148,12 +149,12 @@ class KeySender {
       const fault = faults[place] ?? own.find((reply) => reply instanceof RespError)?.message;
       this.#isRefused = fault !== undefined;
       if (fault !== undefined) this.#tally.refuse(`Key ${shownKey(key)}`, fault);
-      // A transaction continues after a command that fails.
+      // A Redis transaction continues after a failed command, so the key may be partly written.
       const isBegun = isMore || own.some((reply) => reply === "QUEUED");
       if (fault !== undefined && isBegun) incomplete.push(["DEL", key]);
       written += Number(!isMore) - Number(fault !== undefined);
     }
-    // A key arrives whole or not at all.
+    // Delete partly written keys, so that each key is copied completely or not at all.
     if (incomplete.length > 0) await to?.run(incomplete);
     this.#tally.wrote(written);
   }

@@ -17,7 +17,7 @@ import type { DatabaseStart, RedisKey } from "./redis-keys.ts";
 const PART_BYTES = 256 * 1024;
 const codes = { expiryMs: 0xfc, database: 0xfe, end: 0xff } as const;
 
-/** The bytes of the dump. No key and no member may come twice: Redis would refuse the file. */
+/** Yields the bytes of the dump. Keys and members must be unique, or Redis rejects the file. */
 export async function* writeRdb(
   keys: AsyncIterable<RedisKey | DatabaseStart>,
   database: number,

@@ -1,6 +1,6 @@
 /**
- * Predicts which points the server refuses for their age or the types of their fields. A field has
- * one type in each shard group: the stored one, or else that of the first value that is written.
+ * Predicts which points the server will reject for their age or field types. A field has one type
+ * per shard group: the stored type, or otherwise the type of the first value written.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
@@ -17,7 +17,7 @@ import type { TransferTally } from "./transfer-tally.ts";
 import { writtenTypes } from "./written-types.ts";
 import type { WrittenTypes } from "./written-types.ts";
 
-/** Shard groups are counted from the year 1. */
+/** The seconds from the year 1, where shard groups are aligned, to 1970. */
 const ORIGIN_SECONDS = 62_135_596_800;
 
 /** The databases of a server as they will be after the statements of an import. */
@@ -28,13 +28,13 @@ export class WriteRules {
   readonly #databases = new Map<string, PlannedDatabase>();
   #names: readonly string[] | undefined;
 
-  /** `isEmpty`: the server is assumed to have no database, and is not asked. */
+  /** With `isEmpty`, the server is assumed to have no databases and is not queried. */
   constructor(link: ServerLink, { isEmpty = false } = {}) {
     this.#link = link;
     if (isEmpty) this.#names = [];
   }
 
-  /** Assumes that the database is created if it is missing. */
+  /** Adds the database to the plan if it does not exist. Nothing is sent to the server. */
   async create(name: string, policy = autogen): Promise<void> {
     if ((await this.#database(name)) !== undefined) return;
     const state = { policies: [policy], defaultPolicy: policy.name };
@@ -47,8 +47,8 @@ export class WriteRules {
   }
 
   /**
-   * The statements to run in place of this one, which are assumed to be run. Undefined: it defines
-   * neither a database nor a policy.
+   * Applies a DDL statement to the plan and returns the statements to run instead. Returns
+   * undefined if it defines neither a database nor a policy.
    */
   async define(statement: Statement, tally: TransferTally): Promise<Statement[] | undefined> {
     const { kind } = statement;
@@ -69,7 +69,9 @@ export class WriteRules {
     return database.define({ ...policy, name, isDefault: policy.durationNs !== undefined }, tally);
   }
 
-  /** Throws NOT_FOUND for a database or a policy that is missing. */
+  /**
+   * Returns the rules for a measurement. Throws NOT_FOUND if the database or policy does not exist.
+   */
   async of(target: PointTarget, measurement: string): Promise<MeasurementRules> {
     const database = await this.#database(target.database);
     const name = target.policy || (database?.defaultPolicy ?? "");
@@ -116,7 +118,7 @@ export class WriteRules {
 export const incompleteNote =
   "The stored policies, types or points cannot be read, so the input is not compared with them";
 
-/** Of a duration such as 168h0m0s. */
+/** Converts a duration such as 168h0m0s to nanoseconds. */
 function nanosecondsIn(duration: string): bigint {
   const [, hours = 0, minutes = 0, seconds = 0] = /^(\d+)h(\d+)m(\d+)/.exec(duration) ?? [];
   return BigInt((Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)) * SECOND_NS;
@@ -130,9 +132,9 @@ export interface TypedField {
 /** The rules for one measurement in one retention policy. */
 export class MeasurementRules {
   readonly policy: string;
-  /** Whether the server has points of it. */
+  /** True if the server already has points of this measurement in this policy. */
   readonly isStored: boolean;
-  /** Points before this second are too old. */
+  /** The oldest Unix second that the retention policy accepts. */
   readonly oldest: number;
   readonly #name: string;
   readonly #groupSeconds: number;
@@ -155,11 +157,15 @@ export class MeasurementRules {
     this.#stored = stored;
   }
 
-  /** Why the server refuses a point, in its words. If it does not, the point's types apply. */
+  /**
+   * Returns the error that the server would report for a point. If there is none, records the
+   * point's field types.
+   */
   refusal(second: number, fields: readonly TypedField[]): string | undefined {
     if (second < this.oldest) return beyondRetention;
     const group = this.#group(second);
-    // The first round finds conflicts with other points, the second those within this one.
+    // The first pass finds conflicts with other points, and the second finds conflicts within this
+    // point.
     for (const isEntering of [false, true]) {
       let isKnown = true;
       for (const { name, kind } of fields) {
@@ -175,12 +181,15 @@ export class MeasurementRules {
     return undefined;
   }
 
-  /** The type in which a value of the field is stored; undefined: it has none yet. */
+  /** Returns the field's type at the given time, or undefined if it has no type yet. */
   kindAt(name: string, second: number): FieldKind | undefined {
     return this.#storedKind(name, second) ?? this.#group(second).get(name);
   }
 
-  /** The seconds around this one in which fields have the same types, and no point is too old. */
+  /**
+   * Returns the time range around `second` in which field types are constant and no point is too
+   * old.
+   */
   rangeAt(second: number): { readonly from: number; readonly to: number } {
     const length = this.#groupSeconds;
     const start = Math.floor((second + ORIGIN_SECONDS) / length) * length - ORIGIN_SECONDS;
@@ -203,7 +212,10 @@ export class MeasurementRules {
   }
 }
 
-/** A field of floats also accepts integers. */
+/**
+ * Returns true if a field of type `known` accepts a value of type `kind`. Float fields also accept
+ * integers.
+ */
 function accepts(known: FieldKind, kind: FieldKind): boolean {
   return known === kind || (known === "float" && (kind === "integer" || kind === "unsigned"));
 }

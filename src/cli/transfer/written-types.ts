@@ -1,10 +1,10 @@
-/** The types in which the fields of a measurement were written: see SHOW FIELD TYPES. */
+/** Reads the types in which a measurement's fields were written, using SHOW FIELD TYPES. */
 import { isCronosError } from "../../base/errors.ts";
 import { ask, quotedName } from "./series-schema.ts";
 import type { FieldKind, MeasurementPlace } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 
-/** Seconds since 1970: `from` is included, `to` is not. */
+/** A field's type in a half-open range of Unix seconds. */
 export interface TypeSpan {
   readonly kind: FieldKind;
   readonly policy: string;
@@ -13,14 +13,17 @@ export interface TypeSpan {
 }
 
 export interface WrittenField {
-  /** The type of SET TYPE. */
+  /** The type that was declared with SET TYPE, if any. */
   setKind: FieldKind | undefined;
   readonly spans: TypeSpan[];
 }
 
 export type WrittenTypes = ReadonlyMap<string, WrittenField>;
 
-/** Undefined: the server lacks the statement, as InfluxDB does. */
+/**
+ * Returns the types of each field, or undefined if the server, like InfluxDB, lacks SHOW FIELD
+ * TYPES.
+ */
 export async function writtenTypes(
   link: ServerLink,
   { database, measurement }: MeasurementPlace,
