@@ -1,4 +1,7 @@
-/** All characters and contractions in the order of a locale, by their base letters alone. */
+/**
+ * A table of all characters and contractions, sorted by their base letters in the order of a
+ * locale.
+ */
 import { partitionPoint } from "../base/partition-point.ts";
 import type { CompareText } from "../bson/compare.ts";
 import { allCharacters, SEPARATOR } from "./collation-characters.ts";
@@ -24,7 +27,7 @@ export class Alphabet {
     }
   }
 
-  /** The characters that have the same base letters as a text. */
+  /** Returns the characters that have the same base letters as `text`. */
   equalTo(text: string): readonly string[] {
     const characters = this.#characters;
     const start = partitionPoint(characters, (each) => this.#compare(each, text) < 0);
@@ -33,7 +36,10 @@ export class Alphabet {
     return characters.slice(start, end);
   }
 
-  /** The only letter that can come next in `text`, which begins with the letters of `start`. */
+  /**
+   * Returns the base letter that follows `start` in `text`. The text must begin with the letters of
+   * `start`.
+   */
   letterAfter(start: string, text: string): string | undefined {
     const count = partitionPoint(this.#letters, (each) => this.#compare(start + each, text) <= 0);
     return this.#letters[count - 1];

@@ -1,4 +1,4 @@
-/** The characters of Unicode, for the tables of collations. */
+/** Lists the Unicode characters from which the collation tables are built. */
 
 /**
  * A control character that every collation ignores. Between two characters it prevents a
@@ -13,12 +13,15 @@ const isLeftOut = /^[\p{Cn}\p{Co}\p{Cs}]$/u;
 
 let all: readonly string[] | undefined;
 
-/** In the order of English. Other locales have nearly this order, so sorting again is fast. */
+/**
+ * Returns all characters in English sort order. Other locales have nearly the same order, so
+ * sorting the list again is fast.
+ */
 export function allCharacters(): readonly string[] {
   if (all !== undefined) return all;
   const characters: string[] = [];
   for (let code = 0; code < CODES_END; code++) {
-    // A syllable is equal to its letters, which are in the table.
+    // Hangul syllables are skipped: each syllable is equal to its letters, which are in the table.
     if (code === hangul.first) code = hangul.last + 1;
     const character = String.fromCodePoint(code);
     if (!isLeftOut.test(character)) characters.push(character);
@@ -27,7 +30,10 @@ export function allCharacters(): readonly string[] {
   return all;
 }
 
-/** The order in which one of several equal texts is chosen: the shortest, with the lowest codes. */
+/**
+ * Orders strings by length, then by code units. This order picks one representative among strings
+ * that collate as equal.
+ */
 export function compareSimplicity(a: string, b: string): number {
   return a.length - b.length || (a < b ? -1 : Number(a > b));
 }

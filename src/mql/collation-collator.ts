@@ -1,11 +1,11 @@
 /**
- * An Intl.Collator whose results are a consistent order. With the plain one, `a = b` and `b = c` do
- * not always give `a = c`, so no key could agree with it.
+ * Wraps Intl.Collator so that its order is transitive. With the plain collator, `a = b` and `b = c`
+ * do not always imply `a = c`, so no index key could agree with it.
  *
- * The causes are the two shortcuts of ICU. It skips the common beginning of two texts, and can lose
- * context there. And it decides on Latin letters before it has seen the accents that follow them.
- * An ignored character that is not Latin, in front of one text, prevents both. That takes time, so
- * it is only added where a shortcut can go wrong.
+ * The causes are two shortcuts in ICU. ICU skips the common prefix of two strings, which can lose
+ * context, and it decides on Latin letters before it has seen the accents that follow them.
+ * Prefixing one string with an ignorable non-Latin character disables both shortcuts. That is
+ * slower, so the prefix is only added where a shortcut can go wrong.
  */
 import type { CompareText } from "../bson/compare.ts";
 import { hasAccentedLetters } from "./collation-contractions.ts";
@@ -27,12 +27,15 @@ export function consistentCompare(locale: string, options: Intl.CollatorOptions)
   };
 }
 
-/** Matches at least the characters whose context the skip can lose. */
+/**
+ * Returns a pattern that matches every character whose context can be lost when ICU skips a common
+ * prefix. It may match other characters, too.
+ */
 function contextualCharacters(options: Intl.ResolvedCollatorOptions): RegExp | undefined {
-  // Punctuation hides the next accent, and locales make accents of letters, too.
+  // Ignored punctuation hides the accent after it, and some locales treat letters as accents.
   if (options.ignorePunctuation) return beyondLatin;
-  // Digits other than those of ASCII continue a number.
+  // Non-ASCII digits can continue a number.
   if (options.numeric) return /[\u0660-\uffff]/;
-  // Marks of length and repetition depend on the kana before them, which may be voiced.
+  // Japanese length and iteration marks depend on the preceding kana, which may be voiced.
   return /^ja\b/.test(options.locale) ? /[\u3099\u309a]/ : undefined;
 }

@@ -4,7 +4,7 @@ import { contractionsIn, contractionsOf, hasAccentedLetters } from "./collation-
 
 const compareOf = (locale: string) => new Intl.Collator(locale).compare;
 
-test("contractionsOf() has those of the locale, and not those of others", () => {
+test("contractionsOf() returns only the contractions of the given locale", () => {
   const czech = contractionsOf(compareOf("cs"));
   const breton = contractionsOf(compareOf("br"));
   assert.deepEqual(
@@ -14,12 +14,12 @@ test("contractionsOf() has those of the locale, and not those of others", () => 
   assert.ok(breton.includes("c'h"));
 });
 
-test("contractionsIn() finds one that skips an accent", () => {
+test("contractionsIn() finds a contraction that skips an accent", () => {
   assert.equal(contractionsIn("a\u0323\u030a", compareOf("da"))[0], "a\u030a");
   assert.deepEqual(contractionsIn("a\u0323\u030a", compareOf("en")), []);
 });
 
-test("hasAccentedLetters() is true where an accent makes another letter", () => {
+test("hasAccentedLetters() is true if an accented letter is a separate letter of the locale", () => {
   const locales = ["da", "hr", "yo", "en", "de", "zh"];
   assert.deepEqual(locales.filter(hasAccentedLetters), ["da", "hr", "yo"]);
 });

@@ -1,14 +1,17 @@
 /**
- * Contractions: characters that mean something else together than one after the other, such as "aa"
- * in Danish. Intl has no list of them, so the collator is asked about candidates.
+ * Finds contractions: sequences of characters that collate as one unit, such as "aa" in Danish.
+ * Intl does not list them, so candidates are tested with the collator.
  */
 import type { CompareText } from "../bson/compare.ts";
 import { compareSimplicity, SEPARATOR } from "./collation-characters.ts";
 
-/** No contraction of ICU has more characters. */
+/** The maximum number of characters in an ICU contraction. */
 export const CONTRACTION_LENGTH_MAX = 8;
 
-/** Whether two texts mean something else together than apart. */
+/**
+ * Returns whether two strings collate differently when they are adjacent than when they are
+ * separated.
+ */
 export function areJoined(first: string, second: string, compare: CompareText): boolean {
   return compare(first + second, first + SEPARATOR + second) !== 0;
 }
@@ -18,8 +21,8 @@ function isContraction(characters: readonly string[], compare: CompareText): boo
 }
 
 /**
- * The contractions that some of the characters of a text form, the shortest first. They need not be
- * adjacent, because a contraction can skip an accent.
+ * Returns the contractions that characters of `text` can form, shortest first. The characters need
+ * not be adjacent, because a contraction can skip an accent.
  */
 export function contractionsIn(text: string, compare: CompareText): readonly string[] {
   const characters = [...text.normalize("NFD")];
@@ -32,7 +35,7 @@ export function contractionsIn(text: string, compare: CompareText): readonly str
   return [...found].sort(compareSimplicity);
 }
 
-/** The characters from `first` to `last`. */
+/** Returns the characters from `first` to `last`, inclusive. */
 function range(first: number, last: number): readonly string[] {
   return Array.from({ length: last - first + 1 }, (_, at) => String.fromCodePoint(first + at));
 }
@@ -40,7 +43,10 @@ function range(first: number, last: number): readonly string[] {
 const asciiLetters = [...range(0x41, 0x5a), ...range(0x61, 0x7a)];
 const accents = range(0x300, 0x331);
 
-/** Whether a Latin letter with an accent can be another letter, as "å" is in Danish. */
+/**
+ * Returns whether the locale treats an accented Latin letter as a separate letter, as Danish does
+ * with "å".
+ */
 export function hasAccentedLetters(locale: string): boolean {
   const { compare } = new Intl.Collator(locale, { sensitivity: "base" });
   const all = (between: string): string => {
@@ -50,12 +56,13 @@ export function hasAccentedLetters(locale: string): boolean {
   return compare(all(""), all(SEPARATOR)) !== 0;
 }
 
-/** For each position, what can be there. */
+/** A pattern of candidate contractions: the possible strings at each position. */
 type Shape = readonly (readonly string[])[];
 
 /**
- * Where locales have contractions that are equal to other ones, such as "o'" and "oʻ" in Uzbek. A
- * text with one of them does not show the other. Contractions without an equal need no shape.
+ * Returns patterns for the contractions that are equal to another contraction in some locale, such
+ * as "o'" and "oʻ" in Uzbek. Such an equivalent cannot be derived from the input string.
+ * Contractions without an equivalent need no pattern.
  */
 function shapes(): readonly Shape[] {
   const latin = [...asciiLetters, ..."ŊŋĦħ'ʻʼ‘’"];
@@ -80,7 +87,7 @@ function shapes(): readonly Shape[] {
   ];
 }
 
-/** The contractions of a locale that have one of the shapes. */
+/** Returns the contractions of a locale that match a pattern from shapes(). */
 export function contractionsOf(compare: CompareText): readonly string[] {
   const append = (starts: readonly string[], ends: readonly string[]): readonly string[] => {
     return starts.flatMap((start) => ends.map((end) => start + end));

@@ -12,7 +12,7 @@ const collationOf = (spec: Spec): Collation => must(makeCollation(new Map(Object
 const numbers = { locale: "en", strength: 2, numericOrdering: true };
 const shifted = { locale: "en", strength: 2, alternate: "shifted" };
 
-/** Different texts have a space between them, equal ones "=". */
+/** A space separates different strings, and "=" separates equal strings. */
 const cases: readonly (readonly [what: string, spec: Spec, texts: string])[] = [
   ["an invisible character between digits", numbers, "12=012=١٢ 1\u00ad2=01\u200d2=1\x002 ①②=⑫"],
   ["punctuation between digits", { ...shifted, ...numbers }, "12 1-2=1.02 102"],
@@ -53,9 +53,9 @@ for (const [what, spec, texts] of cases) {
   });
 }
 
-test("texts whose equality folding does not find are different for compareText(), too", () => {
+test("compareText() treats strings as different if folding misses their equality", () => {
   const { compareText, foldText } = collationOf({ locale: "en" });
-  // Five primes each, but no character is one of these primes alone.
+  // Both strings consist of five prime marks, but no character collates as just one such mark.
   const a = "″‴";
   const b = "‴″";
   assert.equal(new Intl.Collator("en").compare(a, b), 0);
@@ -64,11 +64,11 @@ test("texts whose equality folding does not find are different for compareText()
   assert.notEqual(compareText(a, b), 0);
 });
 
-test("foldText() ends for a text in which ICU reads for ever", () => {
+test("foldText() terminates for a string that makes ICU loop forever", () => {
   assert.match(collationOf({ locale: "en" }).foldText("и\u0301\u{1d165}\u0344"), /и/);
 });
 
-test("foldText() takes long texts, also after it has forgotten characters", () => {
+test("foldText() handles long strings, also after its character cache was cleared", () => {
   const { foldText } = collationOf({ locale: "da", strength: 1 });
   const letters = Array.from({ length: 250 }, (_, at) => String.fromCodePoint(0x1401 + at));
   const pairs = letters.map((first) => first + letters.join(first)).join("");
@@ -76,7 +76,7 @@ test("foldText() takes long texts, also after it has forgotten characters", () =
   assert.equal(foldText("aa"), "Å");
 });
 
-test("folded texts are those that indexes of this FOLD_VERSION have", () => {
+test("folded strings match the index keys of the current FOLD_VERSION", () => {
   const stored: readonly (readonly [spec: Spec, text: string, folded: string])[] = [
     [{ locale: "en", strength: 1 }, "Straße", "STRASSE"],
     [{ locale: "en", strength: 2 }, "Zoë", "ZOE\u0308"],

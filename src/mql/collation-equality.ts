@@ -1,11 +1,11 @@
 /**
- * The comparison and the folding of a collation, made together so that they agree:
+ * Builds the comparison and the folding function of a collation together, so that they agree:
  * foldText(a) === foldText(b) exactly when compareText(a, b) === 0.
  *
- * Texts with the same folded text are equal for the collators, because folding checks its result
- * with them. Texts that are equal for the collators are then compared by their folded texts. So if
- * folding misses an equality, perhaps of a later version of ICU, the two texts are different
- * everywhere: in filters, sorts, groups and indexes.
+ * Strings with the same folded form are equal for the collators, because folding verifies its
+ * result with the collators. Strings that the collators find equal are then compared by their
+ * folded forms. So if folding misses an equality, perhaps one added by a later ICU version, the two
+ * strings are consistently different in filters, sorts, groups and indexes.
  */
 import { memoize } from "../base/maps.ts";
 import { countWork } from "../base/work-meter.ts";
@@ -73,7 +73,10 @@ export function compareAndFold(levels: readonly CollationLevel[], strength: numb
   return { compareText: compareTextOf(atOnce, inSteps), foldText, foldInSteps };
 }
 
-/** The characters that one comparison of arrays or documents has folded or normalized. */
+/**
+ * The number of characters that one comparison of arrays or documents has folded or normalized so
+ * far.
+ */
 interface Spent {
   length: number;
 }
@@ -81,7 +84,7 @@ interface Spent {
 type CountedCompare = (a: string, b: string, spent?: Spent) => number;
 type CompareInSteps = (a: string, b: string) => Working<number>;
 
-/** Returns the total. */
+/** Adds the length of the longer string to `spent` and returns the new total. */
 function spend(a: string, b: string, spent: Spent = { length: 0 }): number {
   return (spent.length += Math.max(a.length, b.length));
 }
@@ -97,7 +100,7 @@ function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): Compare
   return Object.assign(atOnce, { unlessLong, inSteps, forParts });
 }
 
-/** As compareLevels(), with pauses between the calls of the collators. */
+/** Works like compareLevels(), but pauses between collator calls. */
 function levelsInSteps(levels: readonly CollationLevel[]): CompareInSteps {
   const collators = levels.map((level) => [level, collatorOf(level)] as const);
   return function* (a, b) {
@@ -122,10 +125,16 @@ function decomposed(text: string): string {
   return text.normalize("NFD");
 }
 
-/** Below this, different texts have different normal forms. */
+/**
+ * Matches characters from U+0300 up. Different strings without such characters have different
+ * normal forms.
+ */
 const fromAccents = /[\u0300-\uffff]/;
 
-/** Strength 5: texts are equal if their normal forms are, which ICU does not always see. */
+/**
+ * Implements strength 5, at which strings are equal if their normal forms are equal. ICU does not
+ * always detect this.
+ */
 function identicalEquality(levels: readonly CollationLevel[]): Equality {
   const compare = limitedCompare(levels);
   const compareLong = levelsInSteps(levels);
@@ -174,7 +183,10 @@ function foldsOf(levels: readonly CollationLevel[], folders: readonly TextFolder
   });
 }
 
-/** One text for all levels: each of them tells texts apart that are equal to the others. */
+/**
+ * Concatenates the folded forms of all levels, because each level distinguishes strings that are
+ * equal at the other levels.
+ */
 function foldOf(folds: readonly Fold[]): Fold {
   const [first, ...others] = folds;
   if (first !== undefined && others.length === 0) return first;
@@ -196,11 +208,16 @@ function* foldLevels(
   return folded.join("\0");
 }
 
-/** Folded texts that are remembered for each collation, and the length of each. */
+/**
+ * The maximum number of folded strings cached per collation, and the maximum length of a cached
+ * string.
+ */
 const RECENT_MAX = 2_000;
 const RECENT_LENGTH_MAX = 100;
 
-/** A sort or a filter compares the same texts again and again. */
+/**
+ * Caches the results of `fold`, because a sort or a filter compares the same strings repeatedly.
+ */
 function remembering(fold: Fold): Fold {
   const cached = memoize(RECENT_MAX, fold);
   return (text) => (text.length > RECENT_LENGTH_MAX ? fold(text) : cached(text));
@@ -214,7 +231,8 @@ const coarser: Readonly<Record<Sensitivity, Sensitivity | undefined>> = {
 };
 
 function folderOf(level: CollationLevel): TextFolder {
-  // The search for units needs accents that count from the beginning. Equality is the same.
+  // The search for units requires accents to be compared from left to right, unlike in Canadian
+  // French. The direction does not affect equality.
   const locale = level.locale.replace(/^fr\b.*?(?=-u-|$)/, "fr");
   const compareBy = (sensitivity: Sensitivity): CompareText => {
     return collatorOf({ ...level, locale, options: { ...level.options, sensitivity } });
@@ -231,7 +249,7 @@ function folderOf(level: CollationLevel): TextFolder {
   return new TextFolder({ compare: collatorOf(level), compareBase, speller, hasNumbers: numeric });
 }
 
-/** Alphabets that are kept: each takes 2 MB, and a tenth of a second to make. */
+/** The maximum number of cached alphabets. Each takes 2 MB, and a tenth of a second to build. */
 const ALPHABETS_MAX = 64;
 const alphabets = new Map<string, Alphabet>();
 

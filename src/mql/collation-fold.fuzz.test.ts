@@ -6,7 +6,7 @@ import type { BsonValue } from "../bson/types.ts";
 import type { Collation } from "./collation.ts";
 import { makeCollation } from "./make-collation.ts";
 
-/** Characters of which many are equal to others in some collation. */
+/** Many of these characters are equal to each other in some collation. */
 const parts = [
   ..."aAáàeEéæÆßsSẞøoOöœiıIİ01٧7①ﬁfnñdžǆzchlåÅüuywvKª²½가각伽かカがｶーｰゝヽゞあア國国пПйиёеάαΑ-. $",
   ..."\u0301 \u0308 \u0306 \0 \u200d \u00ad ae aa ss dž th þ".split(" "),
@@ -36,7 +36,7 @@ function collationOf(spec: Spec): Collation {
 
 function checkAgreement(spec: Spec, list: readonly string[]): void {
   const { compareText, foldText } = collationOf(spec);
-  // Texts that are equal are neighbours once they are sorted.
+  // Equal strings are adjacent after sorting.
   const sorted = [...list].sort(compareText);
   const seen = new Map<string, string>();
   for (const [at, text] of sorted.entries()) {
@@ -51,7 +51,7 @@ function checkAgreement(spec: Spec, list: readonly string[]): void {
   }
 }
 
-test("foldText() is the same for texts that compare as equal, and for no others", () => {
+test("foldText() returns the same result exactly for strings that compare as equal", () => {
   for (const spec of specs) {
     const many = fc.array(texts, { minLength: 50, maxLength: 200 });
     fc.assert(
@@ -61,7 +61,7 @@ test("foldText() is the same for texts that compare as equal, and for no others"
   }
 });
 
-/** For locales with rules of their own, the characters that these rules are about. */
+/** The characters affected by each locale's special rules. */
 const alphabets: Readonly<Record<string, string>> = {
   "en fr_CA en_US_POSIX de@collation=eor": "lL·ßſsæeﬁﬀ″‴Ǌ🄙⑴⒈㎜и\u0306й",
   "da nb fi sv is fo de@collation=phonebook": "aAåÅäæeøöoüyvwþth",
@@ -77,7 +77,7 @@ const alphabets: Readonly<Record<string, string>> = {
   "ff_Adlm en@collation=emoji": "𞤢𞤀\u{1e944}👩👭🏾🤝#\ufe0f\u20e3",
 };
 
-/** What changes the meaning of its neighbours, in any locale. */
+/** Characters that change how their neighbours collate in every locale. */
 const between = [
   ..."\0\u0001\u00ad\u200d\u034f\ufeff\ufffe\uffff -.\u00a001٧𝟎①",
   ..."\u0301\u0308\u030a\u030c\u0323\u0334\u0344",
@@ -101,7 +101,10 @@ const options = fc.record(
 
 const anyCharacter = fc.integer({ min: 0, max: 0x1ffff }).map((code) => String.fromCodePoint(code));
 
-/** Texts of a few parts only, each in several forms: so many are equal, or begin the same. */
+/**
+ * The strings are built from a few parts in several forms, so that many are equal or share a
+ * prefix.
+ */
 function relatedTexts(alphabet: string): fc.Arbitrary<string[]> {
   const own = fc.constantFrom(...alphabet);
   const part = fc.oneof(own, own, own, fc.constantFrom(...between), anyCharacter);
@@ -125,7 +128,8 @@ test("foldText() and compareText() agree in any locale, with any options", () =>
     fc.property(cases, ([locale, others, lists]) => {
       for (const list of lists) checkAgreement({ locale, ...others }, list);
     }),
-    // Shrinking would make the tables of many more collations, and the message has the texts.
+    // Shrinking would build the tables of many more collations, and the failure message already
+    // shows the strings.
     { numRuns: rounds(8, 500), endOnFailure: true },
   );
 });

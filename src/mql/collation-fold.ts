@@ -1,18 +1,19 @@
 /**
- * Folds texts for one level of a collation: texts that compare as equal become the same text.
+ * Folds strings for one level of a collation: strings that compare as equal get the same folded
+ * form.
  *
- * A text is cut into clusters, which are characters and contractions, and each cluster is replaced
- * by its units (collation-speller.ts). The collator then checks that the units are equal to the
- * text. If they are not, the clusters are searched for again, more thoroughly; if that fails too,
- * the text stands for itself.
+ * A string is split into clusters, which are characters and contractions, and each cluster is
+ * replaced by its collation units (collation-speller.ts). The collator then verifies that the units
+ * are equal to the string. If they are not, the string is split again with a more thorough method.
+ * If that fails too, the string is stored unfolded.
  *
  *   a unit of one character       the character
  *   a contraction or a number     01, its characters, 02
- *   a text without units          03, the text as JSON
+ *   an unfolded string            03, the string as JSON
  *
- * Invariants: texts with the same folded text compare as equal, because of the check. The result
- * depends only on the text, never on what is remembered of other texts.
- * Folded texts are stored in indexes: a change of any result needs a new FOLD_VERSION.
+ * Invariants: strings with the same folded form compare as equal, because of the verification. The
+ * result depends only on the string, never on the state of the caches. Folded forms are stored in
+ * indexes, so a change to any result requires a new FOLD_VERSION.
  */
 import type { CompareText } from "../bson/compare.ts";
 import { SEPARATOR } from "./collation-characters.ts";
@@ -20,7 +21,10 @@ import { areJoined, CONTRACTION_LENGTH_MAX } from "./collation-contractions.ts";
 import type { Speller } from "./collation-speller.ts";
 import { codesOf, TextBuilder } from "./text-builder.ts";
 
-/** Indexes with another version are rebuilt. Version 1 was not stored. */
+/**
+ * The version of the folding algorithm. Indexes with another version are rebuilt. Indexes of
+ * version 1 have no stored version number.
+ */
 export const FOLD_VERSION = 2;
 
 export interface FoldOptions {
@@ -28,43 +32,54 @@ export interface FoldOptions {
   /** Compares by base letters alone. */
   readonly compareBase: CompareText;
   readonly speller: Speller;
-  /** Runs of digits are numbers. */
+  /** Whether runs of digits are compared as numbers. */
   readonly hasNumbers: boolean;
 }
 
 interface Cluster {
   readonly text: string;
-  /** These two are UTF-16 code units. */
+  /** The folded form, as UTF-16 code units. */
   readonly folded: readonly number[];
-  /** Its units, each followed by SEPARATOR. */
+  /** The collation units, each followed by SEPARATOR, as UTF-16 code units. */
   readonly spelled: readonly number[];
-  /** It has no base letter. */
+  /** Whether the cluster has no base letter. */
   readonly isAccent: boolean;
   readonly hidesAccents: boolean;
-  /** By the code of a character: the cluster that both form, or null if they form none. */
+  /**
+   * Maps the code point of a following character to the contraction that it forms with this
+   * cluster, or to null if they form none.
+   */
   longer: Map<number, Cluster | null> | undefined;
 }
 
 const ASCII_END = 0x80;
-/** From here on most characters are ideographs, and there are too many pairs to remember. */
+/**
+ * From this code point up, most characters are ideographs, and there are too many pairs to cache.
+ */
 const IDEOGRAPHS_START = 0x3400;
-/** Clusters and pairs of characters that are remembered. */
+/** The maximum number of cached clusters and character pairs. */
 const KNOWN_MAX = 50_000;
-/** Different contractions in one text. Spelling takes time, and no language has nearly as many. */
+/**
+ * The maximum number of distinct contractions in one string. Finding their units is slow, and no
+ * language has nearly this many.
+ */
 const CONTRACTIONS_MAX = 4_000;
-/** Characters of a cluster: more than a number can have. */
+/** The maximum number of characters in a cluster. It exceeds the length of the longest number. */
 const CLUSTER_LENGTH_MAX = 1_000;
 
 const digits = /\p{Nd}+/uy;
 const number = /^\p{Nd}+$/u;
-/** What can take part in a contraction with the characters before it. */
+/** Matches the upcoming characters that could form a contraction with the preceding characters. */
 const ahead = new RegExp(`[^]{1,${CONTRACTION_LENGTH_MAX}}\\p{M}{0,30}`, "uy");
 
 const builders = { folded: new TextBuilder(), spelled: new TextBuilder() };
 
 export class TextFolder {
   readonly #options: FoldOptions;
-  /** Undefined: the locale has contractions of ASCII characters. */
+  /**
+   * The folded form of each ASCII character, or undefined if the locale has contractions of ASCII
+   * characters.
+   */
   readonly #ascii: readonly string[] | undefined;
   readonly #characters = new Map<number, Cluster>();
   #known = 0;
@@ -81,7 +96,10 @@ export class TextFolder {
     return this.#foldAscii(text) ?? this.#foldAny(text) ?? `\u0003${JSON.stringify(text)}`;
   }
 
-  /** True only if fold() is the same for both. It is much faster, but knows ASCII alone. */
+  /**
+   * Returns true only if both strings have the same folded form. This is much faster than fold(),
+   * but returns false for any non-ASCII string.
+   */
   areSameAscii(a: string, b: string): boolean {
     const ascii = this.#ascii;
     if (ascii === undefined || a.length !== b.length) return false;
@@ -104,7 +122,10 @@ export class TextFolder {
     );
   }
 
-  /** No check is needed: each character is equal to its units, and none affects another one. */
+  /**
+   * Folds an ASCII string. No verification is needed, because each character is equal to its units
+   * and does not affect its neighbours.
+   */
   #foldAscii(text: string): string | undefined {
     const ascii = this.#ascii;
     if (ascii === undefined) return undefined;
@@ -124,7 +145,10 @@ export class TextFolder {
     return folded;
   }
 
-  /** Undefined: the clusters are not those that the collator sees. */
+  /**
+   * Joins the folded clusters. Returns undefined if the collator does not find them equal to
+   * `text`.
+   */
   #checked(text: string, clusters: readonly Cluster[] | undefined): string | undefined {
     if (clusters === undefined) return undefined;
     const { folded, spelled } = builders;
@@ -139,7 +163,10 @@ export class TextFolder {
     return this.#options.compare(spelled.take(), text) === 0 ? result : undefined;
   }
 
-  /** Fast, but misses a contraction whose beginning is not one, such as "c'h" in Breton. */
+  /**
+   * Splits a string into clusters by testing adjacent pairs. This is fast, but misses a contraction
+   * whose prefix is not a contraction, such as "c'h" in Breton.
+   */
   #clustersByPairs(text: string): readonly Cluster[] | undefined {
     const clusters: Cluster[] = [];
     let contractions: Set<string> | undefined;
@@ -166,7 +193,10 @@ export class TextFolder {
     return clusters;
   }
 
-  /** Cuts wherever a separator makes no difference. */
+  /**
+   * Splits a string into clusters at every position where inserting SEPARATOR does not change how
+   * it collates.
+   */
   #clustersByCuts(text: string): readonly Cluster[] | undefined {
     const clusters: Cluster[] = [];
     const contractions = new Map<string, Cluster>();
@@ -255,8 +285,9 @@ export class TextFolder {
 const surrogate = /[\ud800-\udfff]/;
 
 /**
- * ICU can read for ever in three or more accents that it has to normalize, if one is a surrogate
- * pair. An example is "и", U+0301, U+1D165, U+0344. Storing such a text must not stop the database.
+ * Detects strings on which ICU can loop forever: it has to normalize three or more accents, one of
+ * which is a surrogate pair. An example is "и", U+0301, U+1D165, U+0344. Storing such a string must
+ * not hang the database.
  */
 function canHangIcu(text: string): boolean {
   if (!surrogate.test(text)) return false;
@@ -266,12 +297,18 @@ function canHangIcu(text: string): boolean {
   });
 }
 
-/** Normalization puts all other accents that it can move before U+0345. */
+/**
+ * Returns whether a character is a surrogate pair that normalization can reorder. Every such accent
+ * is moved before U+0345.
+ */
 function isMovablePair(character: string): boolean {
   return character.length === 2 && `\u0345${character}`.normalize("NFD").endsWith("\u0345");
 }
 
-/** Half of a surrogate pair does not count: two halves would merge in a folded text. */
+/**
+ * Returns whether `text` is one code point. A lone surrogate is rejected, because two of them could
+ * merge in a folded string.
+ */
 function isCharacter(text: string): boolean {
   return /^\P{Cs}$/u.test(text);
 }
@@ -289,10 +326,10 @@ function isAsciiDigit(code: number): boolean {
   return code >= 0x30 && code <= 0x39;
 }
 
-/** ICU takes so many digits for one number. */
+/** The maximum number of digits that ICU treats as one number. */
 const DIGITS_MAX = 254;
 
-/** The numbers in a run of ASCII digits, without leading zeros. */
+/** Splits a run of ASCII digits into numbers without leading zeros. */
 function numbersIn(run: string): readonly string[] {
   const numbers: string[] = [];
   for (let at = 0; at < run.length; at += DIGITS_MAX) {

@@ -39,7 +39,7 @@ test("a comparison that cannot pause folds a limited number of characters", () =
   }
 });
 
-test("a string that cannot be split has a limit", () => {
+test("the length of a string that cannot be split is limited", () => {
   const spec = { numericOrdering: true };
   assert.deepEqual(run(groups, ["7".repeat(20_000)], spec), [1]);
   assert.throws(() => run(groups, ["7".repeat(140_000)], spec), /cannot be split/);
@@ -62,7 +62,7 @@ test("strength 5 normalizes with pauses, and has a limit in a sort", () => {
   assert.throws(() => run([{ $sort: { v: 1 } }], texts, spec), /strength 5: .* most 1048576/);
 });
 
-test("very long sort keys must differ in their beginnings", () => {
+test("very long sort keys must differ in their prefixes", () => {
   const long = "x".repeat(1_048_576);
   const sort = (values: readonly string[], spec = {}) => run([{ $sort: { v: 1 } }], values, spec);
   const { compareText } = must(makeCollation(documentOf({ locale: "en" })));

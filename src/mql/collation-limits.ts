@@ -1,35 +1,44 @@
 /**
- * Limits for the work of a collation that cannot pause. They do not apply to index keys, because
- * a stored document must always have its keys.
+ * Limits the collation work that runs without pausing. The limits do not apply to index keys,
+ * because a stored document must always have its keys.
  */
 import type { CompareText } from "../bson/compare.ts";
 import { compareLevels } from "./collation-order.ts";
 import type { CollationLevel } from "./collation-order.ts";
 import { mqlError } from "./mql-error.ts";
 
-/** Characters that are folded without a pause. */
+/** The maximum number of characters that are folded without a pause. */
 export const FOLDED_LENGTH_MAX = 131_072;
-/** Characters that are compared or normalized without a pause, which is faster. */
+/**
+ * The maximum number of characters that are compared or normalized without a pause. Both are faster
+ * than folding.
+ */
 export const COMPARED_LENGTH_MAX = 1_048_576;
 /** The longest run of combining marks in Unicode's stream-safe text format. */
 const MARK_RUN = 30;
-/** Marks in longer runs, in one text. ICU sorts each run in quadratic time. */
+/**
+ * The maximum number of marks per string in runs longer than MARK_RUN. ICU sorts each run in
+ * quadratic time.
+ */
 const MARKS_MAX = 2_048;
 const MARKS_START = 0x300;
 
-/** `what` follows the count in the message. */
+/** Throws if `count` exceeds `max`. `what` names the counted items in the error message. */
 export function checkCollated(count: number, max: number, what: string): void {
   if (count <= max) return;
   const text = `Collation cannot process ${count} ${what}: expected at most ${max}`;
   throw mqlError("ExceededMemoryLimit", text, { kind: "TOO_LARGE" });
 }
 
-/** As compareLevels(), but it throws instead of reading all of a very long text. */
+/** Works like compareLevels(), but throws instead of reading all of a very long string. */
 export function limitedCompare(levels: readonly CollationLevel[]): CompareText {
   const compare = compareLevels(levels);
   const hidesSpace = levels.some((level) => level.hidesSpace);
   const max = COMPARED_LENGTH_MAX;
-  /** Whatever follows the beginning of `a`: U+FFFF is after all letters. */
+  /**
+   * Returns whether the prefixes alone prove that `a` sorts before `b`. U+FFFF sorts after all
+   * letters, so it stands in for the rest of `a`.
+   */
   const beginsBefore = (a: string, b: string): boolean => {
     return compare(a.length > max ? `${a.slice(0, max)}\uffff` : a, b.slice(0, max)) < 0;
   };
@@ -44,10 +53,16 @@ export function limitedCompare(levels: readonly CollationLevel[]): CompareText {
   };
 }
 
-/** The marks before and from a position. */
+/**
+ * Matches the run of combining marks around a position. Group 1 captures the marks before the
+ * position.
+ */
 const marksAround = new RegExp(`(?=\\p{M})(?<=(\\p{M}*))\\p{M}{1,${MARKS_MAX + 1}}`, "uy");
 
-/** Every long run contains one of the positions that this looks at. */
+/**
+ * Throws if a string has too many combining marks in long runs. Sampling at intervals of MARK_RUN
+ * is enough to hit every long run.
+ */
 export function checkMarks(text: string): void {
   if (text.length <= MARKS_MAX) return;
   let count = 0;

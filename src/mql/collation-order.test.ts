@@ -4,7 +4,7 @@ import { must } from "../base/assert.ts";
 import { parseExtendedDocument } from "../bson/extended-json.ts";
 import { makeCollation } from "./make-collation.ts";
 
-/** Texts in their order; "=" is between those that are equal. */
+/** The strings are listed in sort order, with "=" between equal strings. */
 const orders: readonly (readonly [spec: string, texts: string])[] = [
   ['{"locale": "en"}', "a A á b B"],
   ['{"locale": "en", "caseFirst": "upper"}', "A a á B b"],

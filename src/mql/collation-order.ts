@@ -1,12 +1,13 @@
 /**
- * Comparing texts by a collation with Intl.Collator, which knows three of MongoDB's five strengths.
- * The other combinations are several collators in a row: the first difference decides.
+ * Compares strings under a collation with Intl.Collator, which supports three of MongoDB's five
+ * strengths. Other combinations of options use a sequence of collators, in which the first
+ * difference decides.
  */
 import type { CompareText } from "../bson/compare.ts";
 import { compareUtf8 } from "../bson/compare.ts";
 import { consistentCompare } from "./collation-collator.ts";
 
-/** The options of a collation, with all defaults. */
+/** The options of a collation, with defaults filled in. */
 export interface CollationOptions {
   readonly locale: string;
   readonly caseLevel: boolean;
@@ -20,15 +21,15 @@ export interface CollationOptions {
 
 export type Sensitivity = "base" | "accent" | "case" | "variant";
 
-/** One comparison of a collation. Texts are equal if they are to all of them. */
+/** One comparison level of a collation. Strings are equal if they are equal at every level. */
 export interface CollationLevel {
   readonly locale: string;
   readonly options: Intl.CollatorOptions & { readonly sensitivity: Sensitivity };
-  /** Spaces are removed before the collator gets a text. */
+  /** Whether spaces are removed before a string is passed to the collator. */
   readonly hidesSpace: boolean;
 }
 
-/** What each strength asks for, beginning with what counts most. */
+/** The sensitivities that each strength requires, most significant first. */
 const sensitivities: Readonly<
   Record<number, readonly [plain: Sensitivity[], cased: Sensitivity[]]>
 > = {
@@ -39,12 +40,15 @@ const sensitivities: Readonly<
 
 const caseFirsts = { upper: "upper", lower: "lower", off: "false" } as const;
 
-/** `tag` is the locale as Intl has it. The last step of strength 5 is not a level. */
+/**
+ * Returns the comparison levels of a collation. `tag` is the locale in Intl's notation. The final
+ * tie-break of strength 5 is not included.
+ */
 export function collationLevels(options: CollationOptions, tag: string): readonly CollationLevel[] {
   const { strength, caseLevel, alternate, backwards, numericOrdering: numeric } = options;
   const isShifted = alternate === "shifted";
   const caseFirst = caseFirsts[options.caseFirst];
-  /** `isOpen`: spaces and punctuation count. */
+  /** If `isOpen` is true, spaces and punctuation are significant. */
   const level = (sensitivity: Sensitivity, isOpen = !isShifted, locale = tag): CollationLevel => {
     const hidesSpace = !isOpen && options.maxVariable === "space";
     const ignorePunctuation = !isOpen && !hidesSpace;
@@ -53,7 +57,7 @@ export function collationLevels(options: CollationOptions, tag: string): readonl
   const [plain, cased] = sensitivities[Math.min(strength, 3)] as [Sensitivity[], Sensitivity[]];
   const levels = (caseLevel ? cased : plain).map((sensitivity) => level(sensitivity));
   if (backwards && strength > 1 && tag !== BACKWARDS) {
-    // Intl has no such option, but a locale whose accents count from the end.
+    // Intl has no `backwards` option, but Canadian French compares accents from right to left.
     levels.unshift(level("base"), level("accent", !isShifted, BACKWARDS));
   }
   if (strength > 3 && isShifted) levels.push(level("variant", true));
@@ -62,17 +66,20 @@ export function collationLevels(options: CollationOptions, tag: string): readonl
 
 const BACKWARDS = "fr-CA";
 
-/** The comparison of a level, for texts that are without spaces if it hides them. */
+/**
+ * Returns the comparison function of a level. If the level hides spaces, the caller must remove
+ * them first.
+ */
 export function collatorOf({ locale, options }: CollationLevel): CompareText {
   return consistentCompare(locale, options);
 }
 
-/** With the accents on the spaces. */
+/** Removes whitespace and any combining marks attached to it. */
 export function withoutSpace(text: string): string {
   return text.replaceAll(/\s\p{M}*/gu, "");
 }
 
-/** The first difference. */
+/** Returns a comparison function that is decided by the first level at which two strings differ. */
 export function compareLevels(levels: readonly CollationLevel[]): CompareText {
   const [level, ...others] = levels;
   if (level === undefined) return compareUtf8;

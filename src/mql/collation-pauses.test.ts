@@ -5,12 +5,12 @@ import { assertQueriesPause, ofAll } from "../../test/support/large-value-cases.
 import { LENGTH, pausedResults } from "../../test/support/paused-steps.ts";
 import { makeCollation } from "./make-collation.ts";
 
-test("queries pause inside of many collated strings", () => {
+test("queries pause while collating many strings", () => {
   const texts = Array.from({ length: LENGTH }, (_, at) => String(at));
   assertQueriesPause((end) => ({ list: [...texts, end] }), "en");
 });
 
-test("queries pause inside of a long collated string", () => {
+test("queries pause while collating a long string", () => {
   assertQueriesPause((end) => "café ".repeat(LENGTH) + end, "en");
 });
 

@@ -11,7 +11,7 @@ import { completed } from "./pauses.ts";
 const parts = [..."aAchdzséßåи017 ,-'かーゝเก한中😀𐐀", "\u0301", "\u0306", "aaa", "c'h", "dzs"];
 const texts = fc.string({ unit: fc.constantFrom(...parts), maxLength: 60, size: "max" });
 
-test("foldInPieces() returns the same as folding at once", () => {
+test("foldInPieces() returns the same result as folding the whole string", () => {
   for (const spec of [
     { locale: "en", strength: 2, numericOrdering: true, alternate: "shifted" },
     { locale: "da", strength: 1 },
@@ -39,7 +39,7 @@ test("foldInSteps() keeps a number together across hidden spaces", () => {
   assert.equal(completed(must(collation.foldInSteps)(text)), collation.foldText(text));
 });
 
-test("changeInPieces() returns the same as changing at once", () => {
+test("changeInPieces() returns the same result as transforming the whole string", () => {
   const unit = fc.constantFrom(..."a é한😀", "\u0301", "\u0323", "\u0f73", "\u{1d165}");
   for (const change of [withoutSpace, (text: string) => text.normalize("NFD")]) {
     const isSame = (text: string, length: number): void => {

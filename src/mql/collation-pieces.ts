@@ -1,7 +1,7 @@
 /**
- * Folds a long text piece by piece, with pauses. The text is cut only where the collation sees no
- * connection, so the result is that of folding it at once. Text without such places is one piece,
- * whose length is limited.
+ * Folds a long string piece by piece, with pauses. The string is split only between characters that
+ * do not affect each other, so the result is the same as folding it whole. A stretch without such
+ * positions is one piece, whose length is limited.
  */
 import { countWork } from "../base/work-meter.ts";
 import { checkCollated, FOLDED_LENGTH_MAX } from "./collation-limits.ts";
@@ -10,18 +10,24 @@ import type { Working } from "./steps.ts";
 
 type Fold = (text: string) => string;
 
-/** Characters that are folded in one go: about a millisecond. */
+/** The number of characters that are folded between pauses, which takes about a millisecond. */
 export const PIECE_LENGTH = 8_192;
-/** Characters on each side of a cut that are tested; more than a contraction has. */
+/**
+ * The number of characters tested on each side of a split position. It exceeds the length of any
+ * contraction.
+ */
 const CONTEXT_LENGTH = 16;
-/** Begins the folded form of a text without units; see collation-fold.ts. */
+/** The prefix that marks a string that could not be folded; see collation-fold.ts. */
 const UNFOLDED = "\u0003";
 
-/** No accent, control character or mark of repetition, which depend on what is before them. */
+/**
+ * Matches characters that can start a piece. Accents, most control characters and iteration marks
+ * are excluded, because they depend on the preceding character.
+ */
 const independent = /[\p{Lu}\p{Ll}\p{Lo}\p{N}\p{P}\p{S}\p{Z}\t\n\r]/gu;
 let baseCollator: Intl.Collator | undefined;
 
-/** `fold` is that of one level. */
+/** Folds a long string with pauses. `fold` must be the folding function of a single level. */
 export function* foldInPieces(text: string, fold: Fold, length = PIECE_LENGTH): Working<string> {
   const pieces: string[] = [];
   for (let start = 0, end = 0; start < text.length;) {
@@ -48,7 +54,10 @@ function checkUncut(length: number): void {
 
 const noMark = /\P{M}/gu;
 
-/** For a change that only connects a character with its marks, in a text after checkMarks(). */
+/**
+ * Applies `change` to a long string with pauses. `change` must treat each character and its
+ * combining marks independently, and the string must have passed checkMarks().
+ */
 export function* changeInPieces(
   text: string,
   change: Fold,
@@ -65,11 +74,15 @@ export function* changeInPieces(
   return pieces.join("");
 }
 
-/** The short context finds a run such as Danish "aaaa", where the long one may pair differently. */
+/**
+ * Returns whether splitting at `at` preserves the folded form. The one-character context catches
+ * runs such as Danish "aaaa", whose letters may pair differently in the longer context.
+ */
 function canCut(text: string, at: number, fold: Fold): boolean {
   countWork(8 * CONTEXT_LENGTH);
   const after = text.slice(at, at + CONTEXT_LENGTH);
-  // A few symbols are ignored, so a connection could reach beyond the context.
+  // A few symbols are ignorable, so characters beyond the tested context could affect each other
+  // across them.
   baseCollator ??= new Intl.Collator("en", { sensitivity: "base" });
   if (baseCollator.compare([...after][0] ?? "", "") === 0) return false;
   return [1, CONTEXT_LENGTH].every((length) => {

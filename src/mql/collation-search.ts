@@ -1,20 +1,20 @@
 /**
- * Finds units that together compare as equal to a text, with comparisons alone.
+ * Finds a sequence of collation units that compares as equal to a string, using only comparisons.
  *
- * The outline of the text is known: its spelling at a coarser sensitivity. Every candidate covers a
- * part of the outline. A beginning is right if the text sorts between its lowest and its highest
- * continuation, so wrong candidates are rejected at once.
+ * The search starts from the string's outline, which is its sequence of units at a coarser
+ * sensitivity. Every candidate covers a part of the outline. A prefix is viable only if the string
+ * sorts between its lowest and highest continuation, so wrong candidates are rejected early.
  */
 import type { CompareText } from "../bson/compare.ts";
 import { SEPARATOR } from "./collation-characters.ts";
 
 export interface Candidate {
   readonly unit: string;
-  /** The position in the outline after it. An accent ends where it starts. */
+  /** The position in the outline after this unit. An accent does not advance the position. */
   readonly end: number;
 }
 
-/** The lowest and the highest text for the rest of the outline. */
+/** The lowest and highest strings that can cover the rest of the outline. */
 interface Bounds {
   readonly low: string;
   readonly high: string;
@@ -28,7 +28,7 @@ export function findUnits(
 ): readonly string[] | undefined {
   const bounds = boundsOf(text, candidates, compare);
   const last = candidates.length - 1;
-  // Equal beginnings have the same continuations. Trying each would take exponential time.
+  // Equal prefixes have the same continuations. Trying each of them would take exponential time.
   const tried = candidates.map((): string[] => []);
   const search = (start: string, at: number): readonly string[] | undefined => {
     const rest = bounds[at];
@@ -39,7 +39,8 @@ export function findUnits(
     if (at === last && compare(start, text) === 0) return [];
     if (tried[at]?.some((other) => compare(other, start) === 0) === true) return undefined;
     tried[at]?.push(start);
-    // There are hundreds of accents, and most letters have none.
+    // Letters are tried before accents, because there are hundreds of accents and most letters have
+    // none.
     for (const { unit, end } of candidates[at]?.toReversed() ?? []) {
       const units = search(start + unit + SEPARATOR, end);
       if (units !== undefined) return [unit, ...units];
@@ -49,7 +50,10 @@ export function findUnits(
   return search("", 0);
 }
 
-/** Undefined at positions from which the candidates do not reach the end. */
+/**
+ * Returns the bounds for each position, or undefined for a position from which the candidates
+ * cannot reach the end.
+ */
 function boundsOf(
   text: string,
   candidates: readonly (readonly Candidate[])[],
@@ -71,7 +75,8 @@ function boundsOf(
       if (high === undefined || compare(higher, high) > 0) high = higher;
     }
     if (low === undefined || high === undefined) continue;
-    // An accent weighs more than any letter, and these are more than the text can have.
+    // The upper bound starts with more accents than the string can contain, because an accent
+    // outweighs any letter at this level.
     bounds[at] = { low, high: (highestAccent + SEPARATOR).repeat(text.length + 1) + high };
   }
   return bounds;

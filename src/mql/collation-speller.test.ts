@@ -1,6 +1,6 @@
 /**
- * compareText() tells texts apart whose equality folding misses. So agreement of the two does not
- * show that folding finds the equalities of ICU: these tests do.
+ * Tests that folding finds the same equalities as ICU. Agreement with compareText() does not prove
+ * this, because compareText() treats strings as different whenever folding does.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +26,7 @@ function checkAgainstIcu(locale: string, texts: readonly string[]): void {
   }
 }
 
-test("characters that consist of others fold as ICU compares them", () => {
+test("composite characters fold as ICU compares them", () => {
   const composed = allCharacters().filter((each) => {
     return each.length === 1 && each < "\u3400" && each.normalize("NFKD") !== each;
   });
@@ -36,7 +36,7 @@ test("characters that consist of others fold as ICU compares them", () => {
   );
 });
 
-test("all short texts of the letters of contractions fold as ICU compares them", () => {
+test("all short strings made of contraction letters fold as ICU compares them", () => {
   const letters = { da: "aAå\u030a\u0301", hu: "csCdz", ja: "かカあーゝ", my: "ဩောက္်" };
   for (const [locale, own] of Object.entries(letters)) {
     const parts = ["", "\u00ad", ...own];

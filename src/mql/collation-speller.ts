@@ -19,16 +19,25 @@ import type { Candidate } from "./collation-search.ts";
 
 export interface SpellerOptions {
   readonly compare: CompareText;
-  /** Undefined: `compare` looks at base letters alone. */
+  /**
+   * The speller for the next coarser sensitivity, or undefined if `compare` considers only base
+   * letters.
+   */
   readonly coarser: Speller | undefined;
-  /** A function, because ASCII does not need it and it takes time to make. */
+  /**
+   * Returns the alphabet. It is built lazily, because building is slow and ASCII strings do not
+   * need it.
+   */
   readonly alphabet: () => Alphabet;
 }
 
-/** The longest text that is searched, and the most letters in it: "ﷺ" has 18. */
+/**
+ * The maximum length of a string that is split into units, and its maximum number of base letters.
+ * "ﷺ" has 18.
+ */
 const TEXT_LENGTH_MAX = 32;
 const LETTERS_MAX = 32;
-/** Results that are remembered, of each kind. */
+/** The maximum number of results in each cache. */
 const KNOWN_MAX = 20_000;
 
 const ascii = Array.from({ length: 0x80 }, (_, code) => String.fromCharCode(code));
@@ -51,7 +60,10 @@ export class Speller {
     return remembered(this.#spellings, text, () => this.#spell(text));
   }
 
-  /** Whether accents after a text are ignored, as after punctuation with `alternate: "shifted"`. */
+  /**
+   * Returns whether accents after `text` are ignored, as they are after punctuation with
+   * `alternate: "shifted"`.
+   */
   hidesAccents(text: string): boolean {
     if (this.compare(ACCENT, "") === 0) return false;
     return this.compare(text + SEPARATOR + ACCENT, text) === 0;
@@ -70,11 +82,15 @@ export class Speller {
     };
     const known = simplestOf(this.#alphabet().equalTo(text));
     if (known !== undefined) return [known];
-    // A contraction that the alphabet lacks can only be compared with its own other forms.
+    // A contraction that is not in the alphabet can only be compared with its own normalized and
+    // upper-case forms.
     return [simplestOf(contractions.flatMap((each) => [each, each.toUpperCase()])) ?? text];
   }
 
-  /** Two or more units that together are equal to the text; undefined: there are none. */
+  /**
+   * Returns two or more units that together are equal to `text`, or undefined if it cannot be
+   * split.
+   */
   #split(text: string, contractions: readonly string[]): readonly string[] | undefined {
     const coarser = this.#coarser;
     const parts = contractions.filter((each) => this.compare(each, text) !== 0);
@@ -95,7 +111,7 @@ export class Speller {
     return findUnits(text, candidates, this.compare);
   }
 
-  /** The base letters of a text, which begins with `found`. */
+  /** Returns the base letters of `text`. `found` holds the leading letters found so far. */
   #letters(
     text: string,
     contractions: readonly string[],
@@ -112,7 +128,10 @@ export class Speller {
     return next === undefined ? undefined : this.#letters(text, contractions, [...found, next]);
   }
 
-  /** Characters that only this speller can tell from a text; one of each set of equal ones. */
+  /**
+   * Returns the characters that are equal to `text` at the coarser sensitivity. Characters that are
+   * also equal to each other at this sensitivity are listed once.
+   */
   #variantsOf(text: string, coarser: Speller): readonly string[] {
     return remembered(this.#variants, text, () => {
       const sorted = this.#alphabet()
@@ -123,7 +142,10 @@ export class Speller {
     });
   }
 
-  /** A character that hides accents cannot stand for one that does not. */
+  /**
+   * Orders equal candidates by preference. A character that hides accents comes last, because it
+   * cannot replace one that does not.
+   */
   #comparePreference(a: string, b: string): number {
     return Number(this.hidesAccents(a)) - Number(this.hidesAccents(b)) || compareSimplicity(a, b);
   }

@@ -1,14 +1,19 @@
-/** How strings are compared, as MongoDB's collation documents say it. */
+/**
+ * The interface of a collation: the rules for comparing strings that a MongoDB collation document
+ * specifies.
+ */
 import type { CompareText } from "../bson/compare.ts";
 import type { BsonDocument } from "../bson/types.ts";
 import type { Working } from "./steps.ts";
 
 export interface Collation {
   readonly compareText: CompareText;
-  /** A text that is the same for all texts that are equal, for index keys and groups. */
+  /** Returns a canonical form that all equal strings share. Index keys and groups use it. */
   foldText(text: string): string;
-  /** The same with pauses, for a long text. Absent: folding is fast. */
+  /** Works like foldText(), but pauses in long strings. It is omitted if folding is always fast. */
   readonly foldInSteps?: (text: string) => Working<string>;
-  /** All options, with their defaults, as MongoDB shows them; equal collations have equal ones. */
+  /**
+   * All options including defaults, as MongoDB reports them. Equal collations have equal options.
+   */
   readonly options: BsonDocument;
 }

@@ -9,15 +9,18 @@ import type { Working } from "./steps.ts";
 
 type Nested = BsonArray | BsonDocument;
 
-/** Negative, 0 or positive; for a long comparison, the steps that compute it. */
+/**
+ * The result of a comparison (negative, 0 or positive), or a generator that computes it if the
+ * comparison is slow.
+ */
 export type Order = number | Working<number>;
 
-/** As compareInSteps(), without the cost of a generator for a short comparison. */
+/** Works like compareInSteps(), but avoids the cost of a generator for a short comparison. */
 export function orderOf(a: BsonValue, b: BsonValue, compareText?: CompareText): Order {
   return compareUnlessLong(a, b, compareText) ?? compareParts(a, b, compareText);
 }
 
-/** As compareValues(), for a function that can be interrupted; see pauses.ts. */
+/** Works like compareValues(), but can be interrupted; see pauses.ts. */
 export function compareLarge(a: BsonValue, b: BsonValue, compareText?: CompareText): number {
   return compareUnlessLong(a, b, compareText) ?? interruptible(compareParts(a, b, compareText));
 }
@@ -30,7 +33,7 @@ export function* compareInSteps(
   return compareUnlessLong(a, b, compareText) ?? (yield* compareParts(a, b, compareText));
 }
 
-/** Both values are arrays, documents or collated strings. */
+/** Compares two arrays, two documents or two collated strings with pauses. */
 function* compareParts(a: BsonValue, b: BsonValue, compareText?: CompareText): Working<number> {
   if (!isNested(a)) return yield* must(compareText?.inSteps)(textOf(a), textOf(b));
   const others = (b as Nested).entries();

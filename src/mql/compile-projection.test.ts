@@ -75,14 +75,14 @@ const cases: readonly (readonly [
   ['{"s": {"$meta": "randVal"}, "_id": 1}', flat, '{"_id":1,"s":0.5}'],
 ];
 
-test("compileProjection() leaves what MongoDB leaves, in its order", () => {
+test("compileProjection() returns the same fields as MongoDB, in the same order", () => {
   for (const [spec, document, result, filter] of cases) {
     const given = filter === undefined ? { document } : { document, filter };
     assert.equal(project(spec, given), result, spec);
   }
 });
 
-test("compileProjection() needs what operators are about", () => {
+test("compileProjection() rejects operators whose required context is missing", () => {
   const needed: readonly (readonly [spec: string, code: number])[] = [
     ['{"a": {"$meta": "x"}}', 17308],
     ['{"a": {"$meta": "textScore"}}', 40218],
@@ -99,7 +99,7 @@ test("compileProjection() needs what operators are about", () => {
   }
 });
 
-test("a $slice that is neither that of find nor that of expressions says why", () => {
+test("a $slice that is invalid in both find and expression syntax reports both reasons", () => {
   assert.throws(() => project('{"a": {"$slice": []}}', { document: list }), {
     message:
       "Invalid $slice syntax. The given syntax { $slice: [] } did not match the find() syntax " +

@@ -1,6 +1,6 @@
 /**
- * The projection of find. Fields are kept, left out and computed by the same trees as in $project;
- * parts of arrays are taken afterwards, where the arrays are.
+ * Compiles the projection of the find command. Fields are included, excluded and computed by the
+ * same trees as in $project. Array slices and positional elements are then applied in place.
  */
 import { readField } from "../bson/read.ts";
 import { isArray } from "../bson/types.ts";
@@ -24,7 +24,10 @@ import type { ProjectionPart, ProjectionSpec } from "./projection-spec.ts";
 import type { Projection } from "./projection.ts";
 import { showValue } from "./show-value.ts";
 
-/** Undefined: it changes nothing. "$" is the element that the filter of the context has matched. */
+/**
+ * Returns undefined for an empty projection. The positional operator "$" refers to the element that
+ * `context.filter` matched.
+ */
 export function compileProjection(
   spec: BsonDocument,
   context: MetaContext,
@@ -33,7 +36,10 @@ export function compileProjection(
   return new FindProjection(parseProjection(spec), context);
 }
 
-/** A change of an array; `original` is the document before the projection. */
+/**
+ * A $slice or positional operator to apply to an array. `original` is the document before the
+ * projection.
+ */
 interface ArrayChange {
   readonly path: FieldPath;
   changeOf(original: Buffer): ChangeValue;
@@ -44,7 +50,7 @@ class FindProjection implements Projection {
   readonly #context: MetaContext;
   readonly #steps: readonly ((document: MqlDocument) => MqlDocument)[];
   readonly #changes: readonly ArrayChange[];
-  /** The document that is worked on: computed fields read it as it was. */
+  /** The current input document. Computed fields read it in its unprojected form. */
   #original: Buffer = Buffer.alloc(0);
 
   constructor({ type, parts }: ProjectionSpec, context: MetaContext) {
@@ -147,7 +153,7 @@ class FindProjection implements Projection {
   }
 }
 
-/** The node that the end of a path belongs to, made if it is not there. */
+/** Returns the parent node of the last component of `path`, creating missing nodes. */
 function nodeAt(root: ProjectionNode, path: FieldPath): ProjectionNode {
   let node = root;
   for (const name of path.slice(0, -1)) {

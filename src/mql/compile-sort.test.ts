@@ -9,7 +9,7 @@ import { mongoCodeOf } from "./mql-error.ts";
 import { sortDocuments } from "./sort-documents.ts";
 import { resultsOf } from "./steps.ts";
 
-/** The ids of documents in the order that a sort asks for. */
+/** Sorts the documents and returns their ids. */
 function sorted(spec: string, documents: readonly string[], collation?: string): unknown[] {
   const order = compileSort(parseExtendedDocument(spec), {
     now: 0,
@@ -18,7 +18,7 @@ function sorted(spec: string, documents: readonly string[], collation?: string):
   });
   const input = documents.map((text, at) => {
     const document = new Map([["_id", at], ...parseExtendedDocument(text)]);
-    // Documents that a pipeline has changed are sorted as those in BSON.
+    // Documents that a pipeline has decoded and changed must sort like encoded documents.
     return at % 2 === 0 ? encodeDocument(document) : document;
   });
   const results = resultsOf(sortDocuments(input, order, {}));
@@ -43,19 +43,19 @@ const types = [
   '{"a": {"$minKey": 1}}',
 ];
 
-test("compileSort() has MongoDB's order of types", () => {
+test("compileSort() uses MongoDB's order of types", () => {
   const all = types.map((_, at) => at);
   assert.deepEqual(sorted('{"a": -1}', types), all);
   assert.deepEqual(sorted('{"a": 1}', types), all.toReversed());
 });
 
-test("an array counts by its smallest element, or its largest one", () => {
+test("an array sorts by its smallest element, or by its largest in a descending sort", () => {
   const arrays = ['{"a": [5, 2]}', '{"a": [3, 3]}', '{"a": 4}', '{"a": [[0], 9]}'];
   assert.deepEqual(sorted('{"a": 1}', arrays), [0, 1, 2, 3]);
   assert.deepEqual(sorted('{"a": -1}', arrays), [3, 0, 2, 1]);
 });
 
-test("the fields of an element stay together", () => {
+test("a compound sort key takes its fields from the same array element", () => {
   const elements = [
     '{"a": [{"x": 1, "y": 5}, {"x": 2, "y": 0}]}',
     '{"a": {"x": 1, "y": 3}}',
@@ -78,7 +78,7 @@ test("a collation orders the strings, also in arrays and documents", () => {
   assert.deepEqual(sorted('{"a": 1}', texts), [4, 1, 2, 0, 3]);
 });
 
-test("$natural is the order in which documents come", () => {
+test("$natural sorts documents in input order", () => {
   assert.deepEqual(sorted('{"$natural": 1}', ["{}", "{}", "{}"]), [0, 1, 2]);
   assert.deepEqual(sorted('{"$natural": -1}', ["{}", "{}", "{}"]), [2, 1, 0]);
 });

@@ -1,4 +1,4 @@
-/** Sort documents such as {a: 1, "b.c": -1, score: {$meta: "textScore"}}. */
+/** Compiles sort specifications such as {a: 1, "b.c": -1, score: {$meta: "textScore"}}. */
 import { isBytes } from "../base/any-realm.ts";
 import { compareValues } from "../bson/compare.ts";
 import { invertedKey } from "../bson/ordered-key.ts";
@@ -32,7 +32,7 @@ import type { SortField, SortKey, SortOrder } from "./sort-order.ts";
 import type { Working } from "./steps.ts";
 import { isWhole, wholeNumber } from "./whole-number.ts";
 
-/** As many as an index may have. */
+/** The maximum number of sort fields, which is the same as for an index. */
 const FIELDS_MAX = 32;
 
 interface Part {
@@ -69,7 +69,7 @@ export function compileSort(spec: BsonDocument, context: MetaContext): SortOrder
       const needed = tops === undefined ? document : withOnly(tops, document);
       const bytes = bytesIfSmall(needed);
       const isSmall = bytes !== undefined && bytes.length <= LARGE_BYTES;
-      // A distance can be interrupted, so it must not be computed inside of the generator.
+      // Computing a $meta distance can be interrupted, so it must happen outside of the generator.
       const values = isSmall ? readFields(bytes) : interruptible(largeKey(needed));
       return withMeta(values, bytes ?? needed);
     },
@@ -90,7 +90,9 @@ function joiner(parts: readonly Part[]): (key: SortKey) => string {
   };
 }
 
-/** Of a document that was changed, only the fields that are needed are made bytes. */
+/**
+ * Reduces a decoded document to the fields in `tops`, so that only these fields have to be encoded.
+ */
 function withOnly(tops: ReadonlySet<string>, document: MqlDocument): MqlDocument {
   if (isBytes(document)) return document;
   const fields = new Map<string, BsonValue>();
@@ -107,7 +109,7 @@ function topOf(path: string): string {
 
 type Compare = (a: unknown, b: unknown) => number;
 
-/** Compares keys part by part. */
+/** Returns a function that compares sort keys field by field. */
 function inOrder(parts: readonly Part[], context: MetaContext): SortKeyReader["compare"] {
   const orders = parts.map((part) => partOrder(part, context));
   return (a, b) => {
@@ -129,7 +131,10 @@ function partOrder({ field, meta }: Part, { collation }: MetaContext): Compare {
   return (a, b) => (a === b ? 0 : (a as string) < (b as string) ? -sign : sign);
 }
 
-/** Without arrays, which are rare, a document has one key only. */
+/**
+ * Returns a function that reads a document's sort key. Its fast path handles the common case
+ * without arrays, in which there is only one candidate key.
+ */
 function fieldReader(reader: SortKeyReader): (document: Buffer) => readonly unknown[] {
   const { paths, keep } = reader;
   return (bytes) => {
@@ -162,7 +167,7 @@ function parsePart(name: string, value: BsonValue, { spec, context }: PartPlace)
   return { field: { path: name, isDescending: direction < 0n }, meta: undefined };
 }
 
-/** The order in which the documents come, or the opposite. */
+/** Parses $natural, which sorts documents in input order or in reverse input order. */
 function naturalPart(value: BsonValue, spec: BsonDocument): Part {
   if (spec.size > 1) {
     const shown = showValue(spec);
@@ -179,7 +184,10 @@ function naturalPart(value: BsonValue, spec: BsonDocument): Part {
   };
 }
 
-/** The best comes first: the highest score, and the shortest distance. */
+/**
+ * Parses a $meta sort field. The best match sorts first: the highest score or the shortest
+ * distance.
+ */
 function metaPart(argument: BsonDocument, context: MetaContext): Part {
   const [[operator, name] = ["", null]] = argument;
   if (operator !== "$meta") {

@@ -1,4 +1,7 @@
-/** The values that distinct finds in documents, each with a key that equal values share. */
+/**
+ * Extracts values from documents for the distinct command. Each value comes with a key that equal
+ * values share.
+ */
 import { countWork } from "../base/work-meter.ts";
 import type { BsonValue } from "../bson/types.ts";
 import type { Collation } from "./collation.ts";
@@ -13,10 +16,10 @@ export interface DistinctEntry {
   readonly value: BsonValue;
 }
 
-/** Making a key and looking it up. */
+/** The cost, in work units, of building a key and looking it up. */
 const ENTRY_WORK = 8;
 
-/** Equal values are not removed. */
+/** Yields every value at `path` with its key. The caller removes duplicates. */
 export function* distinctEntries(
   documents: Steps<Buffer>,
   path: string,

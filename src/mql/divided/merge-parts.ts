@@ -1,4 +1,7 @@
-/** Merges the results of several shards, reading only as far as its own result is read. */
+/**
+ * Merges the sorted results of several shards. The inputs are read lazily, as the output is
+ * consumed.
+ */
 import { Heap } from "../../base/heap.ts";
 import { compareKeys } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -19,14 +22,20 @@ interface Head {
 }
 
 export interface MergeOrder {
-  /** Each part is in this order. */
+  /** The order in which each shard's results are sorted. */
   readonly order?: SortOrder | undefined;
-  /** Of `_id`, which decides between equal documents, as in a scan of one shard. */
+  /**
+   * Whether ties are broken by descending instead of ascending `_id`, as in a reverse scan of one
+   * shard.
+   */
   readonly isReversed?: boolean;
 }
 
 const idName = Buffer.from("_id");
-/** The key of a longer `_id` is not worth its time. */
+/**
+ * The maximum size of an `_id` that is used to break ties. Building the key of a longer `_id` is
+ * too slow.
+ */
 const ID_BYTES_MAX = 1024;
 
 export function* mergeParts(

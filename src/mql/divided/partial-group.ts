@@ -1,6 +1,7 @@
 /**
- * Grouping stages as two steps: each shard groups its own documents, and their groups are combined.
- * Accumulators that depend on the order or grow with the input are not split.
+ * Splits grouping stages into two phases: each shard groups its local documents, and the partial
+ * groups are then combined. Accumulators that depend on the order or grow with the input are not
+ * split.
  */
 import { documentOf } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -19,7 +20,10 @@ const combinedBy: ReadonlyMap<string, string> = new Map([
   ["$sum", "$sum"],
 ]);
 
-/** The stage must be valid. Undefined: it needs all documents in one place. */
+/**
+ * Splits a stage that has already been validated. Returns undefined if the stage needs all
+ * documents in one process.
+ */
 export function partialGroup({ name, argument }: StageSpec): PartialGroup | undefined {
   if (name === "$group") return split(argument as BsonDocument, []);
   const count = documentOf({ $sum: 1 });
@@ -36,7 +40,7 @@ function split(group: BsonDocument, following: BsonArray): PartialGroup | undefi
   const partial = new Map<string, BsonValue>([["_id", group.get("_id") ?? null]]);
   const combined = new Map<string, BsonValue>([["_id", "$_id"]]);
   const result = new Map(combined);
-  /** Returns the path of the combined value. */
+  /** Adds an accumulator to both phases and returns the field path of its combined value. */
   const add = (operator: string, argument: BsonValue): string => {
     const field = `f${partial.size}`;
     partial.set(field, new Map([[operator, argument]]));

@@ -37,7 +37,7 @@ test("a document that matches is in one of the filter's slots", () => {
   );
 });
 
-test("only a filter with the whole key is targeted", () => {
+test("only a filter on the whole shard key is routed to specific slots", () => {
   const sizeOf = (filter: Fields) => {
     return key.slotsOf(compileFilter(documentOf(filter), { now: 0 }).node)?.size;
   };

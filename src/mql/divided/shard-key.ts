@@ -1,4 +1,7 @@
-/** The fields by whose hash the documents of a divided collection are assigned to slots. */
+/**
+ * Implements shard keys: the fields whose hash assigns each document of a divided collection to a
+ * slot.
+ */
 import { crc16OfLatin1, SLOTS } from "../../base/crc16.ts";
 import type { Key } from "../../base/key.ts";
 import { areEqual } from "../../bson/compare.ts";
@@ -12,9 +15,12 @@ import { mqlError } from "../mql-error.ts";
 import { fieldPath } from "../pipeline/field-path.ts";
 import { showValue } from "../show-value.ts";
 
-/** As many as an index may have. */
+/** The maximum number of fields in a shard key, which is the same as for an index. */
 const FIELDS_MAX = 32;
-/** A filter that allows more values of the key goes to all shards anyway. */
+/**
+ * The maximum number of shard key values derived from a filter. More values would reach all shards
+ * anyway.
+ */
 const VALUES_MAX = 1_000;
 const collatedClasses: readonly number[] = [typeClasses.string, typeClasses.document];
 
@@ -23,7 +29,7 @@ export class ShardKey {
   readonly #spec: BsonDocument;
   readonly #names: readonly (readonly Buffer[])[];
 
-  /** Fields with 1 and with "hashed" mean the same: the whole key is hashed. */
+  /** In `spec`, 1 and "hashed" are equivalent, because the whole key is always hashed. */
   constructor(spec: BsonDocument) {
     const areValid = [...spec.values()].every((kind) => kind === "hashed" || areEqual(kind, 1));
     if (!areValid || spec.size === 0 || spec.size > FIELDS_MAX) {
@@ -35,20 +41,26 @@ export class ShardKey {
     this.#names = this.paths.map((path) => fieldPath(path).map((name) => Buffer.from(name)));
   }
 
-  /** A missing field counts as null. Throws if a path of the key has an array. */
+  /**
+   * Returns the slot of a document. A missing field counts as null. Throws if a path of the key
+   * contains an array.
+   */
   slotOf(document: Buffer): number {
     let key = "";
     for (const names of this.#names) key += keyAt(document, names);
     return slotOfKey(key);
   }
 
-  /** The slots that can have matching documents; undefined: all. */
+  /** Returns the slots that can contain matching documents, or undefined if any slot can. */
   slotsOf(filter: FilterNode, collation?: Collation): ReadonlySet<number> | undefined {
     const keys = this.valuesOf(filter, collation);
     return keys && new Set(keys.map(slotOfKey));
   }
 
-  /** The values of the key that matching documents can have. Returns undefined for any value. */
+  /**
+   * Returns the shard key values that matching documents can have, or undefined if any value is
+   * possible.
+   */
   valuesOf(filter: FilterNode, collation?: Collation): readonly Key[] | undefined {
     let keys: readonly Key[] = [""];
     for (const path of this.paths) {
@@ -95,7 +107,10 @@ function keyAt(document: Buffer, names: readonly Buffer[]): Key {
   return missingKey;
 }
 
-/** Every matching document has one of them at the path; undefined: it may have any. */
+/**
+ * Returns the values that a matching document can have at `path`, or undefined if the filter allows
+ * any value.
+ */
 function allowedValues(filter: FilterNode, path: string): BsonArray | undefined {
   switch (filter.kind) {
     case "compare":

@@ -1,4 +1,7 @@
-/** A find on a divided collection: what each shard does, and how the results are merged. */
+/**
+ * Splits a find on a divided collection into a request for each shard and a function that merges
+ * the results.
+ */
 import { areEqual } from "../../bson/compare.ts";
 import { documentOf, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -22,14 +25,14 @@ export interface FindPart {
 
 export interface WholeFind extends FindPart {
   readonly skip?: number | undefined;
-  /** Instead of a projection: the caller reads only these top-level fields. */
+  /** The only top-level fields that the caller reads. This is an alternative to `projection`. */
   readonly fields?: ReadonlySet<string> | undefined;
 }
 
 export interface SplitFind {
   /** The request for each shard. */
   readonly part: FindPart;
-  /** For ShardKey.slotsOf(). */
+  /** The parsed filter, from which ShardKey.slotsOf() selects the slots to query. */
   readonly filter: FilterNode;
   readonly merge: (parts: readonly Steps<Buffer>[]) => Steps<Buffer>;
 }
@@ -65,7 +68,10 @@ export function splitFind(find: WholeFind, query: QueryContext): SplitFind {
   };
 }
 
-/** Keeps the fields and the sort keys; undefined: whole documents are needed. */
+/**
+ * Returns a projection that keeps `fields` and the sort fields, or undefined if whole documents are
+ * needed.
+ */
 function projectionOf(
   fields: ReadonlySet<string>,
   sort: BsonDocument = new Map(),

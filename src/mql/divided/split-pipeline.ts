@@ -1,6 +1,7 @@
 /**
- * A pipeline on a divided collection. The shards run its first stages, as far as that reduces what
- * they send. At the least they do what the planner does on one shard: see documents-start.ts.
+ * Splits a pipeline on a divided collection. The shards run the leading stages that reduce the data
+ * they send. They run at least the stages that the planner handles on a single shard; see
+ * documents-start.ts.
  */
 import { toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
@@ -28,7 +29,7 @@ type Parts = readonly Steps<Buffer>[];
 export interface SplitPipeline {
   /** The request for each shard. */
   readonly part: FindPart | { readonly pipeline: BsonArray };
-  /** For ShardKey.slotsOf(). */
+  /** The parsed filter, from which ShardKey.slotsOf() selects the slots to query. */
   readonly filter: FilterNode;
   readonly end: PipelineEnd | undefined;
   readonly merge: (parts: Parts, sources: PipelineSources) => Steps<Buffer>;
@@ -44,7 +45,10 @@ const independent: ReadonlySet<string> = new Set(
   "$addFields $match $project $redact $replaceRoot $replaceWith $set $unset $unwind".split(" "),
 );
 
-/** Throws as compilePipeline() does. Undefined: it does not begin with the documents. */
+/**
+ * Returns undefined if the pipeline's input is not the collection's documents. Throws the same
+ * errors as compilePipeline().
+ */
 export function splitPipeline(stages: BsonArray, context: QueryContext): SplitPipeline | undefined {
   const whole = compilePipeline(stages, context);
   const { start, end } = whole;
@@ -77,7 +81,7 @@ function splitStages(stages: BsonArray, whole: Pipeline, context: QueryContext):
   }
   const matched = first.findLastIndex(({ name }) => name === "$match") + 1;
   const count = next?.name === "$sort" ? dependent : matched;
-  // The score of a text is computed again from the unchanged document.
+  // The text score is recomputed after the merge, which requires the unchanged document.
   const isScored = first[0]?.name === "$match" && hasText(first[0].argument);
   if (isScored || first.slice(0, count).every(({ name }) => name === "$match")) {
     const start = whole.start as WholeFind;

@@ -1,20 +1,29 @@
-/** What $group, $bucket and the like do with the documents of a group. */
+/**
+ * The interface of compiled accumulators, with which stages such as $group and $bucket combine the
+ * documents of a group.
+ */
 import type { BsonValue } from "../../bson/types.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import type { Expression } from "./expression.ts";
 import type { ValueAccumulator } from "./value-accumulators.ts";
 
 /**
- * An accumulator with its argument, for any number of groups. It needs nothing of a document but
- * the value of `input`, which can be computed with pauses, and can wait on disk.
+ * An accumulator compiled with its argument and shared by all groups. It needs only the value of
+ * `input` from each document, so that value can be computed with pauses and spilled to disk.
  */
 export interface AccumulatorRule {
   readonly input: Expression;
-  /** `key` is that of the group: null if it is missing, undefined if there is none. */
+  /**
+   * Creates the state of one group. `key` is the group key: null if its value is missing, or
+   * undefined if the stage has no group key.
+   */
   create(key?: BsonValue): ValueAccumulator;
 }
 
-/** What is not needed is not computed: that may not even be possible. */
+/**
+ * Returns whether the accumulator needs its input for this document. An unneeded input is not
+ * evaluated, because evaluating it could throw.
+ */
 export function needsInput(accumulator: ValueAccumulator, document: MqlDocument): boolean {
   return accumulator.isFull !== true && accumulator.needs?.(document) !== false;
 }

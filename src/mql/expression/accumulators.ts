@@ -1,4 +1,4 @@
-/** The accumulators by their names. */
+/** Looks up accumulators by name and compiles them. */
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -12,7 +12,7 @@ import { Percentile, percentileRule } from "./percentile.ts";
 import { numberedAccumulators, valueAccumulators } from "./value-accumulators.ts";
 import type { ValueAccumulator } from "./value-accumulators.ts";
 
-/** Throws an mqlError for one that does not exist or has a wrong argument. */
+/** Throws an mqlError if the accumulator is unknown or its argument is invalid. */
 export function compileAccumulator(
   name: string,
   argument: BsonValue,
@@ -58,7 +58,7 @@ function otherRule(name: string, argument: BsonValue, context: QueryContext): Ac
   }
 }
 
-/** An accumulator of the values that an expression has for the documents. */
+/** Builds an accumulator whose input is the expression `argument`. */
 function ruleOf(
   argument: BsonValue,
   context: QueryContext,

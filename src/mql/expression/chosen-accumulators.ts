@@ -1,4 +1,7 @@
-/** $top, $bottom, $topN and $bottomN: what the first documents of a group have, in some order. */
+/**
+ * Implements $top, $bottom, $topN and $bottomN, which return values from the first or last
+ * documents of a group in a given sort order.
+ */
 import { isDocument, typeName } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { compileSort } from "../compile-sort.ts";
@@ -15,7 +18,7 @@ import { groupCount } from "./element-count.ts";
 
 type ChosenName = "$top" | "$bottom" | "$topN" | "$bottomN";
 
-/** What a document is sorted by, and its output. */
+/** The sort key and the output value of a document. */
 type Candidate = readonly [key: BsonArray, output: BsonValue];
 
 export function chosenRule(
@@ -38,11 +41,12 @@ export function chosenRule(
   const isOne = n === undefined;
   const countOf = isOne ? () => 1 : groupCount(compileExpression(n, context));
   const isTop = name === "$top" || name === "$topN";
-  // From the bottom, the last of equal documents come first, and all are turned around at the end.
+  // $bottom collects in reverse order, with later documents winning ties, and reverses the result
+  // at the end.
   const compare = isTop ? order.compare : (a: SortKey, b: SortKey) => order.compare(b, a) || -1;
   const tops = order.fields.map(({ path }) => path.split(".")[0] as string);
   const readsAll = expression.fields === undefined || tops.includes("$meta");
-  // In a frame, so that large keys are not compared again after each later pause.
+  // The check runs in a frame, so that large keys are not compared again after each later pause.
   const takes = inFrame((document: MqlDocument, chosen?: FirstByKey<SortKey>) => {
     return chosen?.takes(order.keyOf(document));
   });

@@ -1,4 +1,7 @@
-/** Accumulators that keep the first values of a group in some order: $topN, $minN, $firstN, …. */
+/**
+ * Bounded collections for accumulators that keep n values of a group, such as $topN, $minN and
+ * $lastN.
+ */
 import { partitionPoint } from "../../base/partition-point.ts";
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -8,8 +11,8 @@ import { bytesOfValue } from "../value-memory.ts";
 import { checkElements } from "./work.ts";
 
 /**
- * Keeps the values whose keys are the first `count` ones; equal ones are in the order they came.
- * `compare` has the new key first.
+ * Keeps the `count` values with the smallest keys. Ties stay in insertion order. `compare` receives
+ * the new key as its first argument.
  */
 export class FirstByKey<Key> {
   readonly #count: number;
@@ -32,7 +35,7 @@ export class FirstByKey<Key> {
     return this.#values;
   }
 
-  /** Whether a value with this key would be kept. */
+  /** Returns whether a value with this key would be kept. */
   takes(key: Key): boolean {
     const keys = this.#keys;
     return keys.length < this.#count || this.#compare(key, keys.at(-1) as Key) < 0;
@@ -42,7 +45,10 @@ export class FirstByKey<Key> {
     if (this.takes(key)) this.#insert(this.#placeOf(key), key, valueOf());
   }
 
-  /** As add(), for a large key. `compare` compares it with another key. */
+  /**
+   * Works like add(), but pauses, for use with a large key. `compare` compares the new key with a
+   * stored key.
+   */
   *addInSteps(key: Key, value: BsonValue, compare: (other: Key) => Working<number>): Working<void> {
     let low = 0;
     let high = this.#keys.length;
@@ -67,13 +73,15 @@ export class FirstByKey<Key> {
     this.#bytes -= 2 * bytesOfValue(values.pop());
   }
 
-  /** Behind all that are not greater. */
+  /**
+   * Returns the insertion position, which is after all keys that are less than or equal to `key`.
+   */
   #placeOf(key: Key): number {
     return partitionPoint(this.#keys, (each) => this.#compare(key, each) >= 0);
   }
 }
 
-/** The last `count` values: they are in a ring. */
+/** Keeps the last `count` values in a ring buffer. */
 export class LastValues {
   readonly #count: number;
   readonly #ring: BsonValue[] = [];

@@ -1,9 +1,12 @@
-/** Texts by their code points: positions in JavaScript are those of UTF-16. */
+/**
+ * Counts and indexes strings by code point, because JavaScript strings are indexed by UTF-16 code
+ * unit.
+ */
 import { countWork } from "../../base/work-meter.ts";
 
 const surrogate = /[\ud800-\udfff]/;
 
-/** Whether each code point is one unit of UTF-16. */
+/** Returns whether every code point is a single UTF-16 code unit. */
 export function hasShortPoints(text: string): boolean {
   return !surrogate.test(text);
 }
@@ -18,7 +21,10 @@ export function countPoints(text: string): number {
   return count;
 }
 
-/** Where the code point of this number begins; the length of the text if it has fewer. */
+/**
+ * Returns the UTF-16 offset of the code point with index `point`, or the string's length if the
+ * index is out of range.
+ */
 export function offsetOfPoint(text: string, point: number): number {
   if (hasShortPoints(text)) return Math.min(point, text.length);
   let offset = 0;

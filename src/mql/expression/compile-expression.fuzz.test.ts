@@ -21,7 +21,7 @@ const context = {
   ]),
 };
 
-/** A value as text, or the error; all other exceptions are thrown. */
+/** Formats the value or query error as text. Other exceptions propagate. */
 function resultOf(expression: BsonValue, document: MqlDocument): string {
   try {
     const value = compileExpression(expression, context).evaluate(document, context.variables);
@@ -32,7 +32,7 @@ function resultOf(expression: BsonValue, document: MqlDocument): string {
   }
 }
 
-test("expressions end quickly, with the same for values and bytes", () => {
+test("expressions finish quickly and give the same result for decoded and encoded documents", () => {
   fc.assert(
     fc.property(expressionsOf(), expressionDocuments, (expression, document) => {
       const start = performance.now();
@@ -44,7 +44,7 @@ test("expressions end quickly, with the same for values and bytes", () => {
   );
 });
 
-test("wrong arguments are errors of the query language", () => {
+test("invalid arguments cause query errors", () => {
   const wrong = fc
     .tuple(fc.constantFrom(...operators.keys()), fc.oneof(bsonValues(), bsonDocuments(2)))
     .map(([name, argument]) => new Map([[name, argument]]));

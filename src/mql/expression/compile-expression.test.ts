@@ -11,7 +11,7 @@ test("compileExpression() makes documents and arrays", () => {
   ]);
 });
 
-test("compileExpression() refuses what is no expression", () => {
+test("compileExpression() rejects invalid expressions", () => {
   checkCases([
     ['{"$foo": 1}', "{}", "168 Unrecognized expression '$foo'"],
     ['"$$x"', "{}", "17276 Use of undefined variable: x"],

@@ -1,6 +1,6 @@
 /**
- * Compiles expressions: texts with "$" read fields and variables, documents with "$" are operators,
- * and all else stands for itself.
+ * Compiles aggregation expressions. A string that starts with "$" reads a field or variable, a
+ * document whose key starts with "$" is an operator, and other scalars are literals.
  */
 import { countWork } from "../../base/work-meter.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
@@ -25,7 +25,8 @@ export function compileExpression(value: BsonValue, context: QueryContext): Expr
   const { work } = scope;
   const { nodes } = work;
   let hasFrames = false;
-  // Frames cost time, so an expression gets them only when a document needs them.
+  // Frames (see pauses.ts) slow evaluation down, so they are only added once an evaluation has to
+  // pause.
   const withFrames = (): void => {
     expression = new Scope({ query: context, compile, work, hasFrames: true }).compile(value);
     hasFrames = true;
@@ -43,7 +44,10 @@ export function compileExpression(value: BsonValue, context: QueryContext): Expr
   };
 }
 
-/** For what has expressions in its argument, but is none itself. */
+/**
+ * Creates a root scope for constructs that contain expressions but are not expressions, such as
+ * accumulators.
+ */
 export function scopeOf(context: QueryContext): Scope {
   return new Scope({ query: context, compile });
 }
@@ -54,7 +58,7 @@ function compile(value: BsonValue, scope: Scope): Expression {
   return isDocument(value) ? compileDocument(value, scope) : constant(value);
 }
 
-/** Missing values are null in arrays. */
+/** Compiles an array literal, in which missing values become null. */
 function compileArray(values: BsonArray, scope: Scope): Expression {
   const elements = values.map((value) => scope.compile(value));
   return combined(elements, (document, variables) => {

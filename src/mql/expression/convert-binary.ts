@@ -1,15 +1,15 @@
-/** Binary data as texts and numbers, and the opposite. */
+/** Converts binary data to and from strings and numbers, for $convert. */
 import { Binary, Double, isInt32 } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { conversionFailure } from "./conversion-failure.ts";
 
 export interface BinaryOptions {
-  /** Of binary data that is made; default: 0. */
+  /** The subtype of the resulting binary value. The default is 0. */
   readonly subtype?: number;
-  /** How a text has bytes. */
+  /** The encoding of the bytes in a string, one of `binaryFormats`. */
   readonly format?: string | undefined;
-  /** Default: little. */
+  /** The byte order of numbers. The default is little-endian. */
   readonly byteOrder?: "little" | "big";
 }
 
@@ -44,7 +44,7 @@ function encodingOf(format: string): "base64" | "base64url" | "hex" {
   return format === "hex" || format === "base64url" ? format : "base64";
 }
 
-/** Undefined: nothing of this type becomes binary data. */
+/** Converts a value to binary data. Returns undefined if its type cannot be converted. */
 export function binaryOf(value: BsonValue, options: BinaryOptions): Binary | undefined {
   const { subtype = 0 } = options;
   if (value instanceof Binary) {
@@ -62,7 +62,7 @@ function reversed(bytes: Buffer): Buffer {
   return Buffer.from(bytes.toReversed());
 }
 
-/** Little-endian. */
+/** Returns the little-endian bytes of a number, or undefined for an unsupported type. */
 function bytesOfNumber(value: BsonValue): Buffer | undefined {
   const bytes = Buffer.alloc(8);
   if (typeof value === "number" && isInt32(value)) {
@@ -93,14 +93,17 @@ function bytesIn(text: string, { format, subtype }: BinaryOptions): Buffer {
   if (format === "utf8") return Buffer.from(text, "utf8");
   const encoding = encodingOf(format);
   const bytes = Buffer.from(text, encoding);
-  // What is read must be all that was written.
+  // Buffer.from() skips invalid input, so the string is validated by encoding the bytes again.
   const written = bytes.toString(encoding);
   const isSame = encoding === "hex" ? written === text.toLowerCase() : written === text;
   if (isSame) return bytes;
   throw conversionFailure(`Input is not a valid ${format} string`, "");
 }
 
-/** A whole number of 1, 2, 4 or 8 bytes, or a double of 4 or 8 for `isDouble`. */
+/**
+ * Decodes an integer of 1, 2, 4 or 8 bytes or, if `type` is double, a floating-point number of 4 or
+ * 8 bytes.
+ */
 export function numberOfBinary(
   { bytes }: Binary,
   { byteOrder = "little", type }: BinaryOptions & { readonly type: number },

@@ -48,7 +48,7 @@ test("$convert and the short forms convert all pairs of types", () => {
   );
 });
 
-test("$convert refuses what has no meaning, unless onError says what then", () => {
+test("$convert rejects unsupported conversions unless onError is given", () => {
   const unsupported = [
     [id, "int"],
     ["1", "date"],

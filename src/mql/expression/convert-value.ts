@@ -1,4 +1,4 @@
-/** Converting values to other types, as $convert and its short forms do. */
+/** Converts values to other types, for $convert and its shorthands such as $toInt. */
 import { isInt64 } from "../../base/bigints.ts";
 import { toDecimal, toDouble, toWhole } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
@@ -27,11 +27,11 @@ import { parseDate } from "./parse-date.ts";
 import { textOfValue } from "./text-of-value.ts";
 
 export interface ConversionTarget extends BinaryOptions {
-  /** A number of bsonTypes. */
+  /** The target type, as a code from `bsonTypes`. */
   readonly type: number;
 }
 
-/** Throws ConversionFailure. */
+/** Throws ConversionFailure if the value cannot be converted. */
 export function convertValue(value: BsonValue, target: ConversionTarget): BsonValue {
   switch (target.type) {
     case bsonTypes.boolean:
@@ -122,7 +122,7 @@ function isFinite(value: Decimal128): boolean {
   return readDecimal(value).kind === "finite";
 }
 
-/** The number without its fraction, if the type that is wanted has it. */
+/** Truncates a number to an integer. Throws if the result does not fit the target type. */
 function cutWhole(value: BsonNumber, fits: (whole: bigint) => boolean): bigint {
   const double = toDouble(value);
   if (Number.isNaN(double)) {
@@ -144,7 +144,7 @@ function cutDecimal(value: BsonNumber, double: number): bigint {
   return decimal.isNegative ? -whole : whole;
 }
 
-/** Longer texts are no numbers that anybody means. */
+/** The maximum length of a string that is parsed as a number. */
 const NUMBER_LENGTH_MAX = 10_000;
 
 function numberIn(text: string, type: number): BsonNumber {

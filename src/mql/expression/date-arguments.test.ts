@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { BsonDate, ObjectId, Timestamp } from "../../bson/types.ts";
 import { dateArgument, timeOf, unitArgument, weekdayArgument } from "./date-arguments.ts";
 
-test("timeOf() knows what has a time", () => {
+test("timeOf() accepts dates, timestamps and ObjectIds", () => {
   assert.equal(timeOf(new BsonDate(5)), 5);
   assert.equal(timeOf(new Timestamp(7, 1)), 7000);
   assert.equal(timeOf(new ObjectId("507c7f79bcf86cd7994f6c0e")), Date.UTC(2012, 9, 15, 21, 26, 17));

@@ -1,4 +1,4 @@
-/** Dates, time zones and units as arguments of operators. */
+/** Validates the dates, time zones and time units that operators take as arguments. */
 import { TIME_MAX } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate, ObjectId, Timestamp, typeName } from "../../bson/types.ts";
@@ -7,25 +7,28 @@ import { showValue } from "../show-value.ts";
 import type { Value } from "./scope.ts";
 import { timeZoneOf } from "./time-zone.ts";
 
-/** What has a time: a date, a timestamp, or an ObjectId with when it was made. Unix ms. */
+/**
+ * Returns the time of a date, timestamp or ObjectId in Unix milliseconds, or undefined for other
+ * types.
+ */
 export function timeOf(value: Value): number | undefined {
   if (value instanceof BsonDate) return checkedTime(value.ms);
   if (value instanceof Timestamp) return value.seconds * 1000;
   return value instanceof ObjectId ? timeOfId(value) : undefined;
 }
 
-/** Its seconds are signed. */
+/** Returns the creation time of an ObjectId in Unix milliseconds. The stored seconds are signed. */
 export function timeOfId({ hex }: ObjectId): number {
   return (Number.parseInt(hex.slice(0, 8), 16) | 0) * 1000;
 }
 
-/** Throws for a date of which no calendar knows. */
+/** Returns `ms`, or throws if it is outside the supported range of dates. */
 export function checkedTime(ms: number): number {
   if (Math.abs(ms) <= TIME_MAX) return ms;
   throw mqlError("Overflow", `Date is outside of the supported range: ${ms} ms`);
 }
 
-/** The same, but anything else is an error. */
+/** Works like timeOf(), but throws for a type that has no time. */
 export function dateArgument(value: Value): number {
   const time = timeOf(value);
   if (time !== undefined) return time;
@@ -51,7 +54,7 @@ const units = [
 
 export type TimeUnit = (typeof units)[number];
 
-/** Undefined: there is no such unit. */
+/** Returns undefined if there is no unit with this name. */
 export function unitNamed(name: string): TimeUnit | undefined {
   return units.find((unit) => unit === name);
 }
@@ -69,7 +72,7 @@ export function unitArgument(value: Value, operator: string): TimeUnit {
 
 const weekdays = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 
-/** 0 is Sunday; `value` may be short, such as "mon". */
+/** Parses a weekday name, which may be abbreviated as in "mon". Returns 0 for Sunday. */
 export function weekdayArgument(value: Value, operator: string): number {
   if (typeof value !== "string") {
     const text = `${operator} requires 'startOfWeek' to be a string, but got`;

@@ -22,7 +22,10 @@ export interface DateFields {
   millisecond?: number;
 }
 
-/** The local time that they mean; parts outside of their range count on. */
+/**
+ * Converts date parts to a local time in milliseconds. Out-of-range parts carry over into the next
+ * larger unit.
+ */
 export function localOfFields(fields: DateFields): number {
   const { hour = 0, minute = 0, second = 0, millisecond = 0 } = fields;
   const clock = hour * HOUR_MS + minute * MINUTE_MS + second * SECOND_MS + millisecond;

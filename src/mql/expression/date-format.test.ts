@@ -4,7 +4,7 @@ import { utc } from "../../base/time-zone.ts";
 import { formatTime, isoFormat } from "./date-format.ts";
 import { timeZoneOf } from "./time-zone.ts";
 
-test("formatTime() shows old and negative times", () => {
+test("formatTime() formats early dates and negative times", () => {
   const cases = [
     [isoFormat, utc, "1969-12-31T23:59:59.999Z"],
     ["%H:%M:%S %z (%Z minutes)", timeZoneOf("Asia/Kathmandu"), "05:29:59 +0530 (330 minutes)"],

@@ -1,4 +1,4 @@
-/** Dates as texts in the format of $dateToString, such as "%Y-%m-%d %H:%M". */
+/** Formats dates with the format strings of $dateToString, such as "%Y-%m-%d %H:%M". */
 import {
   DAY_MS,
   dayOf,
@@ -33,7 +33,7 @@ export const monthNames = [
 ] as const;
 
 interface Moment {
-  /** What the clock shows. */
+  /** The local wall-clock time in milliseconds. */
   readonly local: number;
   readonly days: number;
   readonly offset: number;
@@ -78,7 +78,7 @@ function yearText(year: number): string {
   throw mqlError(18537, `${text} of 0-9999: ${year}`);
 }
 
-/** Throws for a format with something else behind a "%". */
+/** Throws if a "%" in the format is not followed by a known specifier. */
 export function checkFormat(format: string, isKnown: (specifier: string) => boolean): void {
   for (let at = format.indexOf("%"); at >= 0; at = format.indexOf("%", at + 2)) {
     const specifier = format[at + 1];

@@ -6,7 +6,7 @@ import { timeZoneOf } from "./time-zone.ts";
 
 const units = ["year", "quarter", "month", "week", "day", "hour", "minute", "second"] as const;
 
-test("the steps of a unit agree with each other", () => {
+test("adding, counting and truncating time units are consistent", () => {
   for (const zone of [utc, timeZoneOf("+05:30")]) {
     for (const unit of units) {
       for (let amount = -40; amount <= 40; amount += 5) {
@@ -21,7 +21,7 @@ test("the steps of a unit agree with each other", () => {
   }
 });
 
-test("a day that a month lacks becomes its last one", () => {
+test("a day beyond the end of the month is clamped to its last day", () => {
   const leapDay = Date.UTC(2024, 1, 29);
   const jan31 = Date.UTC(2024, 0, 31);
   assert.equal(addUnits(jan31, { unit: "month", amount: 1, zone: utc }), leapDay);

@@ -1,4 +1,7 @@
-/** Adding units of time to dates, counting and cutting at them, in a time zone. */
+/**
+ * Implements date arithmetic in a time zone: adding time units, counting them and truncating to
+ * them.
+ */
 import {
   DAY_MS,
   dayOf,
@@ -15,7 +18,7 @@ import { timeOfLocal } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import type { TimeUnit } from "./date-arguments.ts";
 
-/** Units that always last the same. */
+/** The durations, in milliseconds, of the units that have a fixed length. */
 const lengths: Partial<Record<TimeUnit, number>> = {
   hour: HOUR_MS,
   minute: MINUTE_MS,
@@ -26,8 +29,8 @@ const lengths: Partial<Record<TimeUnit, number>> = {
 const monthsPerUnit: Partial<Record<TimeUnit, number>> = { year: 12, quarter: 3, month: 1 };
 
 /**
- * Days and longer units keep the time on the clock; a day that its month does not have becomes the
- * last one of it.
+ * Adds `amount` units to a time. Days and longer units preserve the local time of day. A day beyond
+ * the end of the resulting month is clamped to its last day.
  */
 export function addUnits(
   time: number,
@@ -53,11 +56,11 @@ export function addUnits(
 interface UnitOfPlace {
   readonly unit: TimeUnit;
   readonly zone: TimeZone;
-  /** 0 is Sunday. */
+  /** The first day of the week, where 0 is Sunday. */
   readonly startOfWeek: number;
 }
 
-/** How many beginnings of a unit are between two times. */
+/** Returns the number of unit boundaries between two times. */
 export function countUnits(
   [start, end]: readonly [number, number],
   { unit, zone, startOfWeek }: UnitOfPlace,
@@ -66,7 +69,7 @@ export function countUnits(
   const after = zone.offsetAt(end);
   const length = lengths[unit];
   if (length !== undefined) {
-    // Clocks that were changed meanwhile do not count.
+    // A change of the UTC offset between the two times is not counted.
     const moved = Math.floor((after - before) / length);
     return Math.floor((end + after) / length) - Math.floor((start + before) / length) - moved;
   }
@@ -74,7 +77,10 @@ export function countUnits(
   return numberOfUnit(end + after, place) - numberOfUnit(start + before, place);
 }
 
-/** The number of the unit that a local time is in, counted from any one. */
+/**
+ * Returns the index of the unit that contains a local time. The origin is arbitrary, so only
+ * differences are meaningful.
+ */
 function numberOfUnit(local: number, { unit, startOfWeek }: Omit<UnitOfPlace, "zone">): number {
   const days = daysAt(local);
   if (unit === "day") return days;
@@ -86,7 +92,10 @@ function numberOfUnit(local: number, { unit, startOfWeek }: Omit<UnitOfPlace, "z
 
 const REFERENCE_YEAR = 2000;
 
-/** The beginning of the bin that a time is in. Bins of several units are counted from 2000. */
+/**
+ * Returns the start of the bin that contains `time`. Bins of several units are aligned to the year
+ * 2000.
+ */
 export function truncateTime(time: number, place: UnitOfPlace & { binSize: number }): number {
   const { unit, zone, startOfWeek, binSize } = place;
   const offset = zone.offsetAt(time);

@@ -24,7 +24,7 @@ function printed(value: Decimal): string {
   return printDecimal(writeDecimal(value));
 }
 
-test("functions of decimals are right in all digits", () => {
+test("decimal functions are correct in all digits", () => {
   const { sin, cos, tan, asin, acos, atan, sinh, atanh, asinh, acosh } = decimalFunctions;
   const cases = [
     [rootOfDecimal(decimal("2")), "1.414213562373095048801688724209698"],
@@ -60,7 +60,7 @@ test("functions of decimals are right in all digits", () => {
   }
 });
 
-test("functions of decimals agree with those of doubles", () => {
+test("decimal functions agree with their double counterparts", () => {
   for (const [name, compute] of Object.entries(decimalFunctions)) {
     for (const text of [
       "0",

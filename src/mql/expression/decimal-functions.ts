@@ -1,6 +1,7 @@
 /**
- * Square roots, logarithms, powers and angles of decimals, right in nearly all of their 34 digits.
- * They are computed with large integers that stand for multiples of 10^-places.
+ * Computes square roots, logarithms, powers and trigonometric functions of decimals, accurate in
+ * nearly all 34 digits. The arithmetic is fixed-point, on bigints that represent multiples of
+ * 10^-PLACES.
  */
 import {
   decimalNaN,
@@ -10,16 +11,22 @@ import {
 } from "../../bson/decimal-arithmetic.ts";
 import type { Decimal, FiniteDecimal } from "../../bson/decimal.ts";
 
-/** Far more than the 34 digits of a result, as small results begin late. */
+/**
+ * The number of fixed-point decimal places. It far exceeds the 34 digits of a result, because small
+ * results have leading zeros.
+ */
 const PLACES = 90;
 const one = 10n ** BigInt(PLACES);
-/** Below it, functions that go through 0 in a line are their argument. */
+/** Below this power of ten, functions such as sin and tan are equal to their argument. */
 const TINY_EXPONENT = -30;
-/** Powers of e beyond it are infinite or 0. */
+/** For exponents beyond this magnitude, e^x overflows to infinity or underflows to 0. */
 const POWER_MAX = 20_000n;
 const zero: Decimal = { kind: "finite", isNegative: false, coefficient: 0n, exponent: 0 };
 
-/** A finite decimal as a multiple of 10^-places; it must not be too large. */
+/**
+ * Converts a decimal to fixed-point, as a multiple of 10^-places. The caller must rule out huge
+ * values.
+ */
 function fixed({ isNegative, coefficient, exponent }: FiniteDecimal, places = PLACES): bigint {
   const shift = exponent + places;
   const value =
@@ -27,7 +34,7 @@ function fixed({ isNegative, coefficient, exponent }: FiniteDecimal, places = PL
   return isNegative ? -value : value;
 }
 
-/** The decimal, without zeros at its end that only say that it is exact. */
+/** Converts a fixed-point number to a decimal and removes trailing zeros from its fraction. */
 function decimalAt(value: bigint, exponent = -PLACES): Decimal {
   const decimal = decimalOf(value, exponent);
   if (decimal.kind !== "finite") return decimal;
@@ -53,14 +60,14 @@ function rootOf(value: bigint): bigint {
   }
 }
 
-/** The caller refuses negative ones. */
+/** Returns the square root. The argument must not be negative. */
 export function rootOfDecimal({ coefficient, exponent }: FiniteDecimal): Decimal {
   const isOdd = exponent % 2 !== 0;
   const [value, power] = isOdd ? [coefficient * 10n, exponent - 1] : [coefficient, exponent];
   return decimalAt(rootOf(value * one * one), power / 2 - PLACES);
 }
 
-/** Sum of the terms that `next` makes of each other, until they are 0. */
+/** Sums a series until its terms reach 0. `next` computes each term from the previous term. */
 function series(first: bigint, next: (term: bigint, index: bigint) => bigint): bigint {
   let sum = first;
   let term = first;
@@ -71,7 +78,9 @@ function series(first: bigint, next: (term: bigint, index: bigint) => bigint): b
   return sum;
 }
 
-/** Sum of z^(2n + 1) / (2n + 1), with changing signs for the arc tangent. */
+/**
+ * Sums z^(2n + 1) / (2n + 1). With a `sign` of -1 the terms alternate, which gives the arc tangent.
+ */
 function arcSeries(z: bigint, sign: 1n | -1n): bigint {
   const square = (sign * z * z) / one;
   let sum = z;
@@ -83,7 +92,7 @@ function arcSeries(z: bigint, sign: 1n | -1n): bigint {
   return sum;
 }
 
-/** Of a number from 1 to 10. */
+/** Returns the natural logarithm of a fixed-point number from 1 to 10. */
 function fixedLog(value: bigint): bigint {
   const root = rootOf(rootOf(value * one) * one);
   return 8n * arcSeries(((root - one) * one) / (root + one), 1n);
@@ -91,7 +100,7 @@ function fixedLog(value: bigint): bigint {
 
 const logOfTen = fixedLog(10n * one);
 
-/** The caller refuses 0 and negative ones. */
+/** Returns the natural logarithm in fixed-point. The argument must be positive. */
 function naturalLog(value: FiniteDecimal): bigint {
   const power = magnitude(value) - 1;
   const digits = fixed({ ...value, exponent: value.exponent - power });
@@ -102,12 +111,11 @@ export function logOfDecimal(value: FiniteDecimal): Decimal {
   return decimalAt(naturalLog(value));
 }
 
-/** The logarithm to another base. */
 export function logToBase(value: FiniteDecimal, base: FiniteDecimal): Decimal {
   return decimalAt((naturalLog(value) * one) / naturalLog(base));
 }
 
-/** e^value. */
+/** Returns e^value for a fixed-point exponent. */
 function exponential(value: bigint): Decimal {
   if (value > POWER_MAX * one) return infiniteDecimal(false);
   if (value < -POWER_MAX * one) return zero;
@@ -123,10 +131,13 @@ export function expOfDecimal(value: FiniteDecimal): Decimal {
   return exponential(fixed(value));
 }
 
-/** Whole powers up to this are products, and so exact if they can be. */
+/**
+ * Integer exponents up to this limit are computed by multiplication, so the result is exact if it
+ * is representable.
+ */
 const PRODUCTS_MAX = 100n;
 
-/** It has all 34 digits, also if it is exact. */
+/** Returns base^power, padded to all 34 digits even if the result is exact. */
 export function powerOfDecimal(base: FiniteDecimal, power: FiniteDecimal): Decimal {
   return fullDecimal(anyPower(base, power));
 }
@@ -152,7 +163,7 @@ function anyPower(base: FiniteDecimal, power: FiniteDecimal): Decimal {
   return result.kind === "nan" ? result : { ...result, isNegative };
 }
 
-/** Undefined: it has a fraction. */
+/** Converts a decimal to a bigint. Returns undefined if it has a fractional part. */
 function wholeOf({ isNegative, coefficient, exponent }: FiniteDecimal): bigint | undefined {
   const unit = 10n ** BigInt(Math.abs(exponent));
   if (exponent < 0 && coefficient % unit !== 0n) return undefined;
@@ -160,7 +171,7 @@ function wholeOf({ isNegative, coefficient, exponent }: FiniteDecimal): bigint |
   return isNegative ? -whole : whole;
 }
 
-/** By the formula of Machin. */
+/** Computes pi to the given number of decimal places with Machin's formula. */
 function piWith(places: number): bigint {
   const unit = 10n ** BigInt(places + 10);
   const inverse = (x: bigint): bigint => {
@@ -177,7 +188,10 @@ function piWith(places: number): bigint {
 
 const pi = piWith(PLACES);
 
-/** Between -pi and pi. Large angles need as many more digits of pi. */
+/**
+ * Reduces an angle to the range from -pi to pi. Each integer digit of the angle requires one more
+ * digit of pi.
+ */
 function reducedAngle(value: FiniteDecimal): bigint {
   const extra = Math.max(0, magnitude(value));
   const turn = 2n * (extra === 0 ? pi : piWith(PLACES + extra));
@@ -206,12 +220,15 @@ function fixedArcTangent(value: bigint): bigint {
 
 type Angle = (value: FiniteDecimal) => Decimal;
 
-/** A function that is its argument near 0. */
+/**
+ * Wraps a function for which f(x) is approximately x near 0, so that tiny arguments are returned
+ * unchanged.
+ */
 function through0(compute: (value: FiniteDecimal) => bigint): Angle {
   return (value) => (magnitude(value) < TINY_EXPONENT ? value : decimalAt(compute(value)));
 }
 
-/** Functions of one number; where they are not defined, the result is NaN. */
+/** The trigonometric and hyperbolic functions. They return NaN outside their domain. */
 export const decimalFunctions = {
   sin: through0((value) => fixedSine(reducedAngle(value))),
   cos: (value) => decimalAt(fixedCosine(reducedAngle(value))),
@@ -258,7 +275,7 @@ function arcSine(value: FiniteDecimal, isCosine: boolean): Decimal {
   return decimalAt(isCosine ? pi / 2n - angle : angle);
 }
 
-/** e^value and e^-value. */
+/** Returns e^value and e^-value in fixed-point. */
 function powersOf(value: FiniteDecimal): readonly [bigint, bigint] {
   const x = fixed(value);
   const positive = x < 0n ? -x : x;
@@ -269,7 +286,7 @@ function powersOf(value: FiniteDecimal): readonly [bigint, bigint] {
   return x < 0n ? [down, up] : [up, down];
 }
 
-/** (e^x ± e^-x) / 2 */
+/** Computes cosh or sinh as (e^x ± e^-x) / 2. */
 function hyperbolic(value: FiniteDecimal, sign: 1n | -1n): Decimal {
   const isSine = sign === -1n;
   if (isSine && magnitude(value) < TINY_EXPONENT) return value;
@@ -278,7 +295,7 @@ function hyperbolic(value: FiniteDecimal, sign: 1n | -1n): Decimal {
   return decimalAt((up + sign * down) / 2n);
 }
 
-/** ln(x + sqrt(x² ± 1)). */
+/** Computes asinh or acosh as ln(x + sqrt(x² ± 1)). */
 function areaFunction(value: FiniteDecimal, sign: 1n | -1n): Decimal {
   if (sign === 1n && magnitude(value) < TINY_EXPONENT) return value;
   const positive = { ...value, isNegative: false };
@@ -301,7 +318,7 @@ function decimalParts(coefficient: bigint): FiniteDecimal {
   return { kind: "finite", isNegative: false, coefficient, exponent: -PLACES };
 }
 
-/** The angle of the point (x, y). */
+/** Returns the angle of the point (x, y), like Math.atan2(). */
 export function arcTangent2(y: FiniteDecimal, x: FiniteDecimal): Decimal {
   const sign = y.isNegative ? -1n : 1n;
   if (y.coefficient === 0n) return x.isNegative ? decimalAt(sign * pi) : y;
@@ -310,7 +327,7 @@ export function arcTangent2(y: FiniteDecimal, x: FiniteDecimal): Decimal {
   let angle: bigint;
   if (ratio > PLACES) angle = (sign * pi) / 2n;
   else {
-    // Both are made shorter or longer by the same power of 10.
+    // Both coordinates are scaled by the same power of 10.
     const shift = -Math.max(magnitude(y), magnitude(x));
     const [a, b] = [y, x].map((value) => {
       return fixed({ ...value, isNegative: false, exponent: value.exponent + shift });
@@ -321,7 +338,7 @@ export function arcTangent2(y: FiniteDecimal, x: FiniteDecimal): Decimal {
   return decimalAt(angle);
 }
 
-/** Pi / 180 times a number, or the opposite. */
+/** Converts degrees to radians, or radians to degrees. */
 export function turnedUnits(value: FiniteDecimal, isToRadians: boolean): Decimal {
   const { coefficient, exponent, isNegative } = value;
   const positive = isToRadians ? (coefficient * pi) / 180n : (coefficient * 180n * one * one) / pi;

@@ -1,6 +1,6 @@
-/** Doubles as texts: as few digits as they need, 5, 0.1, 1e+21, 1.5e-05. */
+/** Formats doubles with as few digits as needed, such as 5, 0.1, 1e+21 and 1.5e-05. */
 
-/** Larger ones and very small ones have a power of 10. */
+/** Numbers whose exponent is outside this range are written in scientific notation. */
 const EXPONENT_MIN = -4;
 const EXPONENT_MAX = 15;
 

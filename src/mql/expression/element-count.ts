@@ -1,4 +1,4 @@
-/** The parameter `n` of $firstN, $topN and the like. */
+/** Validates the parameter `n` of operators such as $firstN and $topN. */
 import { isInt64 } from "../../base/bigints.ts";
 import { toWhole } from "../../bson/arithmetic.ts";
 import { isDocument, isNumeric } from "../../bson/types.ts";
@@ -13,7 +13,7 @@ export const countParameters = {
   codes: { notDocument: 5787801, unknown: 5787901, missing: [5787906, 5787907] },
 } as const;
 
-/** Throws unless it is a whole number above 0. */
+/** Returns the value of `n`. Throws unless it is a positive integer. */
 export function countOf(value: Value): number {
   if (!isNumeric(value)) {
     const text = "Value for 'n' must be of integral type, but found";
@@ -28,7 +28,7 @@ export function countOf(value: Value): number {
   throw mqlError(5787908, `'n' must be greater than 0, found ${count}`);
 }
 
-/** The same for groups, by their keys: $group can compute it from them. */
+/** Returns the value of `n` for a group. In $group, `n` can depend on the group key. */
 export type GroupCount = (key: BsonValue | undefined) => number;
 
 export function groupCount(expression: Expression): GroupCount {

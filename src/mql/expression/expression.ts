@@ -1,20 +1,24 @@
-/** An expression of aggregations that is ready to be evaluated. */
+/** The interface of a compiled aggregation expression. */
 import type { BsonValue } from "../../bson/types.ts";
 import type { MqlDocument } from "../mql-document.ts";
 
 export interface Expression {
   /**
-   * The value for a document; undefined: it is missing. `variables` are those of the query and of
-   * operators around it, by name without "$$". What $meta reads is among them, as "meta.textScore".
+   * Returns the expression's value for a document, or undefined if the value is missing.
+   * `variables` holds the variables of the query and of enclosing operators, by name without "$$".
+   * It also holds the metadata for $meta, under names such as "meta.textScore".
    */
   evaluate(document: MqlDocument, variables?: Variables): BsonValue | undefined;
-  /** Of a path: the length of its array, if that is known without decoding the elements. */
+  /**
+   * Returns the length of the array at a field path, if it can be found without decoding the
+   * elements.
+   */
   readonly lengthIn?: ((document: MqlDocument) => number | undefined) | undefined;
-  /** The value does not depend on the document. */
+  /** Whether the value is independent of the document. */
   readonly isConstant: boolean;
-  /** The value is there without any work: it is a literal or a variable. */
+  /** Whether the expression is a literal or a variable, which takes no work to evaluate. */
   readonly isImmediate?: boolean;
-  /** Fields at the top of the document that it reads; undefined: perhaps all. */
+  /** The top-level fields that the expression reads, or undefined if it may read any field. */
   readonly fields: ReadonlySet<string> | undefined;
 }
 

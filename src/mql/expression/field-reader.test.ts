@@ -4,7 +4,7 @@ import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { FieldReader } from "./field-reader.ts";
 
-test("FieldReader reads the same in large BSON as in values", () => {
+test("FieldReader reads the same values from large BSON as from decoded documents", () => {
   const many = Array.from({ length: 8_000 }, (_, at) => (at % 5 === 0 ? at : { n: at }));
   const document = documentOf({ a: { many, small: 1 }, b: [{ many }, 2, { many: [] }], c: many });
   const bytes = encodeDocument(document);

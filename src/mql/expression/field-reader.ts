@@ -1,6 +1,6 @@
 /**
- * Reads a dotted path as expressions do: through documents, and through arrays, which give an array
- * of what their documents have. In BSON only the value itself is decoded.
+ * Reads a dotted path with the semantics of expressions: a path through an array returns an array
+ * of the values in its documents. In an encoded document, only the requested value is decoded.
  */
 import { countWork } from "../../base/work-meter.ts";
 import { Elements, findElement, readValue } from "../../bson/read.ts";
@@ -29,7 +29,10 @@ export class FieldReader {
     return this.#inBytes(document, 0, 0);
   }
 
-  /** For a field at the top; undefined: read() has to find out. */
+  /**
+   * Counts the elements of a top-level array without decoding them. Returns undefined if the caller
+   * must use read() instead.
+   */
   lengthIn(document: MqlDocument): number | undefined {
     if (!Buffer.isBuffer(document) || document.length > LARGE_BYTES) return undefined;
     const found = findElement(document, 0, this.#keys[0] as Buffer);
@@ -41,7 +44,7 @@ export class FieldReader {
     return length;
   }
 
-  /** As read(), in a value that need not be a document, such as that of a variable. */
+  /** Works like read(), but starts at any value, such as the value of a variable. */
   readIn(value: Value): Value {
     checkpoint();
     if (isDocument(value)) return this.#inDocument(value, 0);
@@ -81,10 +84,10 @@ export class FieldReader {
     return values;
   }
 
-  /** As #inBytes(), in steps. */
+  /** Works like #inBytes(), but pauses. */
   *#inLarge(bytes: Buffer, at: number, depth: number): Working<Value> {
     const found = findElement(bytes, at, this.#keys[depth] as Buffer);
-    // It may have passed many small fields.
+    // The search may have scanned many small fields.
     countWork(((found?.at ?? bytes.length) - at) >> 6);
     if (found === undefined || !isLargeRaw(found)) return this.#inBytes(bytes, at, depth);
     if (depth === this.#names.length - 1) return yield* readInSteps(found);

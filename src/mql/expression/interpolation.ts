@@ -1,4 +1,7 @@
-/** Filling gaps between numbers, and averages that forget. */
+/**
+ * Implements linear interpolation for $linearFill and the exponential moving average for
+ * $expMovingAvg.
+ */
 import { add, divide, multiply, subtract } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { compareValues } from "../../bson/compare.ts";
@@ -14,7 +17,9 @@ export interface Series {
   valueAt(index: number): BsonNumber | null;
 }
 
-/** Each null between two numbers becomes the number on the line between them at its place. */
+/**
+ * Yields the values of a series, replacing each null between two numbers by linear interpolation.
+ */
 export function* interpolated(series: Series): Steps<BsonNumber | null> {
   let left = -1;
   for (let right = 0; right < series.count; right++) {
@@ -44,7 +49,10 @@ function* between({ placeAt, valueAt }: Series, left: number, right: number): It
   }
 }
 
-/** `weight` is what the new value counts: more than 0, and less than 1. */
+/**
+ * Updates an exponential moving average. `weight` is the weight of the new value, strictly between
+ * 0 and 1.
+ */
 export function movingAverage(
   average: BsonNumber | undefined,
   value: BsonNumber,

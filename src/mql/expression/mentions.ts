@@ -1,8 +1,10 @@
-/** Which variables the text of an expression or a pipeline may read. */
+/** Detects references to variables in an uncompiled expression or pipeline. */
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 
-/** Whether a variable of these names may be used in a value. */
+/**
+ * Returns whether `value` may refer to one of the named variables. False positives are possible.
+ */
 export function mentions(value: BsonValue, names: readonly string[]): boolean {
   if (typeof value === "string") return names.some((name) => value.startsWith(`$$${name}`));
   if (isArray(value)) return value.some((each) => mentions(each, names));

@@ -1,4 +1,4 @@
-/** Merging documents, as $mergeObjects does. */
+/** Merges documents for the $mergeObjects operator and accumulator. */
 import { countWork } from "../../base/work-meter.ts";
 import { isDocument, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -7,7 +7,10 @@ import { showValue } from "../show-value.ts";
 import { isNullish } from "./scope.ts";
 import type { Value } from "./scope.ts";
 
-/** What $mergeObjects does with each of its operands. */
+/**
+ * Copies the fields of `value` into `result`. Ignores null and missing values, and throws for other
+ * non-documents.
+ */
 export function mergeInto(result: Map<string, BsonValue>, value: Value): void {
   if (isNullish(value)) return;
   if (!isDocument(value)) {

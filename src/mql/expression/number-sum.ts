@@ -1,6 +1,6 @@
 /**
- * The sum of many numbers: integers are added exactly, doubles with the error of each addition kept
- * beside the sum, so that 0.1 + 0.2 + 0.3 is 0.6. The result has the widest type that was added.
+ * Sums numbers. Integers are added exactly, and doubles with compensated summation, so that 0.1 +
+ * 0.2 + 0.3 is 0.6. The result has the widest type that was added.
  */
 import { isInt64 } from "../../base/bigints.ts";
 import { add, isInteger, shortestInt, toDouble } from "../../bson/arithmetic.ts";
@@ -9,13 +9,13 @@ import { Decimal128, doubleOf } from "../../bson/types.ts";
 
 export class NumberSum {
   #count = 0;
-  /** Integers, while their sum is exact. */
+  /** The sum of the int32 values. It is moved to #large before it loses precision. */
   #small = 0;
   #large = 0n;
   #double = 0;
-  /** What is missing in #double. */
+  /** The accumulated rounding error of #double. */
   #rest = 0;
-  /** The plain sum: it has the right kind of infinity or NaN. */
+  /** The uncompensated sum, which gives the correct infinity or NaN. */
   #plain = 0;
   #decimal: BsonNumber | undefined;
   #hasLong = false;

@@ -5,7 +5,7 @@ import { combined, constant, parametersOf } from "./operator.ts";
 
 const context = { now: 0 };
 
-test("an expression knows the fields at the top that it reads", () => {
+test("an expression reports the top-level fields that it reads", () => {
   const fields = (value: Parameters<typeof compileExpression>[0]) => {
     const read = compileExpression(value, context).fields;
     return read === undefined ? "all" : [...read].join(" ");
@@ -16,7 +16,7 @@ test("an expression knows the fields at the top that it reads", () => {
   assert.equal(fields("text"), "");
 });
 
-test("combined() evaluates constants once, and keeps their errors for later", () => {
+test("combined() evaluates constants once, and defers their errors", () => {
   let calls = 0;
   const sum = combined([constant(1)], () => ++calls);
   assert.deepEqual([sum.evaluate(new Map()), sum.evaluate(new Map()), calls], [1, 1, 1]);
@@ -24,7 +24,7 @@ test("combined() evaluates constants once, and keeps their errors for later", ()
   assert.throws(() => wrong.evaluate(new Map()), /can't \$divide by zero/);
 });
 
-test("parametersOf() says what is wrong in the words of old and new operators", () => {
+test("parametersOf() uses MongoDB's error wording for both older and newer operators", () => {
   const scope = scopeOf(context);
   const check = (argument: Parameters<typeof parametersOf>[0], isOld: boolean) => () => {
     parametersOf(argument, { name: "$x", scope }, { required: ["input"], isOld });

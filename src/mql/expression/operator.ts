@@ -1,12 +1,14 @@
 /**
- * How operators are declared: a table for each family of them has the name, and with the functions
- * below what the arguments are and what is computed from their values.
+ * Helpers for declaring expression operators. Each family of operators has a table that maps names
+ * to implementations. The helpers check and evaluate the arguments, and pass their values to a
+ * callback:
  *
  *   $abs: unary((value) => …)                   { $abs: "$a" } or { $abs: ["$a"] }
  *   $concat: variadic((values) => …)            { $concat: ["$a", "$b", "c"] }
  *   $trim: named({ required: ["input"], … })    { $trim: { input: "$a", chars: "x" } }
  *
- * What evaluates its arguments itself, such as loops, is an Operator of its own.
+ * An operator that controls the evaluation of its arguments, such as a loop, implements `Operator`
+ * directly.
  */
 import { isCronosError } from "../../base/errors.ts";
 import { isArray, isDocument, typeName } from "../../bson/types.ts";
@@ -19,20 +21,20 @@ import type { Scope, Value } from "./scope.ts";
 
 /** One use of an operator in an expression. */
 export interface Call {
-  /** With "$". */
+  /** The operator's name, including the "$". */
   readonly name: string;
   readonly scope: Scope;
 }
 
-/** Compiles a call. */
+/** A function that compiles one use of an operator. */
 export type Operator = (argument: BsonValue, call: Call) => Expression;
 
-/** By name, with "$". */
+/** A table of operators by name, including the "$". */
 export type Operators = Readonly<Record<string, Operator>>;
 
 type Evaluate = (document: MqlDocument, variables: Variables | undefined) => Value;
 
-/** Work for one constant while it is compiled, where nothing can pause. */
+/** The work limit for folding one constant at compile time, when evaluation cannot pause. */
 const FOLDING_WORK = 1_000;
 
 const noFields: ReadonlySet<string> = new Set();
@@ -42,7 +44,10 @@ export function constant(value: Value): Expression {
   return { evaluate: () => value, isConstant: true, isImmediate: true, fields: noFields };
 }
 
-/** Fields that any of the expressions reads. */
+/**
+ * Returns the union of the fields that the expressions read, or undefined if one of them may read
+ * any field.
+ */
 export function fieldsOf(parts: readonly Pick<Expression, "fields">[]): Expression["fields"] {
   const fields = new Set<string>();
   for (const part of parts) {
@@ -53,8 +58,9 @@ export function fieldsOf(parts: readonly Pick<Expression, "fields">[]): Expressi
 }
 
 /**
- * An expression made of others. If they are constant it is evaluated here, unless that takes long.
- * An error shows only when it is evaluated, as other documents may never come to it.
+ * Builds an expression from subexpressions. If all of them are constant, it is evaluated now,
+ * unless that takes too long. Errors are deferred to run time, because the expression may never be
+ * evaluated.
  */
 export function combined(parts: readonly Expression[], evaluate: Evaluate): Expression {
   const isConstant = parts.every((part) => part.isConstant);
@@ -73,7 +79,10 @@ interface Arity {
   readonly max: number;
 }
 
-/** The arguments of an operator that takes a list; a single one needs no array. */
+/**
+ * Compiles the operands of an operator that takes a list. A single operand need not be wrapped in
+ * an array.
+ */
 export function operandsOf(argument: BsonValue, call: Call, arity?: Arity): Expression[] {
   const operands = isArray(argument) ? argument : [argument];
   if (arity !== undefined) checkCount(operands.length, call.name, arity);
@@ -130,23 +139,32 @@ export function variadic(
 export interface Parameters<Name extends string> {
   readonly required: readonly Name[];
   readonly optional?: readonly Name[];
-  /** MongoDB's codes for an argument that is no document, or has a wrong or missing parameter. */
+  /**
+   * MongoDB's error codes for an argument that is not a document, an unknown parameter and a
+   * missing parameter.
+   */
   readonly codes?: ParameterCodes;
-  /** MongoDB's older operators speak of parameters, the others of arguments. */
+  /**
+   * Whether errors use the wording of MongoDB's older operators, which say "parameter" instead of
+   * "argument".
+   */
   readonly isOld?: boolean;
 }
 
 interface ParameterCodes {
   readonly notDocument?: number;
   readonly unknown?: number;
-  /** One for all, or one for each required parameter. */
+  /** The error code for any missing parameter, or a code for each required parameter. */
   readonly missing?: number | readonly number[];
 }
 
-/** Values of parameters that were given; one that is given may still be missing (undefined). */
+/**
+ * The values of the supplied parameters. A supplied parameter can still evaluate to missing
+ * (undefined).
+ */
 export type Given<Name extends string> = { readonly [Key in Name]?: Value };
 
-/** Checks the names of parameters and returns what was given. */
+/** Validates the parameter names and returns the supplied parameters. */
 export function parametersOf<Name extends string>(
   argument: BsonValue,
   { name }: Call,

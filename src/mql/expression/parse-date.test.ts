@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseDate } from "./parse-date.ts";
 import { timeZoneOf } from "./time-zone.ts";
 
-test("parseDate() reads what people and programs write", () => {
+test("parseDate() parses common date notations", () => {
   const cases = [
     ["2017-07-04", "2017-07-04T00:00:00.000Z"],
     ["2024-02-29T23:59:59Z", "2024-02-29T23:59:59.000Z"],
@@ -36,7 +36,7 @@ test("parseDate() reads what people and programs write", () => {
   }
 });
 
-test("parseDate() by a format", () => {
+test("parseDate() follows an explicit format", () => {
   const cases = [
     ["05 12 1988", "%d %m %Y", "1988-12-05T00:00:00.000Z"],
     ["1992 % 04 % 26", "%Y %% %m %% %d", "1992-04-26T00:00:00.000Z"],
@@ -55,7 +55,7 @@ test("parseDate() by a format", () => {
   }
 });
 
-test("parseDate() says what is wrong", () => {
+test("parseDate() reports why a string is invalid", () => {
   const berlin = timeZoneOf("Europe/Berlin");
   const cases = [
     ["July 4th", {}, /an incomplete date\/time string has been found/],

@@ -1,6 +1,6 @@
 /**
- * Dates in texts, as people and programs write them: "2024-01-31T10:00:00.5+01:00", "7/4/17",
- * "July 4th, 2017 11am". Or by a format, as of $dateToString.
+ * Parses date strings, either in common notations such as "2024-01-31T10:00:00.5+01:00", "7/4/17"
+ * and "July 4th, 2017 11am", or with a format string like those of $dateToString.
  */
 import { daysInMonth, MINUTE_MS } from "../../base/calendar.ts";
 import { timeOfLocal, utc } from "../../base/time-zone.ts";
@@ -11,22 +11,25 @@ import { localOfFields } from "./date-fields.ts";
 import type { DateFields } from "./date-fields.ts";
 import { offsetOfZone, zonePattern } from "./zone-text.ts";
 
-/** Longer texts are none of dates. */
+/** The maximum length of a date string. */
 const LENGTH_MAX = 1000;
 
 interface ParsedDate {
   readonly fields: DateFields;
-  /** Of the zone in the text. */
+  /** The UTC offset in milliseconds, if the string specifies a time zone. */
   offset?: number;
 }
 
 export interface ParseDateOptions {
   readonly format?: string | undefined;
-  /** Where the text comes from, unless it says so itself; then it must not be given. */
+  /**
+   * The time zone in which the string is interpreted. It must be omitted if the string specifies a
+   * zone.
+   */
   readonly zone?: TimeZone | undefined;
 }
 
-/** Unix ms. Throws ConversionFailure. */
+/** Returns the time in Unix milliseconds. Throws ConversionFailure if the string is invalid. */
 export function parseDate(text: string, { format, zone }: ParseDateOptions = {}): number {
   if (text.length > LENGTH_MAX) {
     throw failure(text.slice(0, 20), 0, `Text is longer than ${LENGTH_MAX} characters`);
@@ -41,7 +44,9 @@ export function parseDate(text: string, { format, zone }: ParseDateOptions = {})
   throw mqlError("ConversionFailure", `${message} argument`);
 }
 
-/** February 30 must not become a day of March. */
+/**
+ * Throws for a date or time that does not exist, so that February 30 does not roll over into March.
+ */
 function checkExists(text: string, fields: DateFields): void {
   const { year = 1970, month = 1, day = 1, hour = 0, second = 0 } = fields;
   if (day > daysInMonth(year, month)) {
@@ -58,7 +63,10 @@ function failure(text: string, at: number, state: string): Error {
 
 const months = monthNames.map((name) => name.toLowerCase());
 
-/** The number of a month by its name or the first letters of it; 0: there is none. */
+/**
+ * Returns the number of a month (1 to 12) from its full or abbreviated name, or 0 if the name is
+ * unknown.
+ */
 function monthNamed(name: string): number {
   const wanted = name.toLowerCase();
   if (wanted.length < 3) return 0;
@@ -67,13 +75,15 @@ function monthNamed(name: string): number {
   );
 }
 
-/** Reads one part of a text; false: it does not mean anything. */
+/** Stores a matched part of a date string in `parsed`. Returns false if the part is invalid. */
 type ReadPart = (match: RegExpExecArray, parsed: ParsedDate) => boolean;
 
 const monthPart = "([A-Za-z]{3,9})\\.?";
 const dayPart = "(\\d{1,2})(?:st|nd|rd|th)?";
 
-/** The first one that matches and means something is taken. */
+/**
+ * The patterns for the parts of a date string. The first pattern that matches and is valid wins.
+ */
 const parts: readonly (readonly [RegExp, ReadPart])[] = [
   [/^(\d{4})[-/](\d{1,2})[-/](\d{1,2})(?!\d)/, ([, y, m, d], to) => setDay(to, [y, m, d])],
   [/^(\d{1,2})\/(\d{1,2})\/(\d{4}|\d{2})(?!\d)/, ([, m, d, y], to) => setDay(to, [y, m, d])],
@@ -117,7 +127,7 @@ const parts: readonly (readonly [RegExp, ReadPart])[] = [
     zonePattern,
     (match, to) => {
       const offset = offsetOfZone(match);
-      // Only behind a date or a time, and once.
+      // A time zone may appear only once, and only after a date or a time.
       if (offset === undefined || to.offset !== undefined) return false;
       if (to.fields.day === undefined && to.fields.hour === undefined) return false;
       to.offset = offset;
@@ -138,7 +148,7 @@ function setDay({ fields }: ParsedDate, [year, month, day]: DayTexts): boolean {
   return true;
 }
 
-/** Two digits are of the years from 1970 to 2069. */
+/** Parses a year. Two-digit years map to the range from 1970 to 2069. */
 function fullYear(text: string): number {
   const year = Number(text);
   if (text.length > 2) return year;
@@ -154,7 +164,7 @@ interface ClockTexts {
   readonly minute?: string | undefined;
   readonly second?: string | undefined;
   readonly millisecond?: number;
-  /** "a" or "p". */
+  /** The half of the day: "a" for a.m. or "p" for p.m. */
   readonly half?: string | undefined;
 }
 
@@ -201,7 +211,7 @@ function readPart(rest: string, parsed: ParsedDate): number {
 
 type SetField = (value: number, parsed: ParsedDate) => void;
 
-/** How many digits each specifier has, and which values. */
+/** The digit pattern, valid range and setter of each numeric specifier. */
 const numbers: Readonly<Record<string, readonly [RegExp, min: number, max: number, SetField]>> = {
   Y: [/^\d{4}/, 0, 9999, (value, { fields }) => (fields.year = value)],
   m: [/^\d{1,2}/, 1, 12, (value, { fields }) => (fields.month = value)],
@@ -244,7 +254,10 @@ function parseByFormat(text: string, format: string): ParsedDate {
   return parsed;
 }
 
-/** How many characters of the text are read; 0: it has something else. */
+/**
+ * Parses the value of one specifier. Returns the number of characters consumed, or 0 if the string
+ * does not match.
+ */
 function readSpecified(rest: string, specifier: string, parsed: ParsedDate): number {
   if (specifier === "z") {
     const match = zonePattern.exec(rest);

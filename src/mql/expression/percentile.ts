@@ -1,4 +1,4 @@
-/** $median and $percentile: the argument, and the numbers of a group. */
+/** Parses the argument of $median and $percentile, and implements their accumulator. */
 import { toDouble } from "../../bson/arithmetic.ts";
 import { doubleOf, isArray, isDocument, isNumeric, typeName } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -10,11 +10,11 @@ import type { ValueAccumulator } from "./value-accumulators.ts";
 
 export interface PercentileRule {
   readonly input: BsonValue;
-  /** From 0 to 1. */
+  /** The requested percentiles, each from 0 to 1. */
   readonly wanted: readonly number[];
-  /** $median has one result, $percentile an array of them. */
+  /** Whether the result is a single number, as for $median, instead of an array. */
   readonly isMedian: boolean;
-  /** Between two numbers the result may be neither. */
+  /** Whether the result is interpolated between the two nearest numbers. */
   readonly isContinuous: boolean;
 }
 
@@ -65,7 +65,7 @@ function wantedOf(value: BsonValue, scope: Scope): readonly number[] {
   });
 }
 
-/** Holds all numbers, so that results are exact; NaN is none. */
+/** Keeps all numbers, so that results are exact. NaN and non-numeric values are ignored. */
 export class Percentile implements ValueAccumulator {
   readonly #rule: PercentileRule;
   readonly #numbers = new RankedNumbers();

@@ -1,24 +1,25 @@
 /**
- * Numbers that can be asked for by their rank. They are sorted in runs as they come, and a rank is
- * found by searching the runs: sorting all at the end would keep others waiting.
+ * A collection of numbers that supports selection by rank. Numbers are sorted in runs as they are
+ * added, and a rank is found by searching the runs, because one large sort at the end would block
+ * the event loop.
  */
 import { partitionPoint } from "../../base/partition-point.ts";
 import { countWork } from "../../base/work-meter.ts";
 
-/** Numbers that are sorted in one go: about a millisecond. */
+/** The length of a run. Sorting one run takes about a millisecond. */
 const RUN_NUMBERS = 8192;
 
 export class RankedNumbers {
   readonly #runs: Float64Array[] = [];
   #open: number[] = [];
-  /** The open ones, until another one comes. */
+  /** A sorted copy of the incomplete run, cached until the next add(). */
   #sortedOpen: Float64Array | undefined;
 
   get count(): number {
     return this.#runs.length * RUN_NUMBERS + this.#open.length;
   }
 
-  /** It must not be NaN. */
+  /** Adds a number, which must not be NaN. */
   add(number: number): void {
     this.#sortedOpen = undefined;
     if (this.#open.push(number) < RUN_NUMBERS) return;
@@ -27,7 +28,10 @@ export class RankedNumbers {
     this.#open = [];
   }
 
-  /** The smallest has rank 0. There must be one of this rank. */
+  /**
+   * Returns the number with the given rank, where the smallest has rank 0. `rank` must be less than
+   * `count`.
+   */
   at(rank: number): number {
     countWork(64 * this.#runs.length + (this.#sortedOpen === undefined ? this.#open.length : 0));
     this.#sortedOpen ??= new Float64Array(this.#open).sort();
@@ -36,7 +40,10 @@ export class RankedNumbers {
   }
 }
 
-/** Each round splits all runs at one number, and goes on with the side that has the rank. */
+/**
+ * Selects a rank from sorted runs. Each iteration splits all runs at a pivot and keeps the side
+ * that contains the rank.
+ */
 function numberAt(all: readonly Float64Array[], wanted: number): number {
   let runs = all;
   let rank = wanted;

@@ -1,4 +1,6 @@
-/** Expressions that are texts: "$field", "$$variable", and paths in both. */
+/**
+ * Compiles references to fields ("$field") and variables ("$$variable"), including dotted paths.
+ */
 import { BsonDate } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { LARGE_BYTES, valuesInSteps } from "../large-values.ts";
@@ -13,7 +15,7 @@ import type { Scope, Value } from "./scope.ts";
 
 const noFields: ReadonlySet<string> = new Set();
 
-/** The document, decoded. */
+/** An expression that returns the whole document, decoded. */
 export const wholeDocument: Expression = {
   evaluate(document) {
     checkpoint();
@@ -24,7 +26,7 @@ export const wholeDocument: Expression = {
   fields: undefined,
 };
 
-/** `text` begins with "$". */
+/** Compiles a field or variable reference. `text` must begin with "$". */
 export function compileReference(text: string, scope: Scope): Expression {
   if (text === "$") throw mqlError(16872, "'$' by itself is not a valid FieldPath");
   if (!text.startsWith("$$")) return fieldReference(fieldPath(text.slice(1)), scope);
@@ -38,7 +40,7 @@ export function compileReference(text: string, scope: Scope): Expression {
 }
 
 function fieldReference(path: readonly string[], scope: Scope): Expression {
-  // Fields are those of $$CURRENT, which $let can set.
+  // Field paths are relative to $$CURRENT, which $let can rebind.
   if (scope.has("CURRENT")) return variableReference("CURRENT", path);
   const reader = new FieldReader(path);
   return {
@@ -106,7 +108,7 @@ function checkVariableEnd(name: string): void {
   throw mqlError("FailedToParse", `'${name}' ${text}: '${wrong[0]}'`);
 }
 
-/** Checks the name of a variable that an expression makes. */
+/** Throws if `name` is not valid for a user-defined variable. */
 export function checkNewVariable(name: string): void {
   if (name === "") throw mqlError("FailedToParse", "empty variable names are not allowed");
   if (name === "CURRENT") return;

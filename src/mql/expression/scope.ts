@@ -1,4 +1,4 @@
-/** What an expression is compiled with: its query, and the variables that exist where it stands. */
+/** The context in which an expression is compiled: its query and the variables in scope. */
 import { minKey, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { compareLarge } from "../compare-large.ts";
@@ -17,7 +17,7 @@ interface ScopeParts {
   readonly compile: Compile;
   readonly work?: Work;
   readonly names?: ReadonlySet<string>;
-  /** Its operators can be interrupted and resumed; see pauses.ts. */
+  /** Whether operators are compiled so that they can be interrupted and resumed; see pauses.ts. */
   readonly hasFrames?: boolean;
 }
 
@@ -25,7 +25,7 @@ export class Scope {
   readonly query: QueryContext;
   readonly work: Work;
   readonly #compile: Compile;
-  /** Variables whose values are known when it is evaluated. */
+  /** The names of the variables whose values are supplied at evaluation time. */
   readonly #names: ReadonlySet<string>;
   readonly #hasFrames: boolean;
 
@@ -37,16 +37,19 @@ export class Scope {
     this.#names = names ?? query.laterVariables ?? new Set();
   }
 
-  /** Compiles an expression in this one. */
+  /** Compiles a subexpression in this scope. */
   compile(value: BsonValue): Expression {
     const before = this.work.nodes++;
     const expression = this.#compile(value, this);
-    // A folded constant costs nothing for its parts.
+    // A folded constant counts as one node, however many subexpressions it had.
     if (expression.isImmediate === true) this.work.nodes = before + 1;
     return this.operand(expression);
   }
 
-  /** An expression as a part of this one. */
+  /**
+   * Wraps a compiled subexpression: it gets a frame if this scope uses frames, and is cached if it
+   * is constant.
+   */
   operand(expression: Expression): Expression {
     if (expression.isImmediate === true) return expression;
     const own = this.#hasFrames ? inFrame(expression.evaluate) : expression.evaluate;
@@ -58,7 +61,7 @@ export class Scope {
     return this.#names.has(name);
   }
 
-  /** The same with more variables. */
+  /** Returns a nested scope with additional variables. */
   with(names: readonly string[]): Scope {
     const all = new Set([...this.#names, ...names]);
     const { query, work } = this;
@@ -67,8 +70,8 @@ export class Scope {
   }
 
   /**
-   * Compares by the query's collation. Other than in filters, a missing value is before null.
-   * It can be interrupted, like an operand.
+   * Compares two values under the query's collation. Unlike in filters, a missing value sorts
+   * before null. The comparison can be interrupted, like an operand.
    */
   compare(a: Value, b: Value): number {
     if (a !== undefined && b !== undefined) {
@@ -81,10 +84,14 @@ export class Scope {
   }
 }
 
-/** A constant that was too expensive for the compiler is computed at its first use. */
+/**
+ * Evaluates a constant on first use and caches it. This handles constants that were too expensive
+ * to fold at compile time.
+ */
 function once(evaluate: Expression["evaluate"]): Expression["evaluate"] {
   let known: { readonly value: Value } | undefined;
-  // A resumed call must find the same operands in its frame as before, also the finished ones.
+  // The cached value still goes through a frame, because a resumed call must evaluate the same
+  // sequence of operands as before.
   const remembered = inFrame(() => known?.value);
   return (document, variables) => {
     if (known !== undefined) return remembered(document);
@@ -93,7 +100,10 @@ function once(evaluate: Expression["evaluate"]): Expression["evaluate"] {
   };
 }
 
-/** Null, missing, and BSON's old "undefined": most operators answer null to all of them. */
+/**
+ * Returns whether a value is null, missing or BSON's deprecated "undefined". Most operators return
+ * null for such operands.
+ */
 export function isNullish(value: Value): value is null | undefined {
   return value === null || value === undefined || value === undefinedValue;
 }

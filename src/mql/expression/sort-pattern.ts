@@ -1,4 +1,7 @@
-/** The order of $sortArray, $top, $bottom and the like: by fields, or by the values themselves. */
+/**
+ * Compiles the sort patterns of operators such as $sortArray, which order elements by their fields
+ * or by their whole values.
+ */
 import { isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { toWhole } from "../../bson/arithmetic.ts";
@@ -10,7 +13,10 @@ import type { Working } from "../steps.ts";
 
 export type CompareElements = (a: BsonValue, b: BsonValue) => Order;
 
-/** `pattern` is 1 or -1 for the values themselves, or such as {"a.b": 1, c: -1}. */
+/**
+ * Returns a comparison function. `pattern` is 1 or -1 to compare whole values, or a document such
+ * as {"a.b": 1, c: -1}.
+ */
 export function sortPattern(pattern: BsonValue, collation?: Collation): CompareElements {
   const compareText = collation?.compareText;
   const inDirection = (direction: BsonValue): CompareElements => {
@@ -52,7 +58,7 @@ function directionOf(value: BsonValue): number {
   throw mqlError("BadValue", "The $sort element value must be either 1 or -1");
 }
 
-/** An array on the way is what is compared, as a whole. */
+/** Returns the value at a path. If the path runs into an array, the whole array is returned. */
 function valueAt(value: BsonValue, names: readonly string[]): BsonValue | undefined {
   let found: BsonValue | undefined = value;
   for (const name of names) {

@@ -1,4 +1,4 @@
-/** Tests of expressions as tables: all three columns are extended JSON. */
+/** Helpers for table-driven tests of expressions. All three columns are extended JSON. */
 import assert from "node:assert/strict";
 import {
   parseExtendedDocument,
@@ -13,15 +13,15 @@ import { compileExpression } from "./compile-expression.ts";
 import type { Value } from "./scope.ts";
 
 /**
- * An expression, its document, and the result: "missing" for none, and the code and text of an
- * error, such as "16610 can't $mod by zero". The types of numbers count: 1, 1.0 and
+ * An expression, an input document and the expected result. The result can also be "missing", or an
+ * error's code and message, such as "16610 can't $mod by zero". Numeric types matter: 1, 1.0 and
  * {"$numberLong": "1"} are different.
  */
 export type Case = readonly [expression: string, document: string, result: string];
 
 const context: QueryContext = { now: Date.UTC(2024, 1, 29), random: () => 0.25 };
 
-/** Runs each case on the document as BSON and as values. */
+/** Runs each case on both the encoded and the decoded document. */
 export function checkCases(cases: readonly Case[], options: Partial<QueryContext> = {}): void {
   for (const [expression, document, expected] of cases) {
     const values = parseExtendedDocument(document);
@@ -37,7 +37,10 @@ export function checkCases(cases: readonly Case[], options: Partial<QueryContext
   }
 }
 
-/** A value as text that shows its types, or the error. */
+/**
+ * Returns the result of `evaluate` as canonical extended JSON, or the code and message of its
+ * error.
+ */
 export function shown(evaluate: () => Value): string {
   try {
     const value = evaluate();

@@ -1,4 +1,4 @@
-/** Tests of accumulators as tables: all three columns are extended JSON. */
+/** Helpers for table-driven tests of accumulators. All three columns are extended JSON. */
 import assert from "node:assert/strict";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -6,7 +6,7 @@ import { needsInput } from "./accumulator.ts";
 import { compileAccumulator } from "./accumulators.ts";
 import { shown } from "./test-cases.ts";
 
-/** What an accumulator, such as {"$sum": "$a"}, makes of documents. */
+/** Runs an accumulator such as {"$sum": "$a"} over documents and formats its result. */
 function accumulated(spec: string, documents: string): string {
   return shown(() => {
     const [[name, argument]] = parseExtendedJson(spec) as unknown as [[string, BsonValue]];

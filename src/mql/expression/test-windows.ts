@@ -1,4 +1,4 @@
-/** Tests of window functions as tables. */
+/** Helpers for table-driven tests of window functions. */
 import assert from "node:assert/strict";
 import { must } from "../../base/assert.ts";
 import { areEqual } from "../../bson/compare.ts";
@@ -11,14 +11,14 @@ import { compileWindowFunction } from "./window-functions.ts";
 
 interface WindowCase {
   readonly spec: string;
-  /** [x, y] of each document; it is sorted by x. */
+  /** The [x, y] pair of each document, sorted by x. */
   readonly points: string;
   readonly result: string;
-  /** Documents before and behind each one that its window has. */
+  /** The number of documents that the window includes before and after the current document. */
   readonly window?: readonly [number, number];
 }
 
-/** The values of all documents as text, or the error. */
+/** Runs a window function and formats its results or its error. */
 export function evaluated({ spec, points, window }: WindowCase): string {
   return shown(() => {
     const [[name, argument]] = parseExtendedJson(spec) as unknown as [[string, BsonValue]];

@@ -1,4 +1,4 @@
-/** What operators on strings take for a text besides strings. */
+/** Coerces values to strings for the string operators. */
 import { printDecimal } from "../../bson/decimal-text.ts";
 import { BsonDate, BsonSymbol, Code, Decimal128, Double, typeName } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -6,7 +6,9 @@ import { doubleText } from "./double-text.ts";
 import { isNullish } from "./scope.ts";
 import type { Value } from "./scope.ts";
 
-/** Null and missing are "", numbers and dates what they look like. */
+/**
+ * Converts a value to a string. Null and missing become "", and numbers and dates are formatted.
+ */
 export function textOfValue(value: Value): string {
   if (typeof value === "string") return value;
   if (isNullish(value)) return "";
@@ -20,7 +22,7 @@ export function textOfValue(value: Value): string {
   throw mqlError(16007, `can't convert from BSON type ${typeName(value)} to String`);
 }
 
-/** Throws for a date outside of the years that a text can have. */
+/** Formats a date in ISO 8601. Throws if its year is outside the range from 0 to 9999. */
 export function isoText({ ms }: BsonDate): string {
   const date = new Date(ms);
   const year = date.getUTCFullYear();

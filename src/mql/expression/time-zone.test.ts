@@ -4,7 +4,7 @@ import { timeZoneOf } from "./time-zone.ts";
 
 const hour = 3_600_000;
 
-test("timeZoneOf() knows names and offsets", () => {
+test("timeZoneOf() accepts names and offsets", () => {
   const winter = Date.UTC(2024, 0, 15);
   const summer = Date.UTC(2024, 6, 15);
   const cases = [

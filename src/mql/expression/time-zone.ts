@@ -1,4 +1,4 @@
-/** The `timezone` argument of date operators: a name of the IANA database, or an offset. */
+/** Parses the `timezone` argument of date operators, which is an IANA name or a UTC offset. */
 import { HOUR_MS, MINUTE_MS } from "../../base/calendar.ts";
 import { memoize } from "../../base/maps.ts";
 import { fixedZone, namedZone, utc } from "../../base/time-zone.ts";
@@ -6,10 +6,10 @@ import type { TimeZone } from "../../base/time-zone.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
 
-/** Parsed arguments: an operator may have one for each document. */
+/** The maximum number of cached time zones. The argument can differ for each document. */
 const ZONES_MAX = 2000;
 
-/** Throws for a name that does not exist. */
+/** Returns the time zone for a name or offset. Throws if it is unknown. */
 export const timeZoneOf = memoize(ZONES_MAX, (name): TimeZone => {
   const zone = zoneOfOffset(name) ?? namedZone(name);
   if (zone === undefined) {
@@ -18,7 +18,7 @@ export const timeZoneOf = memoize(ZONES_MAX, (name): TimeZone => {
   return zone;
 });
 
-/** Such as +05:30, -0300 and +02. */
+/** Parses a UTC offset such as +05:30, -0300 or +02. */
 function zoneOfOffset(name: string): TimeZone | undefined {
   if (/^(utc|gmt|z)$/i.test(name)) return utc;
   const match = /^([+-])(\d\d)(?::?(\d\d))?$/.exec(name);

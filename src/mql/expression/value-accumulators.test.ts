@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkGroups } from "./test-groups.ts";
 
-test("$sum and $avg skip what is no number", () => {
+test("$sum and $avg skip non-numeric values", () => {
   const mixed = '[{"a": 1}, {"a": "x"}, {}, {"a": null}, {"a": 2}]';
   checkGroups([
     ['{"$sum": "$a"}', mixed, "3"],

@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../test-cases.ts";
 
-test("accumulators as expressions take their operands, or the elements of one", () => {
+test("accumulators used as expressions take their operands, or the elements of a single array", () => {
   const document = '{"a": [1, 2, "x", null, 6], "b": 3}';
   checkCases([
     ['{"$sum": "$a"}', document, "9"],

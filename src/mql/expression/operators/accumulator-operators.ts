@@ -1,4 +1,7 @@
-/** Accumulators as expressions: of all operands, or of the elements of one that is an array. */
+/**
+ * Implements accumulators as expression operators. They combine all operands, or the elements of a
+ * single array operand.
+ */
 import { must } from "../../../base/assert.ts";
 import { countWork } from "../../../base/work-meter.ts";
 import { isArray } from "../../../bson/types.ts";
@@ -45,7 +48,7 @@ function compilePercentile(argument: BsonValue, { name, scope }: Call): Expressi
   });
 }
 
-/** So few values are added without preparing for a pause. */
+/** Lists up to this length are accumulated in a plain loop that cannot pause. */
 const SHORT_LENGTH = 64;
 
 function accumulated(accumulator: ValueAccumulator, elements: readonly Value[]): Value {

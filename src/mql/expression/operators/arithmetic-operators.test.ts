@@ -45,7 +45,7 @@ test("$divide makes doubles, and $mod keeps integers", () => {
   ]);
 });
 
-test("$round and its kin keep the type", () => {
+test("rounding operators keep the type", () => {
   checkCases([
     ['{"$round": [2.5]}', "{}", "2.0"],
     ['{"$round": [3.5, 0]}', "{}", "4.0"],

@@ -1,4 +1,6 @@
-/** Arithmetic on numbers of all types, and on dates as far as it makes sense. */
+/**
+ * Implements the arithmetic operators for all numeric types. $add and $subtract also accept dates.
+ */
 import {
   absolute,
   add,
@@ -39,7 +41,7 @@ export const arithmeticOperators: Operators = {
   $trunc: rounding("cut"),
 };
 
-/** An operator on one number; null and missing are null. */
+/** Declares an operator on one number. It returns null for a null or missing operand. */
 export function numeric(apply: (value: BsonNumber) => BsonNumber): Operator {
   return unary((value, { name }) => {
     if (isNumeric(value)) return apply(value);
@@ -48,7 +50,10 @@ export function numeric(apply: (value: BsonNumber) => BsonNumber): Operator {
   });
 }
 
-/** Dates have 64 bits in BSON, but here only what a double counts exactly. */
+/**
+ * Creates a date, or throws on overflow. BSON dates have 64 bits, but only safe integers are
+ * supported here.
+ */
 function dateAt(ms: number, name: string): BsonDate {
   if (Number.isSafeInteger(ms)) return new BsonDate(ms);
   throw mqlError("Overflow", `date overflow in ${name}`);
@@ -76,7 +81,7 @@ function sum(values: readonly Value[]): Value {
   return isShort && typeof total === "bigint" ? shortestInt(total) : total;
 }
 
-/** Milliseconds are whole; MongoDB rounds to even. */
+/** Rounds to whole milliseconds, with ties to even as in MongoDB. */
 function roundedDouble(value: BsonNumber): number {
   return toDouble(round(value, "even") ?? value);
 }
@@ -118,7 +123,7 @@ function quotient(a: Value, b: Value): Value {
 
 function remainder(a: Value, b: Value): Value {
   if (isNumeric(a) && isNumeric(b)) {
-    // A double that is a whole number of 32 bits leaves the type of an integer as it is.
+    // An integer dividend keeps its type if the divisor is a double with a 32-bit integer value.
     if (!isZero(b)) return modulo(a, isInteger(a) && b instanceof Double ? b.value : b);
     const isDecimal = a instanceof Decimal128 || b instanceof Decimal128;
     throw mqlError(isDecimal ? 5733415 : 16610, "can't $mod by zero");
@@ -131,7 +136,7 @@ function remainder(a: Value, b: Value): Value {
 const PLACES_MIN = -20;
 const PLACES_MAX = 100;
 
-/** $round and $trunc: [value, places]. */
+/** Declares $round or $trunc, whose operands are [value, places]. */
 function rounding(mode: "even" | "cut"): Operator {
   return variadic(
     (values, { name }) => {

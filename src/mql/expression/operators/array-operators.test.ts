@@ -63,7 +63,7 @@ test("$range, $reverseArray and $concatArrays make arrays", () => {
   ]);
 });
 
-test("$arrayToObject and $objectToArray are opposites", () => {
+test("$arrayToObject and $objectToArray are inverses", () => {
   const pairs = '[{"k": "a", "v": 1}, {"k": "b", "v": null}]';
   checkCases([
     ['{"$objectToArray": "$x"}', '{"x": {"a": 1, "b": null}}', pairs],

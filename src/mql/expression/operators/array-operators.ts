@@ -1,4 +1,4 @@
-/** Operators on arrays that take them apart, search in them and put them together. */
+/** Implements the operators that index, slice, search and build arrays. */
 import { countWork } from "../../../base/work-meter.ts";
 import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
@@ -13,9 +13,9 @@ import type { Value } from "../scope.ts";
 import { int32Of } from "../whole-argument.ts";
 import { checkElements } from "../work.ts";
 
-/** Arrays up to this length are searched without preparing for a pause. */
+/** Arrays up to this length are searched in a plain loop that cannot pause. */
 const SHORT_LENGTH = 64;
-/** Memory of a document with two fields. */
+/** The estimated memory use of a document with two fields. */
 const ENTRY_BYTES = 200;
 
 export const arrayOperators: Operators = {
@@ -120,7 +120,7 @@ export function concatenated(values: readonly Value[], { name, scope }: Call): V
   }
   checkElements(length, name);
   scope.work.countCopies(length);
-  // concat() copies whole arrays, many times faster than flat(), but takes few arguments.
+  // concat() is many times faster than flat(), but the number of its arguments is limited.
   const arrays = values as BsonArray[];
   return arrays.length > SHORT_LENGTH ? arrays.flat() : ([] as BsonValue[]).concat(...arrays);
 }
@@ -141,7 +141,7 @@ function indexOf([array, wanted, ...bounds]: readonly Value[], { scope }: Call):
   return eachIndex(Math.min(end, array.length) - start, visit, () => found);
 }
 
-/** Where $indexOfArray, $indexOfBytes and $indexOfCP begin and end. */
+/** Validates the optional start and end indexes of $indexOfArray, $indexOfBytes and $indexOfCP. */
 export function searchBounds(
   bounds: readonly Value[],
   name: string,
@@ -175,7 +175,10 @@ function range(values: readonly Value[], { name, scope }: Call): Value {
   );
 }
 
-/** `code` is for a wrong type; the next one is for a number that is not of 32 bits. */
+/**
+ * Validates an operand of $range. The error code is `code` for a non-number, and `code + 1` for a
+ * number that is not a 32-bit integer.
+ */
 function rangePart(value: Value, which: string, code: number): number {
   const part = int32Of(value);
   if (part !== undefined) return part;

@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../test-cases.ts";
 
-test("operators on bits keep the wider integer", () => {
+test("bitwise operators return the wider integer type", () => {
   checkCases([
     ['{"$bitAnd": [6, 3]}', "{}", "2"],
     ['{"$bitAnd": []}', "{}", "-1"],

@@ -1,4 +1,4 @@
-/** Operators on the bits of integers. */
+/** Implements the bitwise operators on integers. */
 import { isInteger } from "../../../bson/arithmetic.ts";
 import { isNumeric, typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -26,7 +26,10 @@ function integerOf(value: Value): number | bigint | undefined {
   return isNumeric(value) && isInteger(value) ? value : undefined;
 }
 
-/** An int32, or an int64 if one of the operands is. */
+/**
+ * Declares a bitwise operator. The result is an int64 if any operand is an int64, and an int32
+ * otherwise.
+ */
 function combining(none: number, combine: (a: bigint, b: bigint) => bigint): Operator {
   return variadic((values, { name }) => {
     let result = BigInt(none);

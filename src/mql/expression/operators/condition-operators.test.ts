@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../test-cases.ts";
 
-test("comparisons cross types, and a missing value is before null", () => {
+test("comparisons work across types, and a missing value sorts before null", () => {
   checkCases([
     ['{"$eq": ["$nope", null]}', "{}", "false"],
     ['{"$lt": ["$nope", null]}', "{}", "true"],
@@ -15,7 +15,7 @@ test("comparisons cross types, and a missing value is before null", () => {
   ]);
 });
 
-test("$and, $or and $not take null, missing and zero for false", () => {
+test("$and, $or and $not treat null, missing and zero as false", () => {
   checkCases([
     ['{"$and": []}', "{}", "true"],
     ['{"$or": []}', "{}", "false"],
@@ -54,7 +54,7 @@ test("$cond, $switch and $ifNull evaluate only what they return", () => {
   ]);
 });
 
-test("$let makes variables for one expression", () => {
+test("$let defines variables for one expression", () => {
   checkCases([
     ['{"$let": {"vars": {"x": "$a", "y": 2}, "in": {"$add": ["$$x", "$$y"]}}}', '{"a": 1}', "3"],
     ['{"$let": {"vars": {"x": "$a"}, "in": "$$x.b"}}', '{"a": [{"b": 1}, {"b": 2}]}', "[1, 2]"],

@@ -1,4 +1,4 @@
-/** Comparison, boolean operators, conditions, and $let and $literal. */
+/** Implements the comparison, boolean and conditional operators, as well as $let and $literal. */
 import { isArray, isDocument, isNumeric, typeName, undefinedValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { isZero } from "../../../bson/arithmetic.ts";
@@ -38,7 +38,7 @@ export const conditionOperators: Operators = {
   $const: (argument) => constant(argument),
 };
 
-/** Missing, null and zero are false; all else is true. */
+/** Converts a value to a boolean. Everything except false, missing, null and zero is true. */
 export function isTrue(value: Value): boolean {
   if (typeof value === "boolean") return value;
   if (value === undefined || value === null || value === undefinedValue) return false;
@@ -49,7 +49,7 @@ function comparison(answer: (order: number) => boolean | number): Operator {
   return binary((a, b, { scope }) => answer(scope.compare(a, b)));
 }
 
-/** $and and $or: the first operand that decides ends it. */
+/** Declares $and or $or. Evaluation stops at the first operand whose truth value is `decisive`. */
 function junction(decisive: boolean): Operator {
   return (argument, call) => {
     const operands = operandsOf(argument, call);
@@ -74,7 +74,8 @@ function compileCond(argument: BsonValue, call: Call): Expression {
 }
 
 function condOperands(argument: ReadonlyMap<string, BsonValue>, call: Call): Expression[] {
-  // An operator that computes nothing but a list is the one argument of three.
+  // An operator document counts as a single operand, so this throws the error for a wrong operand
+  // count.
   const [first = ""] = argument.keys();
   if (first.startsWith("$")) return operandsOf(argument, call, { min: 3, max: 3 });
   for (const name of argument.keys()) {
@@ -181,7 +182,8 @@ function compileLet(argument: BsonValue, call: Call): Expression {
   const values = [...vars].map(([name, value]) => {
     checkNewVariable(name);
     const own = call.scope.compile(value);
-    // As an operand, so that the value is not measured again after each pause of `in`.
+    // The size check is wrapped as an operand, so that it is not repeated after each pause in the
+    // `in` expression.
     const checked = call.scope.operand({
       isConstant: false,
       fields: own.fields,

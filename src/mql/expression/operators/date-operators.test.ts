@@ -2,13 +2,13 @@ import { test } from "node:test";
 import { checkCases } from "../test-cases.ts";
 import type { Case } from "../test-cases.ts";
 
-/** A case with texts of dates in UTC: { $name: { …parameters, date } } of a date. */
+/** Builds a test case for { $name: { …parameters, date } } from UTC date strings. */
 function dateCase(expression: string, date: string, result: string): Case {
   const isDate = /^\d{4}-/.test(result);
   return [expression, `{"t": {"$date": "${date}"}}`, isDate ? `{"$date": "${result}"}` : result];
 }
 
-test("$dateAdd and $dateSubtract keep the clock's time for days and more", () => {
+test("$dateAdd and $dateSubtract keep the local time of day for days and longer units", () => {
   const cases = [
     ["$dateAdd", '"month", "amount": 1', "2024-01-31T10:00:00Z", "2024-02-29T10:00:00Z"],
     ["$dateAdd", '"quarter", "amount": 1', "2020-12-31T12:10:05Z", "2021-03-31T12:10:05Z"],
@@ -65,7 +65,7 @@ test("$dateAdd and $dateSubtract keep the clock's time for days and more", () =>
   );
 });
 
-test("$dateDiff counts the beginnings of units", () => {
+test("$dateDiff counts unit boundaries", () => {
   const cases = [
     ['"year"', "2023-12-31T23:59:00Z", "2024-01-01T00:00:00Z", 1],
     ['"month"', "2024-03-01T00:00:00Z", "2024-01-31T00:00:00Z", -2],

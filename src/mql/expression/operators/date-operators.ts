@@ -1,4 +1,4 @@
-/** Calculating with dates: $dateAdd, $dateDiff and $dateTrunc. */
+/** Implements $dateAdd, $dateSubtract, $dateDiff and $dateTrunc. */
 import { TIME_MAX, utc } from "../../../base/time-zone.ts";
 import type { TimeZone } from "../../../base/time-zone.ts";
 import { toWhole } from "../../../bson/arithmetic.ts";
@@ -43,8 +43,8 @@ export const dateOperators: Operators = {
 };
 
 /**
- * Whether a parameter that was given has no value: then the result is null, whatever the others
- * are. But for `except`.
+ * Returns whether a supplied parameter other than `except` is null or missing, which makes the
+ * operator's result null.
  */
 export function hasNull(given: Given<string>, except?: string): boolean {
   return Object.entries(given).some(([name, value]) => name !== except && isNullish(value));
@@ -108,7 +108,7 @@ function difference(
   }
 }
 
-/** Undefined: it was given, but has no value. */
+/** Returns undefined if `startOfWeek` was supplied but is null or missing. */
 function firstDayOfWeek(given: Given<"startOfWeek">, name: string): number | undefined {
   if (!Object.hasOwn(given, "startOfWeek")) return 0;
   const { startOfWeek } = given;

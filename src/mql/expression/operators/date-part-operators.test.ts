@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../test-cases.ts";
 
-test("$year and the like read a date on the clock of a time zone", () => {
+test("date part operators such as $year use the local time of a time zone", () => {
   const document = '{"t": {"$date": "2017-01-01T03:04:05.678Z"}, "z": "America/New_York"}';
   const cases = [
     ["$year", "2017", "2016"],
@@ -42,7 +42,7 @@ test("$year and the like read a date on the clock of a time zone", () => {
   ]);
 });
 
-test("$dateToParts and $dateFromParts are opposites", () => {
+test("$dateToParts and $dateFromParts are inverses", () => {
   const document = '{"t": {"$date": "2017-01-01T12:13:14.015Z"}}';
   const clock = '"hour": 12, "minute": 13, "second": 14, "millisecond": 15';
   const natural = `{"year": 2017, "month": 1, "day": 1, ${clock}}`;
@@ -56,7 +56,7 @@ test("$dateToParts and $dateFromParts are opposites", () => {
   ]);
 });
 
-test("$dateFromParts counts on from parts outside of their range", () => {
+test("$dateFromParts carries over out-of-range parts", () => {
   checkCases([
     ['{"$dateFromParts": {"year": 2017, "month": 14}}', "{}", '{"$date": "2018-02-01T00:00:00Z"}'],
     ['{"$dateFromParts": {"year": 2017, "day": 0}}', "{}", '{"$date": "2016-12-31T00:00:00Z"}'],

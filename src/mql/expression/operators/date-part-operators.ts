@@ -1,4 +1,7 @@
-/** The parts of dates: $year and the like, $dateToParts and $dateFromParts. */
+/**
+ * Implements $dateToParts, $dateFromParts and the operators that extract one part of a date, such
+ * as $year.
+ */
 import {
   DAY_MS,
   dayOf,
@@ -28,7 +31,10 @@ import { isNullish } from "../scope.ts";
 import type { Value } from "../scope.ts";
 import { hasNull, zoneOf } from "./date-operators.ts";
 
-/** `local` is the time on the clock, `days` the day that it is in. */
+/**
+ * Extracts a date part. `local` is the local time in milliseconds, and `days` is the same time in
+ * days since 1970.
+ */
 type PartOf = (local: number, days: number) => number | bigint;
 
 const partsOfClock = {
@@ -82,7 +88,10 @@ export const datePartOperators: Operators = {
   $dateFromParts: compileFromParts(),
 };
 
-/** { $year: "$date" } or { $year: { date: "$date", timezone: "Europe/Berlin" } } */
+/**
+ * Declares an operator of the form { $year: "$date" } or { $year: { date: "$date", timezone:
+ * "Europe/Berlin" } }.
+ */
 function datePart(partOf: PartOf): Operator {
   return (argument, call) => {
     const [date, timezone] = datePartOperands(argument, call);
@@ -183,7 +192,7 @@ function fromParts(given: Given<PartName | "timezone">): Value {
 
 const SHORT_MIN = -32768;
 const SHORT_MAX = 32767;
-/** Microseconds of it do not fit into 64 bits. */
+/** The smallest number of milliseconds that overflows 64 bits when converted to microseconds. */
 const MILLISECONDS_MAX = 2 ** 63 / 1000;
 
 function fieldOf(name: PartName, value: Value): number {

@@ -3,7 +3,7 @@ import { checkCases } from "../test-cases.ts";
 
 const document = '{"t": {"$date": "2017-01-01T15:08:51.911Z"}}';
 
-test("$dateToString knows all specifiers", () => {
+test("$dateToString supports all specifiers", () => {
   const cases = [
     ['"%Y-%m-%d %H:%M:%S.%L %% %j"', "2017-01-01 15:08:51.911 % 001"],
     ['"%Y-W%w-%U %G-W%u-%V %b %B"', "2017-W1-01 2016-W7-52 Jan January"],
@@ -35,7 +35,7 @@ test("$dateToString knows all specifiers", () => {
   ]);
 });
 
-test("$dateFromString has a result for errors and one for null", () => {
+test("$dateFromString supports onError and onNull", () => {
   const date = '{"$date": "2017-02-08T12:10:40.787Z"}';
   const text = '"dateString": "2017-02-08T13:10:40.787"';
   checkCases([

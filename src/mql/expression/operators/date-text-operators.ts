@@ -1,4 +1,4 @@
-/** $dateToString and $dateFromString. */
+/** Implements $dateToString and $dateFromString. */
 import { isCronosError } from "../../../base/errors.ts";
 import { BsonDate, typeName } from "../../../bson/types.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql-error.ts";

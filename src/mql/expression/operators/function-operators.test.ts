@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../test-cases.ts";
 
-test("$pow is whole if its operands are and it fits", () => {
+test("$pow returns an integer if its operands are integers and the result fits", () => {
   checkCases([
     ['{"$pow": [2, 10]}', "{}", "1024"],
     ['{"$pow": [2, 40]}', "{}", '{"$numberLong": "1099511627776"}'],
@@ -42,7 +42,7 @@ test("roots and logarithms", () => {
   ]);
 });
 
-test("angles", () => {
+test("trigonometric operators", () => {
   checkCases([
     ['{"$sin": 0}', "{}", "0.0"],
     ['{"$cos": {"$numberDecimal": "0"}}', "{}", '{"$numberDecimal": "1"}'],

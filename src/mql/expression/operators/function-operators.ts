@@ -1,4 +1,7 @@
-/** Powers, logarithms and angles: doubles, or decimals if an operand is one. */
+/**
+ * Implements the power, logarithm and trigonometric operators. They compute with doubles, or with
+ * decimals if an operand is a decimal.
+ */
 import { isInteger, isZero, shortestInt, toDecimal, toDouble } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { writeDecimal } from "../../../bson/decimal.ts";
@@ -57,7 +60,7 @@ export const functionOperators: Operators = {
 
 const ten: FiniteDecimal = { kind: "finite", isNegative: false, coefficient: 10n, exponent: 0 };
 
-/** Rounds of a loop that a function of decimals counts as. */
+/** The cost of one decimal function, measured in loop iterations. */
 const DECIMAL_ROUNDS = 1000;
 /** Angles as large as this need many digits of pi. */
 const LARGE_ANGLE = 1e30;
@@ -76,7 +79,7 @@ function ofOne(
       if (!(value instanceof Decimal128)) return doubleOf(double(plain));
       countDecimals(plain, call);
       const parts = toDecimal(value);
-      // What is infinite or no number has a result that is exact as a double, too.
+      // For infinity and NaN, the result is computed as a double and converted.
       return writeDecimal(parts.kind === "finite" ? decimal(parts) : toDecimal(double(plain), 34));
     });
     return operator(argument, call);
@@ -110,7 +113,7 @@ function within([min, max]: readonly [number, number]): Check {
   };
 }
 
-/** Both operands as decimals, if one is and both are finite. */
+/** Returns both operands as decimals if at least one is a decimal and both are finite. */
 function finiteDecimals(
   a: BsonNumber,
   b: BsonNumber,
@@ -123,7 +126,10 @@ function finiteDecimals(
   return x.kind === "finite" && y.kind === "finite" ? [x, y] : undefined;
 }
 
-/** A double, or the decimal of it where an operand is infinite or no number. */
+/**
+ * Wraps a result that was computed as a double. It becomes a decimal if either operand is a
+ * decimal.
+ */
 function resultOf(value: number, a: BsonNumber, b: BsonNumber): BsonNumber {
   const isDecimal = a instanceof Decimal128 || b instanceof Decimal128;
   return isDecimal ? writeDecimal(toDecimal(value, 34)) : doubleOf(value);
@@ -171,7 +177,7 @@ function power(base: Value, exponent: Value, call: Call): Value {
   return resultOf(toDouble(base) ** to, base, exponent);
 }
 
-/** Undefined: it is no int64. */
+/** Returns base^exponent, or undefined if the result is not an int64. */
 function wholePower(base: bigint, exponent: bigint): bigint | undefined {
   if (base === 1n || base === -1n) return exponent % 2n === 0n ? 1n : base;
   if (base === 0n) return exponent === 0n ? 1n : 0n;

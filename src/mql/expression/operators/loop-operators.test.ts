@@ -29,13 +29,13 @@ test("$map, $filter and $reduce evaluate an expression for each element", () => 
   ]);
 });
 
-test("loops in loops see the variables around them", () => {
+test("nested loops see the variables of enclosing loops", () => {
   const inner = '{"$map": {"input": "$$x", "as": "y", "in": {"$multiply": ["$$y", "$b"]}}}';
   const outer = `{"$map": {"input": "$a", "as": "x", "in": ${inner}}}`;
   checkCases([[outer, '{"a": [[1, 2], [3]], "b": 2}', "[[2, 4], [6]]"]]);
 });
 
-test("loops end with an error when they take too long or make too much", () => {
+test("loops fail when they take too long or produce too much data", () => {
   const range = '{"$range": [0, 5000]}';
   const inner = `{"$map": {"input": ${range}, "in": 1}}`;
   const double = '["$$value", "$$value"]';

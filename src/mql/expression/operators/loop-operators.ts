@@ -24,19 +24,22 @@ export const loopOperators: Operators = {
   $reduce: compileReduce,
 };
 
-/** What all of them do: read an array, and evaluate `body` for its elements. */
+/**
+ * The common structure of the loop operators: each reads an array and evaluates `body` for its
+ * elements.
+ */
 interface Loop {
   readonly input: Expression;
   readonly body: Body;
   readonly others?: readonly Expression[];
-  /** The array is neither null nor missing. */
+  /** Runs the loop. It is not called if the input is null or missing. */
   run(round: Round): Value;
 }
 
-/** What is evaluated for each element. */
+/** The expression that is evaluated for each element. */
 interface Body {
   readonly fields: Expression["fields"];
-  /** Also counts one round. */
+  /** Evaluates the body and counts one iteration against the work limit. */
   evaluate(document: MqlDocument, variables: Variables): Value;
 }
 
@@ -59,9 +62,12 @@ function bodyOf(value: BsonValue, scope: Scope): Body {
 /** One evaluation of a loop. */
 interface Round {
   readonly array: Value;
-  /** Decoded once if the body reads it. */
+  /** The current document. It is decoded once in advance if the body reads it. */
   readonly document: MqlDocument;
-  /** The loop sets its own in it; what it evaluates keeps none of them. */
+  /**
+   * A copy of the variables, in which the loop sets its loop variables. Subexpressions do not
+   * retain the map.
+   */
   readonly variables: Map<string, Value>;
 }
 
@@ -84,7 +90,7 @@ function loopExpression({ input, body, others = [], run }: Loop, scope: Scope): 
   };
 }
 
-/** The name of the variable for an element: "this", or what `as` says. */
+/** Returns the name of the element variable: the value of `as`, or "this" by default. */
 function elementName(given: ReadonlyMap<string, BsonValue>): string {
   const name = given.get("as");
   if (name === undefined) return "this";
@@ -195,8 +201,9 @@ function compileReduce(argument: BsonValue, call: Call): Expression {
 }
 
 /**
- * The other operands of {$concatArrays: ["$$value", …]}, the usual way to flatten arrays. If they
- * do not read $$value, nothing else sees it, so it can grow in place instead of being copied.
+ * Recognizes {$concatArrays: ["$$value", …]}, the usual way to flatten arrays, and returns the
+ * operands after $$value. If they do not read $$value, the accumulated array can grow in place
+ * instead of being copied. Returns undefined otherwise.
  */
 function appendedBy(step: BsonValue): BsonArray | undefined {
   const operands = isDocument(step) && step.size === 1 ? step.get("$concatArrays") : undefined;
@@ -205,7 +212,10 @@ function appendedBy(step: BsonValue): BsonArray | undefined {
   return mentions(rest, ["value"]) ? undefined : rest;
 }
 
-/** $concatArrays for one run of $reduce, which owns the array that it returns. */
+/**
+ * Returns an in-place version of $concatArrays for one run of $reduce. The function owns the array
+ * that it returns.
+ */
 function appender(scope: Scope): (value: Value, parts: BsonArray) => Value {
   const all = new LimitedArray("$reduce");
   return (value, parts) => {

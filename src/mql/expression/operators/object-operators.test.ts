@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../test-cases.ts";
 
-test("$getField, $setField and $unsetField take names that no path can have", () => {
+test("$getField, $setField and $unsetField accept names that are invalid in paths", () => {
   const document = '{"a.b": 1, "$x": 2, "o": {"c.d": 3}}';
   const set = '"field": "c.d", "input": "$o"';
   checkCases([

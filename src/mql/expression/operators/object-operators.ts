@@ -1,4 +1,7 @@
-/** Reading and setting single fields, also those whose names a path cannot have. */
+/**
+ * Implements $mergeObjects and the operators that get or set one field, whose name may contain "."
+ * or "$".
+ */
 import { countWork } from "../../../base/work-meter.ts";
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -46,8 +49,8 @@ function compileGetField(argument: BsonValue, call: Call): Expression {
 }
 
 /**
- * The name of a field, as it stands in an expression. The codes are for a path, another expression,
- * and another value.
+ * Returns the `field` parameter, which must be a constant string. `codes` holds the error codes for
+ * a field path, another expression and a non-string constant.
  */
 function constantName(
   field: BsonValue,
@@ -70,7 +73,10 @@ function constantName(
   throw mqlError(codes[2], `${text} ${typeName(value)}`);
 }
 
-/** Anything but a document with parameters is the name of a field of the document. */
+/**
+ * Parses the argument of $getField. In the short form, the argument names a field of the current
+ * document.
+ */
 function getFieldParts(
   argument: BsonValue,
   call: Call,

@@ -1,4 +1,4 @@
-/** All operators of expressions by their names. */
+/** The table of all expression operators, by name. */
 import type { Operator } from "../operator.ts";
 import { accumulatorOperators } from "./accumulator-operators.ts";
 import { arithmeticOperators } from "./arithmetic-operators.ts";
@@ -40,7 +40,9 @@ export const operators: ReadonlyMap<string, Operator> = new Map(
   ].flatMap((family) => Object.entries(family)),
 );
 
-/** Work of one use, for operators that take microseconds whatever their operands are. */
+/**
+ * The fixed cost, in work units, of operators that take microseconds regardless of their operands.
+ */
 export const operatorWork: ReadonlyMap<string, number> = new Map([
   ...[dateOperators, datePartOperators, dateTextOperators, regexOperators, typeOperators]
     .flatMap((family) => Object.keys(family))

@@ -39,7 +39,7 @@ test("$sortArray sorts values, or documents by their fields", () => {
   ]);
 });
 
-test("$zip makes rows of columns", () => {
+test("$zip transposes arrays", () => {
   checkCases([
     ['{"$zip": {"inputs": [["a"], ["b"], ["c"]]}}', "{}", '[["a", "b", "c"]]'],
     ['{"$zip": {"inputs": [[1, 2], [3]]}}', "{}", "[[1, 3]]"],

@@ -1,4 +1,7 @@
-/** Operators that order the elements of arrays, or choose the first ones, and $zip. */
+/**
+ * Implements $sortArray, $zip and the operators that select n elements of an array, such as
+ * $firstN.
+ */
 import { countWork } from "../../../base/work-meter.ts";
 import { isArray, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
@@ -30,10 +33,10 @@ export const orderOperators: Operators = {
   $zip: compileZip,
 };
 
-/** Memory of a short array, without its elements. */
+/** The estimated memory use of a short array, excluding its elements. */
 const ROW_BYTES = 64;
 
-/** Null does not count. */
+/** Returns the first `count` elements in sort order, ignoring nulls. */
 function* firstInOrder(array: BsonArray, count: number, compare: CompareElements): Working<Value> {
   const present: BsonValue[] = [];
   for (const value of array) {

@@ -11,13 +11,13 @@ test("$rand is evaluated for each document", () => {
   assert.equal(expression.evaluate(new Map()), 0.2);
 });
 
-test("$meta reads what stages say of a document", () => {
+test("$meta reads the metadata that stages attach to a document", () => {
   const expression = compileExpression(new Map([["$meta", "textScore"]]), { now: 0 });
   assert.equal(expression.evaluate(new Map(), new Map([["meta.textScore", 1.5]])), 1.5);
   assert.equal(expression.evaluate(new Map()), undefined);
 });
 
-test("operators that need JavaScript say that there is none", () => {
+test("operators that need JavaScript report that it is not supported", () => {
   checkCases([
     [
       '{"$function": {"body": "f", "args": [], "lang": "js"}}',

@@ -1,4 +1,4 @@
-/** $rand and $meta, and operators that need what is not here. */
+/** Implements $rand and $meta, and rejects operators that need JavaScript or hashed indexes. */
 import { doubleOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -44,7 +44,7 @@ const metaNames: ReadonlySet<string> = new Set([
   "scoreDetails",
 ]);
 
-/** Stages put what they know into the variables. */
+/** Compiles $meta, which reads the metadata that stages pass in the variables. */
 function compileMeta(argument: BsonValue): Expression {
   if (typeof argument !== "string") {
     throw mqlError(17307, "$meta only supports string arguments");

@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../test-cases.ts";
 
-test("$regexFind and its kin count code points", () => {
+test("regex operators report positions in code points", () => {
   const document =
     '{"a": "😀 Cafe cafe", "r": {"$regularExpression": {"pattern": "C(a)(x)?", "options": "i"}}}';
   const first = '{"match": "Ca", "idx": 2, "captures": ["a", null]}';

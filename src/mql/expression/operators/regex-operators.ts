@@ -1,4 +1,4 @@
-/** $regexMatch, $regexFind and $regexFindAll. */
+/** Implements $regexMatch, $regexFind and $regexFindAll. */
 import { isCronosError } from "../../../base/errors.ts";
 import { countWork } from "../../../base/work-meter.ts";
 import { BsonRegex, typeName } from "../../../bson/types.ts";
@@ -16,7 +16,7 @@ import { isNullish } from "../scope.ts";
 import type { Value } from "../scope.ts";
 import { checkElements } from "../work.ts";
 
-/** Starting a search, and making the document of its match. */
+/** The cost, in work units, of starting a search and building the document for its match. */
 const MATCH_WORK = 16;
 
 export const regexOperators: Operators = {
@@ -37,7 +37,10 @@ export const regexOperators: Operators = {
   }),
 };
 
-/** `without` is the result if there is no text or no pattern. */
+/**
+ * Declares a regex operator. `without` is its result if the input or the pattern is null or
+ * missing.
+ */
 function searching(without: Value, search: (text: Subject, pattern: Pattern) => Value): Operator {
   return (argument, call) => {
     const given = parametersOf(argument, call, {
@@ -73,7 +76,7 @@ function searching(without: Value, search: (text: Subject, pattern: Pattern) => 
 
 type Part = ReturnType<Call["scope"]["compile"]>;
 
-/** Remembers the last pattern: it is nearly always a constant. */
+/** Caches the last compiled pattern, because the pattern is nearly always a constant. */
 class Patterns {
   #key = "";
   #pattern: Pattern | undefined;
@@ -100,7 +103,10 @@ class Patterns {
   }
 }
 
-/** In an expression, a wrong pattern has another code than in a filter. */
+/**
+ * Compiles a pattern. An invalid pattern has a different error code in an expression than in a
+ * filter.
+ */
 function patternOf(text: string, flags: string, { name }: Call): Pattern {
   try {
     return compilePattern(new BsonRegex(text, flags));

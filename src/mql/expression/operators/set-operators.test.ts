@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../test-cases.ts";
 
-test("set operators ignore order and repetitions", () => {
+test("set operators ignore order and duplicates", () => {
   checkCases([
     ['{"$setEquals": [["a", "b", "a"], ["b", "a"]]}', "{}", "true"],
     ['{"$setEquals": [[1, 2], [1, 3]]}', "{}", "false"],
@@ -22,7 +22,7 @@ test("set operators ignore order and repetitions", () => {
   ]);
 });
 
-test("set operators refuse what is no array", () => {
+test("set operators reject operands that are not arrays", () => {
   checkCases([
     [
       '{"$setEquals": [[1], null]}',

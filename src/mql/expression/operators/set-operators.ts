@@ -1,4 +1,4 @@
-/** Arrays as sets: neither the order of their elements nor repetitions count. */
+/** Implements the operators that treat arrays as sets, ignoring order and duplicates. */
 import { countWork } from "../../../base/work-meter.ts";
 import { isArray, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
@@ -34,16 +34,16 @@ export const setOperators: Operators = {
 };
 
 interface Member {
-  /** Equal values share it, and it has their order. */
+  /** An order-preserving key that equal values share. */
   readonly key: string;
   readonly value: BsonValue;
 }
 
 type ValueSet = LargeMap<Member>;
 
-/** Making a key and looking it up. */
+/** The cost, in work units, of building a key and looking it up. */
 const MEMBER_WORK = 8;
-/** Memory of a member in its set, besides the text of its key. */
+/** The estimated memory use of a set member, excluding the characters of its key. */
 const MEMBER_BYTES = 100;
 
 function counted(values: readonly Value[], call: Call): Call {
@@ -152,7 +152,10 @@ function bothOf(
   return [first as BsonArray, second as BsonArray];
 }
 
-/** The first element whose truth is `decisive` ends it. */
+/**
+ * Declares $allElementsTrue or $anyElementTrue. Evaluation stops at the first element whose truth
+ * value is `decisive`.
+ */
 function elements(code: number, decisive: boolean): Operator {
   return unary((value, { name }) => {
     if (!isArray(value)) {

@@ -47,7 +47,7 @@ test("lengths and positions count bytes or code points", () => {
   ]);
 });
 
-test("$split, $trim and $replaceOne take texts apart", () => {
+test("$split, $trim and $replaceOne", () => {
   checkCases([
     ['{"$split": ["a-b--c", "-"]}', "{}", '["a", "b", "", "c"]'],
     ['{"$split": ["$nope", "-"]}', "{}", "null"],

@@ -42,12 +42,12 @@ export const stringOperators: Operators = {
   $replaceAll: replacing((text, find, by) => finished(replacedAll(text, find, by))),
 };
 
-/** Characters that are changed between two chances to pause. */
+/** The number of characters that are processed between pause checks. */
 const PIECE_LENGTH = 8_192;
-/** Memory of a short string in an array. */
+/** The estimated memory use of a short string in an array. */
 const PART_BYTES = 40;
 
-/** The text; in a loop its length counts as work. */
+/** Counts the length of `text` as work and returns it unchanged. */
 function countedText(text: string, { scope }: Call): string {
   scope.work.countCopies(text.length);
   return text;
@@ -90,7 +90,8 @@ function compareWithoutCase(a: string, b: string): Value {
 
 function* replacedAll(text: string, find: string, by: string): Working<string> {
   let result = "";
-  // Joined from time to time: a string of millions of appended parts takes much more memory.
+  // The parts are joined in batches, because a string built by millions of appends takes much more
+  // memory.
   let parts: string[] = [];
   let from = 0;
   let total = text.length;
@@ -101,7 +102,7 @@ function* replacedAll(text: string, find: string, by: string): Working<string> {
       parts = [];
     }
     from = at + find.length;
-    // An empty text is found before each character and at the end.
+    // An empty search string matches before each character and at the end.
     if (find !== "") at = text.indexOf(find, from);
     else at = at < text.length ? at + pointLength(text, at) : -1;
     countWork(2 + (by.length >> 5));
@@ -110,12 +111,12 @@ function* replacedAll(text: string, find: string, by: string): Working<string> {
   return result + parts.join("") + text.slice(from);
 }
 
-/** Units of UTF-16 of the code point that begins here. */
+/** Returns the number of UTF-16 code units in the code point at `at`. */
 function pointLength(text: string, at: number): number {
   return (text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1;
 }
 
-/** Only ASCII has upper and lower case, as in MongoDB. */
+/** Converts only ASCII letters, as MongoDB does. */
 function lowerCase(text: string): string {
   countWork(text.length);
   if (isAscii(text)) return text.toLowerCase();
@@ -192,7 +193,10 @@ function pointOf(value: Value, what: string, code: number): number {
   throw mqlError(code + 1, `${what} ${text}: ${showValue(value)}`);
 }
 
-/** Both texts, once they are checked; undefined: the first is null or missing. */
+/**
+ * Validates and returns the string and the substring to find. Returns undefined if the string is
+ * null or missing.
+ */
 function searched(
   [text, wanted]: readonly Value[],
   call: Call,
@@ -258,7 +262,7 @@ function split(text: Value, separator: Value, call: Call): Value {
   return eachIndex(text.length + 1, visit, () => parts);
 }
 
-/** What is trimmed unless characters are given. */
+/** The characters that $trim removes by default. */
 const blanks: ReadonlySet<string> = new Set(
   "\0\t\n\v\f\r \u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a",
 );

@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../test-cases.ts";
 
-test("$type, texts of doubles, sizes and timestamps", () => {
+test("$type, formatting of doubles, sizes and timestamps", () => {
   const document =
     '{"a": {"x": 1}, "t": {"$timestamp": {"t": 5, "i": 2}}, "l": {"$numberLong": "1"}}';
   checkCases([

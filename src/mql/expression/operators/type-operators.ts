@@ -1,4 +1,6 @@
-/** $convert with its short forms, $type, $isNumber, and sizes of values. */
+/**
+ * Implements $convert and its shorthands, $type, $isNumber, and the size and timestamp operators.
+ */
 import { isCronosError } from "../../../base/errors.ts";
 import { toWhole } from "../../../bson/arithmetic.ts";
 import {
