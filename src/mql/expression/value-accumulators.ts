@@ -1,4 +1,7 @@
-/** Accumulators that make one value of many, whatever the values come from. */
+/**
+ * Accumulators that reduce many values to one. Groups, windows and expression operators all use
+ * them.
+ */
 import { countWork } from "../../base/work-meter.ts";
 import { divide, toDouble } from "../../bson/arithmetic.ts";
 import { compareValues } from "../../bson/compare.ts";
@@ -19,19 +22,29 @@ import type { Value } from "./scope.ts";
 
 export interface ValueAccumulator {
   add(value: Value): void;
-  /** As add(), for a large value. Absent: add() does not compare its values. */
+  /**
+   * Works like add(), but pauses in a large value. Accumulators that do not compare values omit it.
+   */
   addInSteps?(value: BsonValue): Working<void>;
-  /** Undefined: the field is missing. It may be called more than once, and before more add(). */
+  /**
+   * Returns the current result, or undefined if it is missing. It may be called repeatedly, also
+   * between calls of add().
+   */
   result(): Value;
-  /** Further values change nothing. */
+  /** Whether the result is final, so that further values would not change it. */
   readonly isFull?: boolean;
-  /** False: the input of this document would change nothing; add() then gets undefined. */
+  /**
+   * Returns false if this document cannot affect the result. Its input is then not evaluated, and
+   * add() receives undefined.
+   */
   needs?(document: MqlDocument): boolean;
-  /** About how much memory it holds. */
+  /** The estimated memory use of the accumulator. */
   readonly heldBytes: number;
 }
 
-/** Adds a small value at once. For a large value it returns the steps that add it. */
+/**
+ * Adds a small value immediately. For a large value, returns a generator that adds it with pauses.
+ */
 export function addOrSteps(accumulator: ValueAccumulator, value: Value): Working<void> | undefined {
   if (accumulator.addInSteps !== undefined && value !== undefined && needsSteps(value)) {
     return accumulator.addInSteps(value);
@@ -42,9 +55,9 @@ export function addOrSteps(accumulator: ValueAccumulator, value: Value): Working
 
 type CreateAccumulator = (collation: Collation | undefined) => ValueAccumulator;
 
-/** Memory of one that holds a few numbers. */
+/** The estimated memory use of an accumulator that holds a few numbers. */
 const NUMBERS_BYTES = 100;
-/** An entry of a set, with the header of its key. */
+/** The estimated memory use of a set entry, including the header of its key string. */
 const MEMBER_BYTES = 56;
 
 export const valueAccumulators: ReadonlyMap<string, CreateAccumulator> = new Map<
@@ -66,7 +79,7 @@ export const valueAccumulators: ReadonlyMap<string, CreateAccumulator> = new Map
 
 type CreateNumbered = (count: number, collation: Collation | undefined) => ValueAccumulator;
 
-/** Those that keep a number of values. */
+/** The accumulators that take a parameter `n` and keep up to n values. */
 export const numberedAccumulators: ReadonlyMap<string, CreateNumbered> = new Map<
   string,
   CreateNumbered
@@ -104,7 +117,7 @@ class Average implements ValueAccumulator {
   }
 }
 
-/** The smallest or largest value; null and missing do not count. */
+/** Implements $min and $max. Null and missing values are ignored. */
 class Extreme implements ValueAccumulator {
   readonly #sign: -1 | 1;
   readonly #collation: Collation | undefined;
@@ -239,10 +252,10 @@ class ValueSet implements ValueAccumulator {
   }
 }
 
-/** The standard deviation, without holding the numbers: by the method of Welford. */
+/** Computes the standard deviation in constant memory with Welford's algorithm. */
 class Deviation implements ValueAccumulator {
   readonly heldBytes = NUMBERS_BYTES;
-  /** 1 for a sample of all numbers. */
+  /** Bessel's correction: 1 for a sample, and 0 for a population. */
   readonly #missing: 0 | 1;
   #count = 0;
   #mean = 0;
@@ -276,7 +289,7 @@ class Merged implements ValueAccumulator {
   }
 
   add(value: Value): void {
-    // Fields that are replaced are counted, too: measuring what is left would take longer.
+    // Overwritten fields stay in the estimate, because measuring the merged result would be slower.
     if (isDocument(value)) this.#bytes += bytesOfValue(value);
     mergeInto(this.#fields, value);
   }
@@ -335,7 +348,7 @@ class LastN implements ValueAccumulator {
   }
 }
 
-/** Null and missing do not count. */
+/** Implements $minN and $maxN. Null and missing values are ignored. */
 class ExtremeN implements ValueAccumulator {
   readonly #values: FirstByKey<BsonValue>;
   readonly #sign: 1 | -1;

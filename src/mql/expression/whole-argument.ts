@@ -1,9 +1,9 @@
-/** Whole numbers as arguments of operators. */
+/** Converts operator arguments to integers. */
 import { toWhole } from "../../bson/arithmetic.ts";
 import { isInt32, isNumeric } from "../../bson/types.ts";
 import type { Value } from "./scope.ts";
 
-/** A number of any type that is a whole one of 32 bits; undefined: it is none. */
+/** Returns the value if it is a 32-bit integer of any numeric type, and undefined otherwise. */
 export function int32Of(value: Value): number | undefined {
   if (typeof value === "number") return isInt32(value + 0) ? value + 0 : undefined;
   const whole = isNumeric(value) ? toWhole(value) : undefined;

@@ -1,38 +1,43 @@
 /**
- * What $setWindowFields can do besides accumulators: functions that see all documents of a
- * partition in their order.
+ * The interface of the $setWindowFields functions that are not accumulators. They see all documents
+ * of a partition in sort order.
  */
 import type { BsonValue } from "../../bson/types.ts";
 import type { Steps } from "../steps.ts";
 import type { Expression } from "./expression.ts";
 import type { Value } from "./scope.ts";
 
-/** Documents are numbered in the order of sortBy. They may be on disk: only inputs are here. */
+/**
+ * The documents of a partition, indexed in sortBy order. Only their evaluated inputs are
+ * accessible, because the documents may be on disk.
+ */
 export interface Partition {
   readonly count: number;
-  /** The value of one of the function's inputs; throws if it could not be computed. */
+  /**
+   * Returns one of the function's inputs for a document. Throws if evaluating that input failed.
+   */
   inputAt(index: number, input?: number): Value;
-  /** What each document has in the first field of sortBy; empty without it. */
+  /** Each document's value of the first sortBy field. The array is empty if there is no sortBy. */
   readonly sortValues: readonly Value[];
-  /** Whether a document has the same place in the order as the one before it. */
+  /** Returns whether a document has the same sort key as the previous document. */
   isTied(index: number): boolean;
-  /** The window of a document: from the first index to before the second one. */
+  /** Returns the index range of a document's window. The end is exclusive. */
   windowOf(index: number): readonly [start: number, end: number];
 }
 
-/** How a function is used. */
+/** The stage options that determine whether a window function may be used. */
 export interface WindowUse {
-  /** How many fields sortBy has. */
+  /** The number of fields in sortBy. */
   readonly sortFields: number;
   /** Whether `window` is given. */
   readonly hasWindow: boolean;
 }
 
 export interface WindowFunction {
-  /** What it needs of each document. */
+  /** The expressions that must be evaluated for each document. */
   readonly inputs: readonly Expression[];
-  /** Throws if it cannot be used so; to be called once for each use. */
+  /** Throws if the function cannot be used with these options. The stage calls it once per use. */
   checkUse(use: WindowUse): void;
-  /** One value for each document, made when it is read. */
+  /** Lazily yields one result for each document. */
   evaluate(partition: Partition): Steps<BsonValue>;
 }

@@ -1,4 +1,4 @@
-/** The functions of $setWindowFields that are no accumulators, by their names. */
+/** Compiles the $setWindowFields functions that are not accumulators. */
 import { toDouble, toWhole } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { BsonDate, Decimal128, isDocument, isNumeric, typeName } from "../../bson/types.ts";
@@ -31,7 +31,10 @@ const functions: ReadonlyMap<string, Compile> = new Map<string, Compile>([
   ["$covarianceSamp", covariance(1)],
 ]);
 
-/** Undefined: there is none of this name, but perhaps an accumulator. */
+/**
+ * Returns undefined if there is no window function with this name. The name may still be an
+ * accumulator.
+ */
 export function compileWindowFunction(
   name: string,
   argument: BsonValue,
@@ -66,7 +69,10 @@ function ranking(rankOf: (index: number, partition: Partition, last: number) => 
   };
 }
 
-/** For functions of the whole partition. */
+/**
+ * Validates the use of a function over the whole partition, which requires `sortBy` and does not
+ * allow `window`.
+ */
 function checkSorted(name: string, { sortFields, hasWindow }: WindowUse): void {
   if (hasWindow) {
     throw mqlError("FailedToParse", `'window' field is not allowed in ${name}`);
@@ -132,7 +138,7 @@ function compileMovingAverage(
   };
 }
 
-/** What the newest value counts: alpha, or 2 / (N + 1). */
+/** Returns the weight of the newest value: alpha, or 2 / (N + 1). */
 function weightOf(given: ReadonlyMap<string, BsonValue>): number | Decimal128 {
   const count = given.get("N");
   const alpha = given.get("alpha");

@@ -40,7 +40,7 @@ test("$derivative and $integral", () => {
   ]);
 });
 
-test("covariances, also of large windows that slide", () => {
+test("covariances, including large sliding windows", () => {
   const points = "[[0, 0], [2, 2]]";
   const pair = '["$x", "$y"]';
   checkWindows([

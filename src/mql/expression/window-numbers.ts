@@ -1,4 +1,4 @@
-/** $derivative, $integral and covariances: functions of the numbers in a window. */
+/** Implements the window functions $derivative, $integral, $covariancePop and $covarianceSamp. */
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../base/calendar.ts";
 import { countWork } from "../../base/work-meter.ts";
 import { add, divide, multiply, subtract, toDouble } from "../../bson/arithmetic.ts";
@@ -16,7 +16,9 @@ import type { Value } from "./scope.ts";
 import type { Partition, WindowFunction, WindowUse } from "./window-function.ts";
 import { windowParameters } from "./window-parameters.ts";
 
-/** Units of time for the sort field; longer ones have no fixed length. */
+/**
+ * The time units allowed for the sort field, in milliseconds. Longer units have no fixed length.
+ */
 const unitLengths: Readonly<Record<string, number>> = {
   week: 7 * DAY_MS,
   day: DAY_MS,
@@ -28,7 +30,7 @@ const unitLengths: Readonly<Record<string, number>> = {
 
 interface Slope {
   readonly input: Expression;
-  /** In milliseconds; undefined: the sort field has numbers. */
+  /** The length of the time unit in milliseconds, or undefined if the sort field is numeric. */
   readonly unit: number | undefined;
 }
 
@@ -98,7 +100,10 @@ function riseOf(from: Value, to: Value): BsonNumber | null {
 interface PlaceRule {
   readonly name: string;
   readonly unit: number | undefined;
-  /** For another value than a date if there is a unit, and for no number if there is none. */
+  /**
+   * The error codes for a non-date value when there is a unit, and for a non-numeric value when
+   * there is none.
+   */
   readonly codes: readonly [number, number];
 }
 
@@ -113,18 +118,23 @@ function placeOf(value: Value, { name, unit, codes }: PlaceRule): BsonNumber {
   throw mqlError(codes[1], `${text} ${typeName(value)}`);
 }
 
-/** What a window holds; documents enter it at its end and leave it at its start. */
+/**
+ * The running state of a sliding window. Documents are added at its end and removed at its start.
+ */
 interface Content {
   add(index: number): void;
   remove(index: number): void;
   clear(): void;
 }
 
-/** Windows up to this are filled anew, as adding and removing many numbers is not exact. */
+/**
+ * Windows up to this size are recomputed from scratch, because repeated adding and removing
+ * accumulates rounding errors.
+ */
 const ANEW_MAX = 64;
 const ENTRY_WORK = 8;
 
-/** The result of the content for each window. */
+/** Slides the window over a partition and yields the result for each document. */
 function* slide(partition: Partition, content: Content, result: () => BsonValue): Steps<BsonValue> {
   let start = 0;
   let end = 0;
@@ -150,7 +160,7 @@ interface Point {
   readonly y: BsonNumber;
 }
 
-/** The area between two points and the axis. */
+/** Returns the area of the trapezoid between two points and the x axis. */
 function areaBetween(a: Point, b: Point): BsonNumber {
   return divide(multiply(add(a.y, b.y), subtract(b.x, a.x)), 2);
 }
@@ -186,7 +196,7 @@ class Area implements Content {
     this.#pointAt = pointAt;
   }
 
-  /** Null: there are no points. */
+  /** The area under the points in the window, or null if there are no points. */
   get total(): BsonNumber | null {
     return this.#held.length === this.#first ? null : this.#sum;
   }
@@ -218,7 +228,10 @@ class Area implements Content {
   }
 }
 
-/** `missing` is 1 for a sample of all pairs. */
+/**
+ * Returns the compiler of a covariance function. `missing` is Bessel's correction: 1 for a sample,
+ * and 0 for a population.
+ */
 export function covariance(missing: 0 | 1) {
   return (argument: BsonValue, context: QueryContext, name: string): WindowFunction => {
     if (!isArray(argument) || argument.length !== 2) {

@@ -1,9 +1,12 @@
-/** The arguments of functions of $setWindowFields. */
+/** Validates the arguments of $setWindowFields functions. */
 import { isDocument, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 
-/** Parameters of a window function; all errors have one code. */
+/**
+ * Returns the parameters of a window function. Throws FailedToParse unless the argument is a
+ * document with only `known` fields.
+ */
 export function windowParameters(
   name: string,
   argument: BsonValue,

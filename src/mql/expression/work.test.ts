@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { BsonValue } from "../../bson/types.ts";
 import { checkElements, checkText, limited, LimitedSteps, Work } from "./work.ts";
 
-test("Work counts rounds for each document, if there are loops", () => {
+test("Work limits the iterations per document if the expression has loops", () => {
   const work = new Work();
   work.count(1e9);
   work.expectLoop();

@@ -1,7 +1,7 @@
 /**
- * Limits for what an expression may cost: its text is short, but loops in loops are long, and a
- * value that is put into itself again and again is large, although it takes little memory until it
- * is written.
+ * Limits the time and memory that an expression may use. A short expression can run for a long time
+ * through nested loops. It can also nest a value in itself repeatedly, which takes little memory
+ * until the huge result is encoded.
  */
 import { countWork } from "../../base/work-meter.ts";
 import { isNested } from "../../bson/compare.ts";
@@ -11,42 +11,57 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { checkpoint, isInterruptible, keepBytes } from "../pauses.ts";
 
-/** Rounds of all loops for one document, where it cannot pause: about a second. */
+/**
+ * The maximum number of loop iterations per document when evaluation cannot pause. They take about
+ * a second.
+ */
 const ROUNDS_MAX = 10_000_000;
 const COPIES_PER_ROUND = 64;
-/** More null values do not fit into a document. */
+/**
+ * The maximum length of an array. A longer array would not fit in a document even if it held only
+ * nulls.
+ */
 const ELEMENTS_MAX = 5_000_000;
 /** An array of scalars may be larger than BYTES_MAX: its elements are cheap to walk through. */
 const FLAT_BYTES_MAX = 4 * BYTES_MAX;
-/** Memory of a value in an array, and of a nested one by its size in BSON. */
+/**
+ * The estimated memory use of an array element. For a nested value, the estimate is NESTED_BYTES
+ * plus NESTED_FACTOR times its BSON size.
+ */
 const SLOT_BYTES = 16;
 const NESTED_BYTES = 100;
 const NESTED_FACTOR = 3;
 
-/** Counts the rounds of one expression, for its limit and for pauses. */
+/** Counts the loop iterations of one expression, to enforce its limit and to trigger pauses. */
 export class Work {
-  /** Operators, references and constants compiled so far; slow operators count as several. */
+  /**
+   * The number of operators, references and constants compiled so far. Slow operators count as
+   * several.
+   */
   nodes = 0;
   #left = ROUNDS_MAX;
   #isCounted = false;
 
-  /** To be called when a loop is compiled. */
+  /** Enables the iteration limit. It is called when a loop is compiled. */
   expectLoop(): void {
     this.#isCounted = true;
   }
 
-  /** Copying elements or characters costs less than a round. */
+  /**
+   * Counts the copying of `length` elements or characters, each of which costs a fraction of an
+   * iteration.
+   */
   countCopies(length: number): void {
     countWork(length >> 4);
     this.count(1 + Math.trunc(length / COPIES_PER_ROUND));
   }
 
-  /** A new document. */
+  /** Resets the limit for a new document. */
   begin(): void {
     this.#left = ROUNDS_MAX;
   }
 
-  /** Without loops there is no limit. */
+  /** Counts iterations. The limit applies only if the expression has loops and cannot pause. */
   count(rounds = 1): void {
     countWork(rounds);
     checkpoint();
@@ -65,18 +80,24 @@ export function checkElements(count: number, name: string): void {
   throw mqlError("ExceededMemoryLimit", text);
 }
 
-/** Throws for a length of text that no document could hold. */
+/** Throws if a string of this length would not fit in a document. */
 export function checkText(length: number, name: string): void {
   if (length > BYTES_MAX) throw tooLarge(name);
 }
 
-/** The value, unless it is too large; to be used by what puts a value into others twice. */
+/**
+ * Returns the value, or throws if it is too large. Operators that let a value be embedded more than
+ * once must call this.
+ */
 export function limited<T extends BsonValue | undefined>(value: T, name: string): T {
   if (value !== undefined && !isFlat(value) && sizeOf(value) > BYTES_MAX) throw tooLarge(name);
   return value;
 }
 
-/** The same for values that are made of each other, step by step. */
+/**
+ * Checks sizes like limited(), for a sequence of values that are each built from the previous
+ * value, as in $reduce.
+ */
 export class LimitedSteps {
   readonly #name: string;
   readonly #meter = new ValueMeter();
@@ -91,7 +112,7 @@ export class LimitedSteps {
   }
 }
 
-/** An array that a loop fills: it is refused as soon as it is too large. */
+/** Collects the results of a loop, and throws as soon as they become too large. */
 export class LimitedArray {
   readonly values: BsonValue[] = [];
   readonly #name: string;

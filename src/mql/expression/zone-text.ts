@@ -1,7 +1,10 @@
-/** Time zones as texts of dates have them: Z, GMT+2, +05:30, CEST, and letters of the military. */
+/**
+ * Parses the time zones that appear in date strings, such as Z, GMT+2, +05:30, CEST and military
+ * zone letters.
+ */
 import { HOUR_MS, MINUTE_MS } from "../../base/calendar.ts";
 
-/** At the beginning of a text, perhaps behind blanks. */
+/** Matches a time zone at the start of a string, after optional whitespace. */
 export const zonePattern =
   /^\s*(?:(?:GMT|UTC)?([+-])(\d{1,2})(?::?(\d{2}))?(?!\d)|([A-Za-z]{1,5})(?![A-Za-z/_]))/;
 
@@ -37,7 +40,10 @@ const hoursByName: Readonly<Record<string, number>> = {
   HST: -10,
 };
 
-/** The offset of a match, in milliseconds; undefined: nothing has this name. */
+/**
+ * Returns the UTC offset in milliseconds for a match of `zonePattern`, or undefined if the name is
+ * unknown.
+ */
 export function offsetOfZone(match: RegExpExecArray): number | undefined {
   const [, sign, hours, minutes = 0, name] = match;
   if (name === undefined) {
@@ -48,7 +54,10 @@ export function offsetOfZone(match: RegExpExecArray): number | undefined {
   return known === undefined ? undefined : known * HOUR_MS;
 }
 
-/** A to M without J are east of Z, N to Y west. */
+/**
+ * Returns the offset of a military zone in hours. A to M (without J) are east of UTC, and N to Y
+ * are west.
+ */
 function militaryHours(letter: string): number | undefined {
   const index = "ZABCDEFGHIKLMNOPQRSTUVWXY".indexOf(letter.toUpperCase());
   if (index < 0) return undefined;

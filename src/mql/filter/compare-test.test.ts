@@ -18,7 +18,7 @@ const holds: Readonly<Record<CompareOperator, (order: number) => boolean>> = {
 };
 const operators = Object.keys(holds) as readonly CompareOperator[];
 
-/** Values that are compared with each other, by their classes. */
+/** The values to compare with each other, grouped by type class. */
 const classes: readonly (readonly BsonValue[])[] = [
   [1, 2n, doubleOf(2), 2.5, 2n ** 53n + 1n, 2 ** 53, parseDecimal("0.1") ?? 0, 0.1, -0, 0],
   ["", "a", "ab", "B", "\uffee", "\u{1f600}", new BsonSymbol("a")],

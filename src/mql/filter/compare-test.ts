@@ -1,7 +1,7 @@
 /**
- * $eq, $gt, $gte, $lt and $lte. They hold within a class of types only, but for three cases: null
- * is equal to missing, and everything is above MinKey and below MaxKey. NaN is equal to itself, and
- * neither above nor below another number.
+ * Implements $eq, $gt, $gte, $lt and $lte in filters. They match only within a type class, with
+ * three exceptions: null is equal to missing, everything is above MinKey, and everything is below
+ * MaxKey. NaN is equal to itself, and neither above nor below another number.
  */
 import { compareRaw } from "../../bson/compare-raw.ts";
 import { compareValues } from "../../bson/compare.ts";
@@ -28,7 +28,7 @@ import type { CompareOperator } from "./filter-node.ts";
 import { always, isString, MISSING, never, textAt, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
-/** Whether an order (negative, 0, positive) is what an operator asks for. */
+/** Returns whether a comparison result (negative, 0 or positive) satisfies an operator. */
 type Accepts = (order: number) => boolean;
 
 const accepting: Readonly<Record<CompareOperator, Accepts>> = {
@@ -42,7 +42,7 @@ const accepting: Readonly<Record<CompareOperator, Accepts>> = {
 export interface Comparison {
   readonly operator: CompareOperator;
   readonly value: BsonValue;
-  /** Absent: by bytes. */
+  /** The collation's string comparison. If omitted, strings are compared by their bytes. */
   readonly compareText?: CompareText | undefined;
 }
 
@@ -70,7 +70,7 @@ function nullTest(operator: CompareOperator): ValueTest {
   return (_bytes, type) => type === bsonTypes.null || type === MISSING;
 }
 
-/** Against MinKey or MaxKey, which have an order to all types. */
+/** Builds a comparison with MinKey or MaxKey, which are comparable with all types. */
 function keyTest(operator: CompareOperator, key: number): ValueTest {
   const isOutside = key === bsonTypes.maxKey ? operator.startsWith("l") : operator.startsWith("g");
   if (operator === "gte" || operator === "lte") {
@@ -80,7 +80,7 @@ function keyTest(operator: CompareOperator, key: number): ValueTest {
   return isOutside ? (_bytes, type) => type !== key : never;
 }
 
-/** The double of a number; undefined: none is exactly the same. */
+/** Converts a number to a double. Returns undefined if no double represents it exactly. */
 export function exactNumber(value: number | bigint | Double | Decimal128): number | undefined {
   if (typeof value === "number") return value;
   if (value instanceof Double) return value.value;
@@ -128,7 +128,7 @@ function numberHolds(operator: CompareOperator, wanted: number): (value: number)
   }
 }
 
-/** Equal bytes, and so an equal length. */
+/** Builds a test for bytewise string equality, which checks the length first. */
 function sameText(text: string): ValueTest {
   const wanted = Buffer.from(text, "utf8");
   const { length } = wanted;
@@ -164,7 +164,7 @@ function collatedTest(
   compareText: CompareText,
 ): ValueTest {
   const accepts = accepting[operator];
-  // Decoding is one of the steps, so that it is not repeated after each pause.
+  // The string is decoded inside the generator, so that decoding is not repeated after each pause.
   function* compareLong(bytes: Buffer, at: number): Working<number> {
     return yield* compareInSteps(textAt(bytes, at), text, compareText);
   }
@@ -195,7 +195,10 @@ function objectIdTest(operator: CompareOperator, { hex }: ObjectId): ValueTest {
   };
 }
 
-/** The slow way, for types that are rare in filters: a small value is decoded. */
+/**
+ * Builds the slow, general comparison for types that are rare in filters. It decodes the stored
+ * value unless that is large.
+ */
 function otherTest({ operator, value, compareText }: Comparison): ValueTest {
   const accepts = accepting[operator];
   const wanted = classOfType(typeOf(value));

@@ -21,7 +21,7 @@ import { compileFilter } from "./compile-filter.ts";
 
 type Value = BsonValue | undefined;
 
-/** All ends of a path, one by one: what a condition is tried on. */
+/** Returns every value that a condition on the path is tested against. */
 function* endsOf(
   document: BsonDocument,
   [name = "", ...rest]: readonly string[],

@@ -12,7 +12,7 @@ const collation = makeCollation(
   ]),
 );
 
-/** The places of the documents that a filter matches, in the list. */
+/** Returns the indexes of the documents that the filter matches. */
 function found(filter: string, documents: readonly string[], isCollated = false): string {
   const context = { now: 0, random: () => 0.5, collation: isCollated ? collation : undefined };
   const { matches } = compileFilter(parseExtendedDocument(filter), context);
@@ -151,7 +151,7 @@ for (const [name, { documents, cases }] of Object.entries(groups)) {
   });
 }
 
-test("a collation is for strings, also in arrays and documents", () => {
+test("a collation applies to strings, also in arrays and documents", () => {
   const documents = [
     '{"a":"Anna"}',
     '{"a":["ANNA"]}',
@@ -165,7 +165,7 @@ test("a collation is for strings, also in arrays and documents", () => {
   assert.equal(found('{"a": {"$regex": "anna"}}', documents, true), "");
 });
 
-test("positionIn() says which element made a document match", () => {
+test("positionIn() returns the array element that made a document match", () => {
   const cases: readonly (readonly [
     filter: string,
     document: string,

@@ -1,6 +1,6 @@
 /**
- * Filters as closures that walk the bytes of documents. Conditions that are about one field at the
- * top are joined first, so that a filter looks for all of its fields in one walk.
+ * Compiles filters to closures that scan the bytes of documents. Conditions on the same top-level
+ * field are combined first, so that a filter finds all of its fields in one pass.
  */
 import { unreachable } from "../../base/assert.ts";
 import { endOfValue, readDocument } from "../../bson/read.ts";
@@ -33,7 +33,7 @@ export function compileFilter(filter: BsonDocument, context: QueryContext): Filt
   return filterOf(parseFilter(filter), context);
 }
 
-/** The same for a filter that was parsed. */
+/** Works like compileFilter(), but takes a filter that is already parsed. */
 export function filterOf(node: FilterNode, context: QueryContext): Filter {
   checkShapesIn(node, context);
   const compiler = new FilterCompiler(context);
@@ -43,7 +43,8 @@ export function filterOf(node: FilterNode, context: QueryContext): Filter {
   const distance = distanceOf(node, context);
   return {
     node,
-    // $minDistance is about the nearest of a document's places, not about any of them.
+    // $minDistance applies to the nearest of a document's locations, so it is not enough that some
+    // location matches.
     matches:
       distance === undefined
         ? (document) => test(document, 0)
@@ -57,7 +58,7 @@ export function filterOf(node: FilterNode, context: QueryContext): Filter {
   };
 }
 
-/** A part of a filter: about one field of the document, or about several. */
+/** A compiled part of a filter, which tests either one top-level field or the whole document. */
 type Part =
   | { readonly field: string; readonly test: ValueTest }
   | { readonly field: undefined; readonly test: DocumentTest };
@@ -68,7 +69,7 @@ type LeafNode = Exclude<
   | { kind: "expression" | "script" | "schema" | "text" }
 >;
 
-/** Conditions on an array as a whole. */
+/** The kinds of conditions that test an array as a whole instead of each element. */
 const aboutArrays = new Set(["exists", "size", "elementDocument", "elementValue"]);
 
 class FilterCompiler {
@@ -129,7 +130,7 @@ class FilterCompiler {
     return pathTest(rest, { test, opensArrays: !aboutArrays.has(node.kind), place: this.#place });
   }
 
-  /** The condition on a value, wherever it is. */
+  /** Compiles the condition on a single value, ignoring the node's path. */
   #leaf(node: LeafNode): ValueTest {
     const { collation } = this.#context;
     switch (node.kind) {
@@ -166,7 +167,10 @@ class FilterCompiler {
     }
   }
 
-  /** A filter on a value itself: all paths in it are "", and arrays are not opened. */
+  /**
+   * Compiles a filter that applies directly to a value. All its paths are "", and arrays are not
+   * traversed.
+   */
   #value(node: FilterNode): ValueTest {
     switch (node.kind) {
       case "and":
@@ -185,14 +189,18 @@ class FilterCompiler {
       case "script":
       case "schema":
       case "text":
-        // They make the argument of $elemMatch a filter on documents.
+        // With these operators, $elemMatch is parsed as a filter on documents, so they cannot occur
+        // here.
         return unreachable(node.kind as never);
       default:
         return this.#leaf(node);
     }
   }
 
-  /** An element of an array for which the test holds; it is the place of the match. */
+  /**
+   * Returns a test that matches an array if one of its elements passes `test`, and records that
+   * element's index.
+   */
   #elementTest(test: ValueTest): ValueTest {
     const place = this.#place;
     return (bytes, type, at) => {
@@ -211,7 +219,10 @@ class FilterCompiler {
     };
   }
 
-  /** Of several conditions the last one that went through an array says the place. */
+  /**
+   * Compiles a function that returns the index of the matching array element. If several conditions
+   * traverse an array, the last one wins.
+   */
   position(node: FilterNode): (document: Buffer) => number | undefined {
     if (node.kind === "and") {
       const all = node.filters.map((each) => this.position(each)).toReversed();
@@ -246,7 +257,10 @@ function negated({ field, test }: Part): Part {
   return { field, test: (bytes, at) => !(test as DocumentTest)(bytes, at) };
 }
 
-/** All parts hold: one walk for the fields, then what is about the whole document. */
+/**
+ * Combines parts with AND. The fields are tested in one pass, followed by the conditions on the
+ * whole document.
+ */
 function joined(parts: readonly Part[]): Part {
   const testsByField = new Map<string, ValueTest[]>();
   const others: DocumentTest[] = [];
@@ -267,7 +281,7 @@ function joined(parts: readonly Part[]): Part {
   };
 }
 
-/** One of the parts holds: if all are about one field, it is looked for once. */
+/** Combines parts with OR. If all parts test the same field, that field is looked up only once. */
 function alternative(parts: readonly Part[]): Part {
   const [first] = parts;
   const field = first?.field;

@@ -14,7 +14,7 @@ function compile(filter: string): Filter {
 
 const document = encodeDocument(parseExtendedDocument('{"p": [[3, 4], [0, 2]], "t": "cat dog"}'));
 
-test("a filter gives the distance and the score that it asks about", () => {
+test("a filter provides the distance for $near and the score for $text", () => {
   assert.equal(compile('{"p": {"$near": [0, 0]}}').distance?.(document), 2);
   const nested = '{"t": "x", "$and": [{"$and": [{"p": {"$near": [3, 3]}}]}]}';
   assert.equal(compile(nested).distance?.(document), 1);
@@ -24,7 +24,7 @@ test("a filter gives the distance and the score that it asks about", () => {
   assert.equal(plain.textScore, undefined);
 });
 
-test("there is one order only", () => {
+test("a filter may have only one ranking condition", () => {
   const refused: readonly (readonly [filter: string, text: RegExp])[] = [
     ['{"$or": [{"p": {"$near": [0, 0]}}, {"t": 1}]}', /geo \$near must be top-level expr/],
     ['{"p": {"$near": [0, 0]}, "q": {"$near": [0, 0]}}', /Too many geoNear expressions/],

@@ -1,4 +1,7 @@
-/** Filters that also say which documents come first: the distance of $near, the score of $text. */
+/**
+ * Compiles the values by which a filter ranks documents: the distance for $near and the score for
+ * $text.
+ */
 import type { QueryContext } from "../query-context.ts";
 import type { FilterNode } from "./filter-node.ts";
 import { checkQueryGeometries } from "./geo/check-geometry.ts";
@@ -11,20 +14,26 @@ import { textSearch } from "./text/text-search.ts";
 
 type Rank<T> = ((document: Buffer) => T) | undefined;
 
-/** Only in queries: a stored validator or partial filter must always compile. */
+/**
+ * Throws if the geo shapes of a query are too large. Stored validators and partial filters are
+ * exempt, because they must always compile.
+ */
 export function checkShapesIn(node: FilterNode, { searchIndexes }: QueryContext): void {
   if (searchIndexes === undefined) return;
   const geo = nodesIn(node).filter((each) => each.kind === "geo");
   if (geo.length > 0) checkShapeSizes(geo.map(({ shape }) => shape));
 }
 
-/** The distance of the nearest place that a document has; undefined: there is no $near. */
+/**
+ * Returns a function that computes the distance to a document's nearest location, or undefined if
+ * the filter has no $near.
+ */
 export function distanceOf(
   node: FilterNode,
   { searchIndexes }: QueryContext,
 ): Rank<number | undefined> {
   const geo = nodesIn(node).filter((each) => each.kind === "geo");
-  // Only in queries: a stored validator or partial filter must always compile.
+  // Only queries are validated, because a stored validator or partial filter must always compile.
   if (searchIndexes !== undefined) checkQueryGeometries(geo.map(({ shape }) => shape));
   const all = geo.filter(({ shape }) => isNear(shape));
   const [near] = all;
@@ -51,12 +60,12 @@ export function scoreOf(node: FilterNode, { searchIndexes }: QueryContext): Rank
   return score;
 }
 
-/** All that must hold for a document. */
+/** Flattens nested $and nodes into the list of conditions that must all hold. */
 export function conjunctsOf(node: FilterNode): readonly FilterNode[] {
   return node.kind === "and" ? node.filters.flatMap(conjunctsOf) : [node];
 }
 
-/** A node and all within it. */
+/** Returns a node and all of its descendants. */
 function nodesIn(node: FilterNode): readonly FilterNode[] {
   const nodes: FilterNode[] = [];
   const visit = (each: FilterNode): void => {

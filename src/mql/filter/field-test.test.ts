@@ -22,7 +22,7 @@ test("fieldsTest() finds any number of fields in one walk", () => {
   }
 });
 
-test("fieldsTest() tells names apart that begin alike, and tries missing fields", () => {
+test("fieldsTest() distinguishes names with a common prefix, and tests missing fields", () => {
   const seen: string[] = [];
   const visit = (name: string) => ({
     name,

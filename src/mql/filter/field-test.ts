@@ -1,4 +1,4 @@
-/** Finding fields of a document and testing their values: one walk for all that are wanted. */
+/** Finds several fields of an encoded document in one pass and tests their values. */
 import { endOfValue } from "../../bson/read.ts";
 import { afterName, hasBytesAt, MISSING } from "./value-test.ts";
 import type { DocumentTest, ValueTest } from "./value-test.ts";
@@ -8,13 +8,16 @@ export interface FieldTest {
   readonly test: ValueTest;
 }
 
-/** Fields that one walk looks for: as many as a number has bits to remember them. */
+/** The maximum number of fields per pass, limited by the bit mask that tracks them. */
 const FIELDS_MAX = 30;
-/** The low bits of a byte, which tell the letters apart. */
+/** Selects the low five bits of a byte, which distinguish the letters of the alphabet. */
 const LETTER_MASK = 31;
 const NO_CANDIDATES: readonly number[] = Array.from({ length: LETTER_MASK + 1 }, () => 0);
 
-/** Whether the tests hold for the first fields of their names, which must differ. */
+/**
+ * Returns a test that passes if every field passes its test. The names must be distinct. If a
+ * document repeats a name, the first occurrence counts.
+ */
 export function fieldsTest(fields: readonly FieldTest[]): DocumentTest {
   const [first, ...others] = fields;
   if (first === undefined) return () => true;
@@ -27,7 +30,9 @@ export function fieldsTest(fields: readonly FieldTest[]): DocumentTest {
   return (bytes, at) => parts.every((test) => test(bytes, at));
 }
 
-/** The name is compared on the way to its end. */
+/**
+ * Tests a single field. Each stored name is compared while it is scanned, so it is read only once.
+ */
 function oneField({ name: text, test }: FieldTest): DocumentTest {
   const name = Buffer.from(`${text}\0`, "utf8");
   const { length } = name;
@@ -47,13 +52,14 @@ function oneField({ name: text, test }: FieldTest): DocumentTest {
   };
 }
 
-/** Ends at the first test that fails, and when all fields are found. */
+/** Tests several fields. The scan stops when a test fails or all fields have been found. */
 function severalFields(fields: readonly FieldTest[]): DocumentTest {
   const names = fields.map(({ name }) => Buffer.from(`${name}\0`, "utf8"));
   const tests = fields.map(({ test }) => test);
   const all = 2 ** fields.length - 1;
-  // Fields by the first byte of their name, as bits: nearly always there is one or none.
-  // Not a typed array: allocating one costs more than testing the one document of most requests.
+  // Maps the first byte of a name to a bit mask of candidate fields, which nearly always has at
+  // most one bit set. It is not a typed array, because allocating one costs more than testing the
+  // single document that most requests read.
   const candidates = NO_CANDIDATES.slice();
   for (const [at, name] of names.entries()) {
     const first = (name[0] as number) & LETTER_MASK;

@@ -1,12 +1,16 @@
 /**
- * A parsed filter. The planner looks for indexes in it; what it does not know it must check on the
- * documents. $ne is "not" of "compare", $nin "not" of "in", $all an "and".
+ * The syntax tree of a parsed filter. The planner uses it to select indexes, and conditions that it
+ * cannot use are checked on the documents. $ne is represented as "not" around "compare", $nin as
+ * "not" around "in", and $all as "and".
  */
 import type { BsonArray, BsonDocument, BsonRegex, BsonValue } from "../../bson/types.ts";
 
 export type CompareOperator = "eq" | "gt" | "gte" | "lt" | "lte";
 
-/** Paths are dotted; "" is the value itself, in filters on elements of an array. */
+/**
+ * A node of a parsed filter. Paths are dotted. In a filter on array elements, the path "" means the
+ * element itself.
+ */
 export type FilterNode =
   | { readonly kind: "and" | "or" | "nor"; readonly filters: readonly FilterNode[] }
   | { readonly kind: "not"; readonly filter: FilterNode }
@@ -33,12 +37,12 @@ export type FilterNode =
       readonly operator: "allSet" | "allClear" | "anySet" | "anyClear";
       readonly positions: readonly number[];
     }
-  /** An element is a document (or an array) that the filter matches. */
+  /** $elemMatch on documents: some element is a document (or an array) that matches the filter. */
   | { readonly kind: "elementDocument"; readonly path: string; readonly filter: FilterNode }
-  /** All filters, which have the path "", match one element. */
+  /** $elemMatch on values: some element satisfies all conditions, whose paths are "". */
   | { readonly kind: "elementValue"; readonly path: string; readonly filter: FilterNode }
   | { readonly kind: "expression"; readonly expression: BsonValue }
-  /** $where. */
+  /** A $where condition. */
   | { readonly kind: "script"; readonly script: string }
   | { readonly kind: "schema"; readonly schema: BsonDocument }
   | { readonly kind: "geo"; readonly path: string; readonly shape: BsonDocument }

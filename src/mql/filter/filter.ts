@@ -3,18 +3,21 @@ import type { FilterNode } from "./filter-node.ts";
 
 export interface Filter {
   readonly node: FilterNode;
-  /** Whether it matches a document in BSON. */
+  /** Returns whether the filter matches an encoded document. */
   readonly matches: (document: Buffer) => boolean;
   /**
-   * Which element of an array made a document match, for "$" in updates and projections: its index;
-   * undefined: no array did. To be called for documents that match.
+   * Returns the index of the array element that made a document match, or undefined if no array was
+   * involved. The positional operator "$" uses it. The document must match the filter.
    */
   positionIn(document: Buffer): number | undefined;
-  /** What {$meta: "textScore"} means for a document that matches; undefined: there is no $text. */
+  /**
+   * Computes {$meta: "textScore"} for a matching document. It is undefined if the filter has no
+   * $text.
+   */
   readonly textScore?: ((document: Buffer) => number) | undefined;
   /**
-   * With $near and $nearSphere the nearest documents come first: the distance of a document, in the
-   * unit that the operator has for its limits. Undefined: the filter asks for no order.
+   * Computes the distance by which $near and $nearSphere sort documents, in the unit of
+   * $maxDistance. It is undefined if the filter has neither operator.
    */
   readonly distance?: ((document: Buffer) => number | undefined) | undefined;
 }

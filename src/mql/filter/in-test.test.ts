@@ -28,7 +28,7 @@ test("inTest() finds the values that are equal to one of the list", () => {
   }
 });
 
-test("inTest() has the equality of a collation, also for nested strings", () => {
+test("inTest() uses the collation, also for nested strings", () => {
   const isFound = inTest(["A", new Map([["a", "X"]])], makeCollation(insensitive));
   const found = ["a", "A", "b", new Map([["a", "x"]]), ["a"]].map((value) => {
     const { bytes, type, at } = encodeValue(value);

@@ -1,4 +1,7 @@
-/** $in: sets of the wanted values, so that a list of thousands costs as much as one of three. */
+/**
+ * Implements $in with sets, so that testing against thousands of values is as fast as testing
+ * against three.
+ */
 import { partitionPoint } from "../../base/partition-point.ts";
 import { countBytes, countWork } from "../../base/work-meter.ts";
 import { isNested, textOf } from "../../bson/compare.ts";
@@ -17,12 +20,13 @@ import { exactNumber } from "./compare-test.ts";
 import { comparerOf, isString, MISSING, textAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
-/** Adding a value to a large set. */
+/** The cost, in work units, of adding a value to a large set. */
 const VALUE_WORK = 4;
 
 /**
- * Whether a value is equal to one of these; null is equal to missing. Each set is made when the
- * first value of its kind is met: most filters need one, and those that are only checked none.
+ * Returns a test for equality with any of `values`, where null also matches a missing field. The
+ * set for each type is built on first use, because most filters need only one set, and filters that
+ * are only validated need none.
  */
 export function inTest(values: BsonArray, collation?: Collation): ValueTest {
   const numbers = lazyInSteps(() => numbersOf(values));
@@ -55,7 +59,7 @@ function sortedBy(values: BsonArray, collation: Collation | undefined): Working<
   return sortedInSteps(values, (a, b) => orderOf(a, b, collation?.compareText));
 }
 
-/** The keys that are defined. */
+/** Collects the keys of the values, skipping values for which `keyOf` returns undefined. */
 function* setOf<T>(values: BsonArray, keyOf: (value: BsonValue) => T | undefined): Working<Set<T>> {
   const keys = new Set<T>();
   for (let at = 0; at < values.length; at++) {
@@ -73,7 +77,7 @@ function* objectIdsTest(values: BsonArray): Working<ValueTest> {
   return (bytes, type, at) => ids.has(bytes.toString("hex", at, endOfValue(bytes, type, at)));
 }
 
-/** A Set takes NaN for equal to itself and -0 for 0, as MongoDB does. */
+/** A Set treats NaN as equal to itself and -0 as equal to 0, as MongoDB does. */
 function numbersOf(values: BsonArray): Working<ReadonlySet<number>> {
   return setOf(values, (value) => (isNumeric(value) ? exactNumber(value) : undefined));
 }
@@ -84,7 +88,7 @@ function isText(value: BsonValue): boolean {
 
 function* textsTest(values: BsonArray): Working<ValueTest> {
   if (!values.some(isText)) return () => false;
-  // One character for each byte: faster than decoding.
+  // The keys have one character per UTF-8 byte, which is faster than decoding the stored strings.
   const texts = yield* setOf(values, (value) => {
     return isText(value) ? bytesOfText(textOf(value)) : undefined;
   });
@@ -93,7 +97,10 @@ function* textsTest(values: BsonArray): Working<ValueTest> {
   };
 }
 
-/** Long texts are compared, which is much faster than folding them. */
+/**
+ * Builds the string test under a collation. Long strings use a binary search, because comparing
+ * them is much faster than folding them.
+ */
 function* collatedTest(
   values: BsonArray,
   sorted: Sorted,
@@ -108,7 +115,8 @@ function* collatedTest(
   return (bytes, _type, at) => {
     const isShort = int32At(bytes, at) <= PIECE_LENGTH;
     if (folded && isShort) return folded.has(fold(textAt(bytes, at)));
-    // In this order, the text is not decoded again after each pause.
+    // Sorting comes first because it can pause, and the string would otherwise be decoded again
+    // after each pause.
     const list = sorted();
     const text = textAt(bytes, at);
     return hasEqual(list, (each) => compareText(text, textOf(each)));
@@ -142,7 +150,7 @@ function* othersTest(values: BsonArray, sorted: Sorted, collation?: Collation): 
   };
 }
 
-/** A binary search; `compare` compares the sought value with one of the list. */
+/** Runs a binary search. `compare` compares the sought value with an element of the list. */
 function hasEqual<T>(sorted: readonly T[], compare: (each: T) => number): boolean {
   let isFound = false;
   partitionPoint(sorted, (each) => {

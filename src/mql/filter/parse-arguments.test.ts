@@ -47,7 +47,7 @@ const refused: readonly (readonly [parse: Parse, value: BsonValue, code: number,
     [bits, ["x"], 2, 'Failed to parse bit position. Expected a number in: 0: "x"'],
   ];
 
-test("arguments that are not valid are refused with MongoDB's texts", () => {
+test("invalid arguments are rejected with MongoDB's messages", () => {
   for (const [parse, value, code, text] of refused) {
     assert.throws(
       () => parse(value),

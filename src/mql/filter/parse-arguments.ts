@@ -1,4 +1,4 @@
-/** Arguments of operators: types, whole numbers, positions of bits. */
+/** Parses the arguments of filter operators: types, integers and bit positions. */
 import { isNaNNumber } from "../../bson/arithmetic.ts";
 import { Binary, bsonTypes, isArray, isNumeric, nameOfType, typeNamed } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -13,7 +13,7 @@ function refuse(operator: string, code: MongoCodeName, message: string): Error {
 
 const numberTypes = [bsonTypes.int32, bsonTypes.int64, bsonTypes.double, bsonTypes.decimal128];
 
-/** The argument of $type: a name, a number, or an array of them. */
+/** Parses the argument of $type, which is a type name, a type code or an array of them. */
 export function typeNumbers(path: string, value: BsonValue): ReadonlySet<number> {
   const types = new Set((isArray(value) ? value : [value]).flatMap(typesOf));
   if (types.size > 0) return types;
@@ -41,7 +41,7 @@ function showNumber(value: BsonValue): string {
   return showValue(value).replace(/\.0$/, "");
 }
 
-/** A whole number of 32 bits that is not negative. */
+/** Parses a non-negative 32-bit integer. */
 export function wholeArgument(operator: string, value: BsonValue): number {
   const shown = showField(operator, value);
   const failed = (reason: string) => {
@@ -57,10 +57,13 @@ export function wholeArgument(operator: string, value: BsonValue): number {
   return Number(whole);
 }
 
-/** Each bit that is set takes memory and time. */
+/** The maximum size of a binary mask. It is limited because each set bit costs memory and time. */
 const MASK_BYTES_MAX = 64 * 1024;
 
-/** The argument of a $bits operator: a mask, as a number or binary data, or the positions. */
+/**
+ * Parses the argument of a $bits operator, which is a numeric mask, a binary mask or an array of
+ * bit positions.
+ */
 export function bitPositions(path: string, operator: string, value: BsonValue): readonly number[] {
   if (isArray(value)) {
     return value.map((each, at) => bitPosition(operator, { name: String(at), value: each }));

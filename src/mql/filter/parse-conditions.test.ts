@@ -29,7 +29,7 @@ test("operators that negate are parsed as the opposite of others", () => {
   });
 });
 
-test("isTrue() is false for zeros, false, null and what is missing", () => {
+test("isTrue() is false for zeros, false, null and missing values", () => {
   for (const value of [0, 0n, doubleOf(0), -0, false, null, undefined]) assert.ok(!isTrue(value));
   for (const value of [1, Number.NaN, "", [], minKey, new Map()]) assert.ok(isTrue(value));
 });
@@ -57,7 +57,7 @@ const refused: readonly (readonly [filter: string, code: number, message: string
   ],
 ];
 
-test("a condition refuses what MongoDB refuses, with its text", () => {
+test("invalid conditions are rejected with MongoDB's messages", () => {
   for (const [filter, code, message] of refused) {
     assert.throws(
       () => parseFilter(parseExtendedDocument(filter)),

@@ -1,4 +1,4 @@
-/** The operators that a filter has for one field, such as { $gt: 5, $lt: 8 }. */
+/** Parses a filter's operators for one field, such as { $gt: 5, $lt: 8 }. */
 import type { CronosError } from "../../base/errors.ts";
 import {
   BsonRegex,
@@ -17,12 +17,15 @@ import { wholeNumber } from "../whole-number.ts";
 import type { CompareOperator, FilterNode } from "./filter-node.ts";
 import { bitPositions, typeNumbers, wholeArgument } from "./parse-arguments.ts";
 
-/** An error of an operator's argument. */
+/** Creates the error for an invalid operator argument. */
 export function refuse(operator: string, message: string): CronosError {
   return mqlError("BadValue", message, { details: { operator } });
 }
 
-/** What stands for the argument of $elemMatch; given, as it holds filters again. */
+/**
+ * Parses the argument of $elemMatch. The caller supplies this function because the argument can
+ * contain whole filters.
+ */
 export type ParseElement = (path: string, value: BsonValue) => FilterNode;
 
 interface Condition {
@@ -50,7 +53,7 @@ export function parseConditions(
   return nodes;
 }
 
-/** Nodes that all must match; those that always do are left out. */
+/** Combines nodes with AND, omitting nodes that always match. */
 export function conjunction(nodes: readonly FilterNode[]): FilterNode {
   const filters = nodes.filter(({ kind }) => kind !== "always");
   const [first] = filters;
@@ -166,7 +169,7 @@ function existence({ path, value }: Condition): FilterNode {
   return isTrue(value) ? exists : { kind: "not", filter: exists };
 }
 
-/** 0, false, null and undefined are not true; all else is. */
+/** Returns false for 0, false, null and undefined, and true for everything else. */
 export function isTrue(value: BsonValue | undefined): boolean {
   if (value === undefined || value === null || value === undefinedValue) return false;
   if (value instanceof Double) return value.value !== 0;
@@ -174,7 +177,7 @@ export function isTrue(value: BsonValue | undefined): boolean {
   return value !== false && value !== 0 && value !== 0n;
 }
 
-/** What MongoDB takes the double 2^63 for, which is the next one above all int64. */
+/** MongoDB converts the double 2^63, which is just above the int64 range, to this value. */
 const INT64_MIN = -(2n ** 63n);
 
 function modulo({ path, value }: Condition): FilterNode {
@@ -195,7 +198,7 @@ function modulo({ path, value }: Condition): FilterNode {
   return { kind: "mod", path, by, rest };
 }
 
-/** $regex with the $options beside it. */
+/** Parses $regex together with its sibling $options. */
 function regex({ path, value, given }: Condition): FilterNode {
   const letters = given.get("$options");
   if (letters !== undefined && typeof letters !== "string") {
@@ -242,7 +245,7 @@ function all({ path, value, parseElement }: Condition): FilterNode {
   return { kind: "and", filters };
 }
 
-/** What is in { $elemMatch: … }. */
+/** Returns the argument of { $elemMatch: … }, or undefined for any other value. */
 function elementFilter(value: BsonValue | undefined): BsonValue | undefined {
   if (!isDocument(value)) return undefined;
   const [first] = value;

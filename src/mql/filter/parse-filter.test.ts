@@ -4,7 +4,7 @@ import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { mongoCodeOf } from "../mql-error.ts";
 import { parseFilter } from "./parse-filter.ts";
 
-test("parseFilter() leaves out what always holds", () => {
+test("parseFilter() omits conditions that always match", () => {
   const parse = (filter: string) => parseFilter(parseExtendedDocument(filter));
   const isOne = { kind: "compare", path: "a", operator: "eq", value: 1 };
   assert.deepEqual(parse("{}"), { kind: "always" });
@@ -16,7 +16,7 @@ test("parseFilter() leaves out what always holds", () => {
   });
 });
 
-test("a reference to a document is a plain value", () => {
+test("a DBRef is a plain value", () => {
   const filter = parseExtendedDocument('{"a": {"$ref": "c", "$id": 5}}');
   const value = new Map<string, string | number>([
     ["$ref", "c"],
@@ -43,7 +43,7 @@ const refused: readonly (readonly [filter: string, code: number, message: string
   ['{"a": {"$elemMatch": {"$expr": 1}}}', 2, "$expr can only be applied to the top-level document"],
 ];
 
-test("parseFilter() refuses what MongoDB refuses, with its text", () => {
+test("parseFilter() rejects invalid filters with MongoDB's messages", () => {
   for (const [filter, code, message] of refused) {
     assert.throws(
       () => parseFilter(parseExtendedDocument(filter)),

@@ -1,4 +1,7 @@
-/** Filters as clients write them, parsed into nodes: fields of a document, $and, $or, $nor. */
+/**
+ * Parses filter documents into a tree of nodes. This file handles fields and top-level operators
+ * such as $and, $or and $nor.
+ */
 import { toDouble } from "../../bson/arithmetic.ts";
 import { BsonRegex, Code, isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -6,7 +9,7 @@ import { mqlError } from "../mql-error.ts";
 import type { FilterNode } from "./filter-node.ts";
 import { compareNode, conjunction, parseConditions, refuse } from "./parse-conditions.ts";
 
-/** Where a filter stands: some operators are about the whole document only. */
+/** The position of a filter. Some operators are allowed only on the top-level document. */
 export interface FilterPlace {
   readonly isTop: boolean;
 }
@@ -30,7 +33,9 @@ function parseField(path: string, value: BsonValue): FilterNode {
   return conjunction(parseConditions(path, value, parseElement));
 }
 
-/** Whether a value holds operators. References to documents ($ref, $id) are plain values. */
+/**
+ * Returns whether a value is a document of operators. A DBRef ($ref, $id) counts as a plain value.
+ */
 export function isConditions(value: BsonValue): value is BsonDocument {
   if (!isDocument(value)) return false;
   const [first] = value.keys();
@@ -92,7 +97,7 @@ function parseList(name: string, value: BsonValue, place: FilterPlace): readonly
   });
 }
 
-/** A part of the documents, by chance. */
+/** Parses $sampleRate, which matches a random fraction of the documents. */
 function sampleNode(value: BsonValue): FilterNode {
   if (!isNumeric(value)) {
     throw refuse("$sampleRate", "argument to $sampleRate must be a number");
@@ -107,7 +112,10 @@ function sampleNode(value: BsonValue): FilterNode {
   };
 }
 
-/** Operators that stand for a whole document, so that $elemMatch is about documents. */
+/**
+ * The operators that apply to a whole document. An $elemMatch that starts with one of them is a
+ * filter on documents.
+ */
 const documentOperators = new Set([
   ...Object.keys(lists),
   ...references,
@@ -121,7 +129,7 @@ const documentOperators = new Set([
   "$alwaysFalse",
 ]);
 
-/** The argument of $elemMatch. */
+/** Parses the argument of $elemMatch. */
 function parseElement(path: string, value: BsonValue): FilterNode {
   if (!isDocument(value)) throw refuse("$elemMatch", "$elemMatch needs an Object");
   const [first = ""] = value.keys();

@@ -7,7 +7,7 @@ import { fieldsTest } from "./field-test.ts";
 import { pathTest } from "./path-test.ts";
 import { MISSING, valueAt } from "./value-test.ts";
 
-/** All values that a condition at the end of a path is tried on. */
+/** Returns every value that a condition on the path is tested against. */
 function tried(path: string, text: string, opensArrays = true): string {
   const values: string[] = [];
   const [name = "", ...rest] = path.split(".");

@@ -1,12 +1,12 @@
 /**
- * Paths with dots, and arrays on the way. MongoDB's rules:
+ * Applies a condition to a dotted path, which may pass through arrays. These are MongoDB's rules:
  *
- *   - At the end of a path, a condition holds for an array if it holds for one of its elements, or
- *     for the array as a whole. $size and $elemMatch are about the array only.
- *   - On the way, the rest of the path is looked for in each element that is a document. A missing
- *     field counts there as missing; other elements and empty arrays do not count at all.
- *   - A number in a path is the name of a field, or an index; the element at an index is the end of
- *     a path as it is: it is not opened again if it is an array.
+ *   - At the end of a path, an array matches if one of its elements or the whole array matches.
+ *     $size and $elemMatch test only the whole array.
+ *   - In the middle of a path, the remaining path is looked up in each element that is a document.
+ *     An absent field counts as missing. Other elements and empty arrays are ignored.
+ *   - A numeric component is a field name or an array index. If the path ends with an index, that
+ *     element is tested as it is, and is not traversed even if it is an array.
  */
 import { endOfValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
@@ -14,31 +14,38 @@ import { fieldsTest } from "./field-test.ts";
 import { afterName, MISSING } from "./value-test.ts";
 import type { DocumentTest, ValueTest } from "./value-test.ts";
 
-/** Where the last match was found: for "$" in updates and projections. */
+/**
+ * Records the array position of the last match, for the positional operator "$" in updates and
+ * projections.
+ */
 export interface MatchPlace {
-  /** Index in the outermost array that was gone through; -1: there was none. */
+  /** The index in the outermost array that was traversed, or -1 if there was no array. */
   position: number;
 }
 
 export interface PathEnd {
   readonly test: ValueTest;
-  /** Whether an array at the end matches by one of its elements. */
+  /** Whether an array at the end of the path matches if one of its elements does. */
   readonly opensArrays: boolean;
   readonly place: MatchPlace;
 }
 
 const index = /^(?:0|[1-9]\d{0,9})$/;
 
-/** The tests for what is below a value, by its type. */
+/** The tests for the remaining path, one for documents and one for arrays. */
 interface Below {
-  /** Undefined: the path ends here. */
+  /** The test for a document, or undefined if the path ends here. */
   readonly inDocument: DocumentTest | undefined;
   readonly inArray: DocumentTest;
 }
 
-/** The test for the value that the beginning of a path led to; `rest` is what follows. */
+/**
+ * Returns the test for the value of a path's first component. `rest` holds the remaining
+ * components.
+ */
 export function pathTest(rest: readonly string[], end: PathEnd): ValueTest {
-  // From the end, so that each name is compiled once: paths may be long.
+  // The tests are built from the last component backwards, so that each is compiled only once, even
+  // in long paths.
   let below: Below = { inDocument: undefined, inArray: () => false };
   let test = end.opensArrays ? elementsTest(end) : end.test;
   for (const name of rest.toReversed()) {
@@ -49,7 +56,7 @@ export function pathTest(rest: readonly string[], end: PathEnd): ValueTest {
   return test;
 }
 
-/** A value on the way: what is no document or array has no further fields. */
+/** Tests a value in the middle of a path. Below a scalar, the remaining path counts as missing. */
 function nestedTest({ inDocument, inArray }: Below, test: ValueTest): ValueTest {
   return (bytes, type, at) => {
     if (type === bsonTypes.document) return inDocument?.(bytes, at) === true;
@@ -57,7 +64,7 @@ function nestedTest({ inDocument, inArray }: Below, test: ValueTest): ValueTest 
   };
 }
 
-/** An element of the array, or the whole of it. */
+/** Tests each element of an array, and then the array as a whole. */
 function elementsTest({ test, place }: PathEnd): ValueTest {
   return (bytes, type, at) => {
     if (type !== bsonTypes.array) return test(bytes, type, at);
@@ -76,14 +83,14 @@ function elementsTest({ test, place }: PathEnd): ValueTest {
 }
 
 interface ArrayPlace {
-  /** The rest of the path, with the name, in an element that is a document. */
+  /** Tests the current component and the remaining path in an element that is a document. */
   readonly inDocument: DocumentTest;
-  /** What follows the name. */
+  /** The tests for the path after the current component. */
   readonly below: Below;
   readonly end: PathEnd;
 }
 
-/** A name of a path, and what follows it, below an array. */
+/** Applies a path component and the remaining path to an array. */
 function arrayTest(name: string, { inDocument, below, end }: ArrayPlace): DocumentTest {
   const wanted = index.test(name) ? Number(name) : -1;
   const atIndex = indexTest(below, end.test);
@@ -104,7 +111,10 @@ function arrayTest(name: string, { inDocument, below, end }: ArrayPlace): Docume
   };
 }
 
-/** The element whose index is in the path. It does not count as a place. */
+/**
+ * Tests the element that a numeric path component selects. Its index is not recorded as the match
+ * position.
+ */
 function indexTest({ inDocument, inArray }: Below, test: ValueTest): ValueTest {
   if (inDocument === undefined) return test;
   return (bytes, type, at) => {

@@ -13,7 +13,7 @@ function holds(condition: ValueTest, value: BsonValue): boolean {
   return condition(bytes, type, at);
 }
 
-test("modTest() cuts fractions off, and keeps the sign", () => {
+test("modTest() truncates fractions and keeps the sign", () => {
   const isRest = (rest: bigint) => modTest({ by: 4n, rest });
   const decimal = parseDecimal("6.7") ?? 0;
   for (const value of [2, 6n, 2.9, doubleOf(10), decimal]) assert.ok(holds(isRest(2n), value));

@@ -1,4 +1,7 @@
-/** Conditions on what a value is like: $type, $size, $mod and the $bits operators. */
+/**
+ * Implements the filter operators that test a property of a value: $type, $size, $mod and the $bits
+ * operators.
+ */
 import { endOfValue, int32At } from "../../bson/read.ts";
 import { Binary, bsonTypes } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -28,7 +31,7 @@ export function sizeTest(size: number): ValueTest {
   };
 }
 
-/** The sign of the rest is that of the value; fractions are cut off before. */
+/** Implements $mod. The value is truncated first, and the remainder has the sign of the value. */
 export function modTest({ by, rest }: { readonly by: bigint; readonly rest: bigint }): ValueTest {
   const smallBy = Number(by);
   const smallRest = Number(rest);
@@ -42,7 +45,10 @@ export function modTest({ by, rest }: { readonly by: bigint; readonly rest: bigi
 
 type BitsNode = Extract<FilterNode, { kind: "bits" }>;
 
-/** Whole numbers of 64 bits, and binary data; positions count from the lowest bit. */
+/**
+ * Implements the $bits operators for 64-bit integers and binary data. Position 0 is the least
+ * significant bit.
+ */
 export function bitsTest({
   operator,
   positions,
@@ -67,6 +73,6 @@ function bitReader(value: BsonValue | undefined): ((position: number) => boolean
   }
   const whole = wholeNumber(value);
   if (whole === undefined || !isWhole(value)) return undefined;
-  // Negative numbers have their sign in all bits above.
+  // Numbers are sign-extended beyond bit 63.
   return (position) => ((whole >> BigInt(Math.min(position, 63))) & 1n) === 1n;
 }

@@ -6,10 +6,10 @@ import { regexTest } from "./regex-test.ts";
 
 const texts = ["", "a", "ab", "xab", "xabx", "ab\n", "ab\n\n", "é", `${"long ".repeat(20)}ab`];
 
-test("regexTest() finds the same for a plain text as for a pattern", () => {
+test("regexTest() gives the same results with and without its fast path for literals", () => {
   for (const pattern of ["", "^", "$", "ab", "^ab", "ab$", "^ab$", "é", "^ab.*", "^$"]) {
     const plain = regexTest(new BsonRegex(pattern, ""));
-    // A group around it is more than a text.
+    // Wrapping the pattern in a group disables the fast path for literals.
     const compiled = regexTest(new BsonRegex(`(?:${pattern})`, ""));
     for (const text of texts) {
       const { bytes, type, at } = encodeValue(text);

@@ -1,4 +1,7 @@
-/** $regex on strings; plain texts and prefixes are looked for without a matcher. */
+/**
+ * Implements $regex in filters. Literal patterns, including anchored ones, are matched without the
+ * regex engine.
+ */
 import { endOfValue, int32At } from "../../bson/read.ts";
 import type { BsonRegex } from "../../bson/types.ts";
 import { bsonTypes } from "../../bson/types.ts";
@@ -8,7 +11,10 @@ import { Subject } from "../regex/subject.ts";
 import { hasBytesAt, isString, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
-/** A stored regular expression matches if it is the same one. */
+/**
+ * Returns a test that matches strings by the pattern. A stored regular expression matches if it is
+ * identical to `regex`.
+ */
 export function regexTest(regex: BsonRegex): ValueTest {
   const text = textTest(regex);
   return (bytes, type, at) => {
@@ -37,7 +43,7 @@ function plainTest({ text, isAtStart, isAtEnd }: PlainPattern): ValueTest {
     return (bytes, _type, at) => {
       const size = int32At(bytes, at) - 1;
       let start = size - length;
-      // The end is also before a line break at the very end.
+      // "$" also matches before a trailing line break.
       const hasBreak = size > 0 && bytes[at + 3 + size] === LINE_BREAK;
       for (let each = hasBreak ? 0 : 1; each < 2; each++, start--) {
         const isInside = isAtStart ? start === 0 : start >= 0;
@@ -52,7 +58,7 @@ function plainTest({ text, isAtStart, isAtEnd }: PlainPattern): ValueTest {
   return containsTest(wanted);
 }
 
-/** Above it, calling out of the VM is worth it. */
+/** Above this string length, the native search is worth its call overhead. */
 const SHORT_BYTES = 64;
 
 function containsTest(wanted: Buffer): ValueTest {

@@ -7,22 +7,30 @@
 import { countWork } from "../../../base/work-meter.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
-/** Smallest x, y and z, then largest x, y and z. */
+/** A bounding box: the minimum x, y and z, followed by the maximum x, y and z. */
 export type Box = readonly [number, number, number, number, number, number];
 const SIDES = 6;
 const emptyBox: Box = [9, 9, 9, -9, -9, -9];
 
-/** Points that are the same but for rounding must be found. */
+/**
+ * The padding around boxes, which lets searches find points that differ only by rounding errors.
+ */
 export const MARGIN = 1e-9;
 const NODE_WORK = 0.5;
 
-/** What a search looks for: the part of a box that is in a plane through the origin, or all. */
+/**
+ * A search region. It is a box or, if `normal` is set, the box's intersection with the plane
+ * through the origin that has this normal.
+ */
 export interface Probe {
   readonly box: Box;
   readonly normal: Point3 | undefined;
 }
 
-/** An arc is nowhere farther from its chord than in the middle. */
+/**
+ * Returns how far an arc can deviate from its chord, plus MARGIN. The deviation is greatest at the
+ * midpoint.
+ */
 export function bulgeOf(squaredChord: number): number {
   return MARGIN + 1 - Math.sqrt(Math.max(0, 1 - squaredChord / 4));
 }
@@ -55,7 +63,7 @@ export function doOverlap(a: Box, b: Box): boolean {
 }
 
 export class BoxTree {
-  /** Nodes of the last row: a power of two. */
+  /** The number of nodes in the last row, which is a power of two. */
   readonly #leaves: number;
   readonly #boxes: Float64Array;
 
@@ -86,7 +94,7 @@ export class BoxTree {
     return this.#boxes[(node - 1) * SIDES + side] as number;
   }
 
-  /** Whether the test holds for a leaf whose box the probe meets. */
+  /** Returns whether `test` passes for any leaf whose box intersects the probe. */
   some(probe: Probe, test: (leaf: number) => boolean, node = 1): boolean {
     if (!this.#meets(node, probe)) return false;
     if (node >= this.#leaves) return test(node - this.#leaves);
@@ -109,7 +117,10 @@ export class BoxTree {
     return Math.abs(middle) <= spread;
   }
 
-  /** Whether the test holds for two leaves whose boxes overlap. In one tree, `own` <= `others`. */
+  /**
+   * Returns whether `test` passes for any pair of leaves whose boxes overlap. If both trees are the
+   * same, each pair is visited once, with `own` <= `others`.
+   */
   somePair(other: BoxTree, test: (own: number, others: number) => boolean): boolean {
     const visit = (a: number, b: number): boolean => {
       countWork(NODE_WORK);
@@ -121,7 +132,7 @@ export class BoxTree {
       if (a === b && this === other) {
         return visit(2 * a, 2 * a) || visit(2 * a, 2 * a + 1) || visit(2 * a + 1, 2 * a + 1);
       }
-      // The node with more leaves is divided.
+      // Descend into the node that has more leaves.
       return a * other.#leaves < b * this.#leaves
         ? visit(2 * a, b) || visit(2 * a + 1, b)
         : visit(a, 2 * b) || visit(a, 2 * b + 1);

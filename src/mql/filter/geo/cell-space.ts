@@ -9,46 +9,63 @@ import type { Area } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
 import type { Origin } from "./near-distance.ts";
 
-/** Increase it when any value gets other cells: stored entries are then built again. */
+/**
+ * The version of the mapping from values to cells. Increase it when the mapping changes, so that
+ * stored index entries are rebuilt.
+ */
 export const CELLS_VERSION = 2;
 
-/** A document with more cells is listed under the roots, which every search reads. */
+/**
+ * The maximum number of cells per document. A document with more is indexed under the root cells,
+ * which every search reads.
+ */
 export const CELLS_MAX = 5_000;
 
 export type CellId = bigint;
 
-/** No point of a cell is nearer than `least`, or farther than `most`. */
+/** The lower and upper bounds of the distance from an origin to the points of a cell. */
 export interface Reach {
   readonly least: number;
   readonly most: number;
 }
 
 export interface CellSpace {
-  /** Together they are the whole space. */
+  /** The top-level cells, which together cover the whole space. */
   readonly roots: readonly CellId[];
-  /** Stored cells are of level 30, or of at most this level. */
+  /** The deepest level of the cells that cover a line or polygon. Points are stored at level 30. */
   readonly shapeLevelMax: number;
-  /** None if the value is no place. */
+  /**
+   * Returns the cells under which a value is indexed, or an empty array if it is not a location.
+   */
   cellsOf(value: GeoValue): readonly CellId[];
-  /** Cells that contain the area; undefined: the space cannot search for it. */
+  /**
+   * Returns cells that cover the area, or undefined if this space does not support that kind of
+   * area.
+   */
   covering(area: Area): readonly CellId[] | undefined;
-  /** In the unit of the origin; undefined: the space cannot search from it. */
+  /**
+   * Returns a function that bounds a cell's distance from the origin, in the origin's unit. Returns
+   * undefined if this space does not support that kind of origin.
+   */
   reachFrom(origin: Origin): ((cell: CellId) => Reach) | undefined;
 }
 
-/** More cells fit a query's area better, but each is a range to read. */
+/**
+ * The target number of cells that cover a query's area. More cells fit the area better, but each is
+ * an index range to read.
+ */
 export const QUERY_CELLS = 24;
 
-/** An error towards "partly" only costs time. */
+/** How much of a cell lies in a region. Reporting "partly" is always safe and only costs time. */
 export type Overlap = "none" | "partly" | "wholly";
 
 export interface CoveredRegion {
-  /** Cells that contain it. */
+  /** Cells that together contain the region. */
   readonly bound: readonly CellId[];
   readonly overlap: (cell: CellId) => Overlap;
 }
 
-/** What the S2 package needs to make and bound one cell. */
+/** The cost, in work units, of creating one cell and its bounds in the S2 package. */
 const CELL_WORK = 200;
 
 export function cover(
@@ -67,13 +84,16 @@ export function cover(
   });
 }
 
-/** How a cell overlaps a disc around the origin of its reach. */
+/** Returns how a cell with the given distance bounds overlaps a disc around the origin. */
 export function overlapOfDisc({ least, most }: Reach, radius: number): Overlap {
   if (least > radius) return "none";
   return most <= radius ? "wholly" : "partly";
 }
 
-/** The reach of a cell whose points are within `radius` of a point at this distance. */
+/**
+ * Returns the distance bounds of a cell whose points all lie within `radius` of a center that is
+ * `distance` from the origin.
+ */
 export function reachOf(distance: number, radius: number, unit = 1): Reach {
   return { least: unit * Math.max(0, distance - radius), most: unit * (distance + radius) };
 }

@@ -18,10 +18,16 @@ import type { Ring } from "./ring.ts";
 import { ShapeSet } from "./shape-set.ts";
 import { VertexSet } from "./vertex-set.ts";
 
-/** Holes are compared in pairs; beyond this number, nested ones are not looked for. */
+/**
+ * The number of holes that are checked for nesting. The check compares pairs, so further holes are
+ * skipped.
+ */
 const COMPARED_HOLES_MAX = 100;
 
-/** Work for any document or filter, and more for each vertex and ring, up to a maximum. */
+/**
+ * The validation budget is a base amount per document or filter, plus an amount per vertex and
+ * ring, up to WORK_MAX.
+ */
 const WORK_BASE = 1_000_000;
 const WORK_PER_VERTEX = 12;
 const WORK_PER_RING = 400;
@@ -51,10 +57,13 @@ export class CheckBudget {
   }
 }
 
-/** A query may compile its filter several times. */
+/**
+ * Operands that have already passed validation. They are cached because a query may compile its
+ * filter several times.
+ */
 const validOperands = new WeakSet<BsonDocument>();
 
-/** Each shape is a geo operator with its argument. */
+/** Validates the GeoJSON in a query. Each shape is a geo operator with its argument. */
 export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
   const budget = new CheckBudget();
   for (const shape of shapes) {
@@ -126,7 +135,10 @@ function faultOfPolygon({ shell, holes }: Polygon, check: () => void): string | 
   return isNested ? "Polygon interior loops cannot be nested" : undefined;
 }
 
-/** Decided by the first vertex that is not on the shell. */
+/**
+ * Returns whether a hole lies outside the shell, judging by its first vertex that is not on the
+ * shell.
+ */
 function beginsOutside(hole: Ring, shell: Ring, check: () => void): boolean {
   for (const point of hole.points()) {
     check();

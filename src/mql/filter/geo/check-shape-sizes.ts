@@ -7,7 +7,10 @@ import { refuse } from "./place.ts";
 const VERTICES_MAX = 150_000;
 const RINGS_MAX = 5_000;
 
-/** Each shape is a geo operator with its argument. The limits are for all of them together. */
+/**
+ * Throws if the shapes together have too many vertices or rings. Each shape is a geo operator with
+ * its argument.
+ */
 export function checkShapeSizes(shapes: readonly BsonDocument[]): void {
   let vertices = 0;
   let rings = 0;

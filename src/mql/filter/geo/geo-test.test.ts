@@ -63,7 +63,7 @@ const cases: readonly (readonly [condition: string, names: string])[] = [
   [`{"$geoIntersects": ${inGeometry("LineString", "[[0, 5], [10, 5]]")}}`, "line around"],
 ];
 
-test("$geoWithin and $geoIntersects find places of all forms", () => {
+test("$geoWithin and $geoIntersects find locations in all formats", () => {
   for (const [condition, names] of cases) assert.equal(found(condition), names, condition);
 });
 

@@ -1,6 +1,6 @@
 /**
- * $geoWithin and $geoIntersects as tests on values. $box, $polygon and $center are on a plane and
- * about points only; $centerSphere and GeoJSON are on the sphere.
+ * Compiles $geoWithin and $geoIntersects to tests on values. $box, $polygon and $center use planar
+ * geometry and match only points. $centerSphere and GeoJSON use spherical geometry.
  */
 import { countWork } from "../../../base/work-meter.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
@@ -19,7 +19,7 @@ import { doIntersect, isWithin, isWithinAngle } from "./relations.ts";
 import { pointAt } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
-/** Where the places are that a condition can match. */
+/** The region in which a geo condition can match locations. */
 export type Area =
   | { readonly kind: "geometry"; readonly geometry: Geometry }
   | { readonly kind: "cap"; readonly center: Point3; readonly radius: number }
@@ -30,7 +30,7 @@ interface GeoCondition {
   readonly area: Area;
 }
 
-/** `shape` is the operator with its argument. */
+/** Compiles a geo condition. `shape` is the operator with its argument. */
 export function geoTest(shape: BsonDocument): ValueTest {
   return geoCondition(shape).test;
 }
@@ -57,7 +57,7 @@ function queryGeometry(value: BsonValue): Geometry {
   throw refuse(`$geometry must be an object: ${showPlace(value)}`);
 }
 
-/** A test on the documents and arrays at a path, which can pause. */
+/** Wraps a predicate that can pause as a value test. Only documents and arrays can match. */
 export function placeTest(holds: (value: GeoValue) => Working<boolean>): ValueTest {
   return (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
@@ -65,7 +65,10 @@ export function placeTest(holds: (value: GeoValue) => Working<boolean>): ValueTe
   };
 }
 
-/** Reads the value in the first step, so that a resumed filter skips it with the finished test. */
+/**
+ * Reads the value inside the generator, so that a resumed filter does not read it again for a test
+ * that has finished.
+ */
 function* holdsAt(
   holds: (value: GeoValue) => Working<boolean>,
   read: () => GeoValue,
@@ -91,7 +94,7 @@ function onSphere(area: Area, holds: GeometryTest): GeoCondition {
   return { test, area };
 }
 
-/** The shape is within the bounding box of `corners`. */
+/** Builds a planar condition whose area is the bounding box of `corners`. */
 function onPlane(corners: readonly Place[], holds: (place: Place) => boolean): GeoCondition {
   const test = placeTest((value) => holdsOnPlane(value, holds));
   const low = corners.reduce((a, b) => ({ x: Math.min(a.x, b.x), y: Math.min(a.y, b.y) }));
@@ -116,7 +119,7 @@ function withinGeometry(value: BsonValue): GeoCondition {
   return onSphere({ kind: "geometry", geometry }, (own) => isWithin(own, polygons));
 }
 
-/** Shapes of two points are written as an array or as a document. */
+/** Returns the components of a legacy shape, which can be written as an array or as a document. */
 function partsOf(value: BsonValue): BsonArray {
   if (isArray(value)) return value;
   if (isDocument(value)) return [...value.values()];
@@ -139,7 +142,7 @@ function withinPolygon(value: BsonValue): GeoCondition {
   return onPlane(corners, (place) => isInside(place, corners));
 }
 
-/** Places on an edge are inside. */
+/** Returns whether a point is in a planar polygon. Points on an edge count as inside. */
 function isInside({ x, y }: Place, corners: readonly Place[]): boolean {
   countWork(corners.length / 4);
   let inside = false;

@@ -1,6 +1,6 @@
 /**
- * Values that may be places. Large documents and arrays stay encoded: decoding would allocate an
- * array for each vertex, and could not pause.
+ * Gives access to values that may be locations. Large documents and arrays stay encoded, because
+ * decoding would allocate an array for each vertex and could not pause.
  */
 import { countWork } from "../../../base/work-meter.ts";
 import { Elements, endOfValue, readValue } from "../../../bson/read.ts";
@@ -10,10 +10,14 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { showValue } from "../../show-value.ts";
 
 const DECODED_BYTES_MAX = 128;
-/** More values than an error message has room for. */
+/**
+ * The maximum number of values decoded for an error message. It is more than a message can show.
+ */
 const SHOWN_VALUES_MAX = 200;
 
-/** A document or an array. It is valid as long as its bytes are. */
+/**
+ * A document or array that has not been decoded. It is valid only as long as the underlying buffer.
+ */
 export class Encoded {
   readonly raw: RawValue;
 
@@ -49,7 +53,10 @@ export function isObject(value: GeoValue | undefined): boolean {
   return value instanceof Encoded ? value.raw.type === bsonTypes.document : isDocument(value);
 }
 
-/** Of several fields with one name the last counts, as in a decoded document. */
+/**
+ * Returns a field of a document. If the name is repeated, the last occurrence wins, as in a decoded
+ * document.
+ */
 export function fieldOf(value: GeoValue | undefined, name: string): GeoValue | undefined {
   if (!(value instanceof Encoded)) return isDocument(value) ? value.get(name) : undefined;
   if (!isObject(value)) return undefined;
@@ -61,7 +68,7 @@ export function fieldOf(value: GeoValue | undefined, name: string): GeoValue | u
   return found && geoValueOf(found);
 }
 
-/** The values of an array or a document; none for other types. */
+/** Returns the values of an array or a document. The result is empty for other types. */
 export function partsOf(value: GeoValue | undefined): Iterable<GeoValue> {
   if (value instanceof Encoded) return encodedParts(value.elements());
   return isArray(value) ? value : isDocument(value) ? value.values() : [];
@@ -71,7 +78,7 @@ function* encodedParts(elements: Elements): Iterable<GeoValue> {
   while (elements.next()) yield geoValueOf(elements);
 }
 
-/** showValue() that reads only the beginning of the value. */
+/** Formats a value like showValue(), but decodes only its beginning. */
 export function showPlace(value: GeoValue | undefined): string {
   let left = SHOWN_VALUES_MAX;
   const beginningOf = (part: GeoValue): BsonValue => {

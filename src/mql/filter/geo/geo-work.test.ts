@@ -19,7 +19,7 @@ import { CheckBudget, checkGeometry } from "./check-geometry.ts";
 import { geoValueAt } from "./geo-value.ts";
 import { SphereCells } from "./sphere-cells.ts";
 
-/** 100 ms. */
+/** This much work takes about 100 ms. */
 const UNPAUSED_WORK_MAX = 2_000_000;
 
 function workOf(run: () => void): number {

@@ -8,12 +8,12 @@ import { completed, finished, inFrame, isInterruptible, isResumed } from "../../
 import type { Working } from "../../steps.ts";
 
 const SLICE_WORK = 4_096;
-/** As for an expression that cannot pause. */
+/** The work limit for a geo condition that cannot pause. Expressions have the same limit. */
 const UNPAUSED_WORK_MAX = 10_000_000;
 
 let sliceEnd = 0;
 
-/** Counts work; true if the caller should yield. */
+/** Counts work, and returns true if the caller should yield. */
 export function isSliceOver(work = 1): boolean {
   workMeter.done += work;
   if (workMeter.done < sliceEnd) return false;
@@ -44,7 +44,10 @@ export function* every<T>(items: Iterable<T>, test: (item: T) => Verdict): Worki
   return !(yield* hasVerdict(items, test, false));
 }
 
-/** For work that is linear in the size of a value, where the caller cannot pause. */
+/**
+ * Runs a generator to completion, for callers that cannot pause. The work must be linear in the
+ * size of the input.
+ */
 export function withoutPauses<T>(steps: Working<T>): T {
   for (;;) {
     const step = steps.next();
@@ -52,7 +55,10 @@ export function withoutPauses<T>(steps: Working<T>): T {
   }
 }
 
-/** A verdict or a distance in a filter. It pauses as an operator does: see pauses.ts. */
+/**
+ * Runs a geo test or distance computation inside a filter. It can be interrupted like an operator;
+ * see pauses.ts.
+ */
 export function decided<T extends boolean | number | undefined>(steps: Working<T>): T {
   if (isResumed()) return inFrame(() => finished(steps))(undefined) as T;
   if (isInterruptible()) return completed(steps);

@@ -10,7 +10,7 @@ function valueOf(text: string): BsonValue | undefined {
   return parseExtendedDocument(`{"v": ${text}}`).get("v");
 }
 
-test("places are pairs of numbers, or points of GeoJSON", () => {
+test("locations are coordinate pairs or GeoJSON points", () => {
   assert.deepEqual(legacyPlace(valueOf("[1, 2.5]")), { x: 1, y: 2.5 });
   assert.deepEqual(legacyPlace(valueOf('{"lng": 1, "lat": 2}')), { x: 1, y: 2 });
   assert.deepEqual(placeOf(valueOf('{"type": "Point", "coordinates": [1, 2]}')), { x: 1, y: 2 });
@@ -19,7 +19,7 @@ test("places are pairs of numbers, or points of GeoJSON", () => {
   }
 });
 
-test("parseGeometry() takes all types of GeoJSON apart", () => {
+test("parseGeometry() parses all GeoJSON types", () => {
   const triangle = "[[0, 0], [1, 0], [0, 1], [0, 0]]";
   const line = "[[0, 0], [1, 1]]";
   const cases: readonly (readonly [
@@ -47,7 +47,7 @@ test("parseGeometry() takes all types of GeoJSON apart", () => {
   assert.deepEqual([points.length, lines.length, polygons.length], [3, 3, 3]);
 });
 
-test("what is stored and not valid is no geometry", () => {
+test("an invalid stored value has no geometry", () => {
   for (const text of ['{"type": "Polygon", "coordinates": [[[0, 0]]]}', "[181, 0]", "5"]) {
     assert.equal(withoutPauses(storedGeometry(valueOf(text) ?? null)), undefined, text);
   }

@@ -1,4 +1,4 @@
-/** Places as documents and queries have them: GeoJSON, and pairs of coordinates. */
+/** Parses the geometries in documents and queries, which are GeoJSON or coordinate pairs. */
 import { isCronosError } from "../../../base/errors.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import { countWork } from "../../../base/work-meter.ts";
@@ -16,17 +16,17 @@ import { pointAt } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 const POINT_WORK = 4;
-/** Creating an error with its message and stack. */
+/** The cost, in work units, of creating an error with its message and stack trace. */
 const ERROR_WORK = 400;
 
-/** All that a value consists of, on the sphere. */
+/** The points, lines and polygons on the sphere that make up a value. */
 export interface Geometry {
   readonly points: Point3[];
   readonly lines: Path[];
   readonly polygons: Polygon[];
 }
 
-/** The geometry that a field of a document has; undefined: it is none, or not valid. */
+/** Parses a field of a stored document. Returns undefined if it is not a valid geometry. */
 export function* storedGeometry(value: GeoValue): Working<Geometry | undefined> {
   if (typeof fieldOf(value, "type") === "string") {
     const geometry: Geometry = { points: [], lines: [], polygons: [] };
@@ -45,7 +45,7 @@ export function* storedGeometry(value: GeoValue): Working<Geometry | undefined> 
   return { points: [pointAt(place.x, place.y)], lines: [], polygons: [] };
 }
 
-/** GeoJSON of any type; throws an mqlError if it is malformed. See also checkGeometry(). */
+/** Parses GeoJSON of any type. Throws an mqlError if it is malformed. See also checkGeometry(). */
 export function parseGeometry(value: GeoValue): Geometry {
   const geometry: Geometry = { points: [], lines: [], polygons: [] };
   withoutPauses(addGeometry(geometry, value));
@@ -59,7 +59,10 @@ export function operandGeometry(value: BsonDocument): Geometry {
   return getOrCreate(operands, value, () => parseGeometry(value));
 }
 
-/** With this one, the inside of a shell is on its left, however large that is. */
+/**
+ * In this coordinate reference system, a polygon's interior is to the left of its shell, even if
+ * that is more than a hemisphere.
+ */
 const strictCrs = "urn:x-mongodb:crs:strictwinding:EPSG:4326";
 const knownCrs = new Set(["EPSG:4326", "urn:ogc:def:crs:OGC:1.3:CRS84", strictCrs]);
 

@@ -5,7 +5,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import { mongoCodeOf } from "../../mql-error.ts";
 import { compileFilter } from "../compile-filter.ts";
 
-/** The distance of a place, if the filter matches it. */
+/** Returns the distance of a location if the filter matches it. */
 function distance(condition: string, place: string): number | undefined {
   const filter = compileFilter(parseExtendedDocument(`{"p": ${condition}, "b": 1}`), { now: 0 });
   const document = encodeDocument(parseExtendedDocument(`{"b": 1, "p": ${place}}`));
@@ -35,7 +35,7 @@ const cases: readonly (readonly [condition: string, place: string, wanted: numbe
     ['{"$near": {"type": "Point", "coordinates": [0, 0]}, "$maxDistance": 9}', "[0, 0]", 0],
   ];
 
-test("$near and $nearSphere give the distance of places within their limits", () => {
+test("$near and $nearSphere give the distance of locations within their limits", () => {
   for (const [condition, place, wanted] of cases) {
     const found = distance(condition, place);
     const isRight = found === wanted || Math.abs((found ?? 0) / (wanted ?? 0) - 1) < 1e-9;
@@ -43,7 +43,7 @@ test("$near and $nearSphere give the distance of places within their limits", ()
   }
 });
 
-test("$near refuses what it does not know", () => {
+test("$near rejects invalid arguments", () => {
   const refused: readonly (readonly [condition: string, text: RegExp])[] = [
     ['{"$near": 5}', /Point must be an array or object/],
     ['{"$near": [0, 0], "$maxDistance": -1}', /\$maxDistance must be non-negative/],

@@ -1,6 +1,7 @@
 /**
- * $near and $nearSphere. Distances are in the unit of $maxDistance: metres from a point of GeoJSON,
- * radians from a pair of coordinates with $nearSphere, and the unit of the coordinates with $near.
+ * Implements $near and $nearSphere. Distances are in the unit of $maxDistance: metres from a
+ * GeoJSON point, radians from a coordinate pair with $nearSphere, and coordinate units from a pair
+ * with $near.
  */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
@@ -24,14 +25,14 @@ export function isNear(shape: BsonDocument): boolean {
   return operators.has(first);
 }
 
-/** The kinds of indexes with which MongoDB can search near this place. */
+/** Returns the kinds of indexes that MongoDB accepts for this $near condition. */
 export function indexKindsFor(conditions: BsonDocument): readonly string[] {
   const [[operator, argument] = ["", null]] = conditions;
   if (geometryOf(argument) !== undefined) return ["2dsphere"];
   return operator === "$nearSphere" ? ["2d", "2dsphere"] : ["2d"];
 }
 
-/** What distances are measured from. `unit` is the length of one radian. */
+/** The point from which distances are measured. `unit` is the length of one radian. */
 export type Origin =
   | { readonly kind: "plane"; readonly center: Place }
   | { readonly kind: "sphere"; readonly center: Point3; readonly unit: number };
@@ -42,7 +43,7 @@ export interface Near {
   readonly most: number;
 }
 
-/** `conditions` are all that the filter has for the field. */
+/** Parses $near or $nearSphere. `conditions` holds all of the filter's operators for the field. */
 export function parseNear(conditions: BsonDocument): Near {
   const [[operator, argument] = ["", null]] = conditions;
   const limits = limitsOf(conditions, argument);
@@ -51,7 +52,7 @@ export function parseNear(conditions: BsonDocument): Near {
   return { origin: originOf(operator, argument), least, most };
 }
 
-/** Whether a value is a place within the limits. */
+/** Returns a test that matches locations within the distance limits. */
 export function nearTest(conditions: BsonDocument): ValueTest {
   const near = parseNear(conditions);
   return placeTest((value) => isWithinLimits(value, near));
@@ -62,7 +63,7 @@ function* isWithinLimits(value: GeoValue, { origin, least, most }: Near): Workin
   return found !== undefined && found >= least && found <= most;
 }
 
-/** Undefined: the value is no place. */
+/** Returns undefined if the value is not a location. */
 export function* distanceTo(value: GeoValue, origin: Origin): Working<number | undefined> {
   if (origin.kind === "plane") {
     const place = placeOf(value);
@@ -92,7 +93,7 @@ function checked(limits: BsonDocument): BsonDocument {
   return limits;
 }
 
-/** An old way to give the largest distance: [x, y, distance]. */
+/** Returns the maximum distance from the legacy form [x, y, distance]. */
 function thirdOf(argument: BsonValue): number | undefined {
   const third = isArray(argument) ? argument[2] : undefined;
   return isNumeric(third) ? toDouble(third) : undefined;
@@ -116,7 +117,7 @@ function originOf(operator: string, argument: BsonValue): Origin {
   return { kind: "sphere", center: parsePoint(argument), unit: 1 };
 }
 
-/** GeoJSON in $geometry, or as the argument itself. */
+/** Returns the GeoJSON operand, which is either in $geometry or is the argument itself. */
 function geometryOf(argument: BsonValue): BsonValue | undefined {
   if (!isDocument(argument)) return undefined;
   return typeof argument.get("type") === "string" ? argument : argument.get("$geometry");

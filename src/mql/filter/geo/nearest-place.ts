@@ -1,4 +1,6 @@
-/** The values of a document that geo conditions on a path look at, and the nearest of them. */
+/**
+ * Finds the candidate locations at a path of a document, and selects the one nearest to an origin.
+ */
 import { bsonTypes } from "../../../bson/types.ts";
 import { fieldsTest } from "../field-test.ts";
 import { pathTest } from "../path-test.ts";
@@ -14,10 +16,13 @@ export interface NearestPlace {
   readonly place: GeoValue;
 }
 
-/** Finds the documents and arrays at a path by the rules of filters. Any of them may be a place. */
+/**
+ * Returns a function that collects the documents and arrays at a path, using the path rules of
+ * filters. Any of these values may be a location.
+ */
 export function placeFinder(path: string): (document: Buffer) => readonly GeoValue[] {
   let found: GeoValue[] = [];
-  // It never holds, so that all values are visited.
+  // The test always returns false, so that all values are visited.
   const collect: ValueTest = (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
     found.push(geoValueAt(bytes, type, at));
@@ -42,7 +47,9 @@ export function nearestPlace(
   return (document) => nearestOf(placesOf(document), near);
 }
 
-/** Undefined: there is no place, or the nearest one is not within the limits. */
+/**
+ * Returns the nearest location, or undefined if there is none or it is outside the distance limits.
+ */
 export function nearestOf(
   places: readonly GeoValue[],
   { origin, least, most }: Near,

@@ -12,9 +12,9 @@ import { parsePlace, pointOfPlace, refuse } from "./place.ts";
 import type { Place } from "./place.ts";
 import { Ring } from "./ring.ts";
 
-/** Vertices between two chances to pause. */
+/** The number of vertices that are processed between pause checks. */
 const BATCH = 1_024;
-/** Allocating the arrays of a path. */
+/** The cost, in work units, of allocating the arrays of a path. */
 const PATH_WORK = 30;
 
 export function* parseLine(value: GeoValue): Working<Path> {
@@ -37,7 +37,10 @@ export function* parseRing(value: GeoValue): Working<Ring> {
   return new Ring(numbers);
 }
 
-/** Longitude, latitude and a free number for each element of an array. */
+/**
+ * Reads three numbers per vertex: the longitude, the latitude and a spare slot that toVectors()
+ * fills.
+ */
 function* readPlaces(list: GeoValue): Working<Float64Array> {
   const { count, next } = list instanceof Encoded ? encodedPlaces(list) : places(list as BsonArray);
   const numbers = new Float64Array(3 * count);
@@ -76,7 +79,10 @@ function encodedPlaces(list: Encoded): PlaceReader {
   return { count, next };
 }
 
-/** The usual vertex: length i32, then twice the type, a name of one byte, 00 and a double. */
+/**
+ * Reads the usual vertex, an array of two doubles, directly. The layout is an i32 length and two
+ * elements, each with a type byte, a one-byte name, 00 and a double.
+ */
 function pairOfDoubles({ bytes, type, at }: Elements, view: DataView): Place | undefined {
   if (type !== bsonTypes.array) return undefined;
   if (!beginsDouble(bytes, at + 4) || !beginsDouble(bytes, at + 15)) return undefined;
@@ -89,7 +95,7 @@ function beginsDouble(bytes: Buffer, at: number): boolean {
   return bytes[at] === bsonTypes.double && bytes[at + 1] !== 0 && bytes[at + 2] === 0;
 }
 
-/** Replaces the places with their points on the sphere. */
+/** Converts longitudes and latitudes to unit vectors in place. */
 function toVectors(numbers: Float64Array): Working<void> {
   return inBatches(numbers.length / 3, (from, to) => {
     for (let at = 3 * from; at < 3 * to; at += 3) {
@@ -113,7 +119,7 @@ function areEqual(numbers: Float64Array, a: number, b: number): boolean {
   return numbers[a] === numbers[b] && numbers[a + 1] === numbers[b + 1];
 }
 
-/** The number of different places, up to 3. */
+/** Counts distinct vertices, stopping at 3. */
 function countDifferent(numbers: Float64Array): number {
   const found: number[] = [];
   for (let at = 0; at < numbers.length && found.length < 3; at += 3) {

@@ -9,7 +9,10 @@ import { doPass, isOnArc, length, normalOf } from "./sphere.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
 const LEAF_ARCS = 8;
-/** Finding the sides of a plane that the vertices of a leaf are on; an exact test of two arcs. */
+/**
+ * The costs, in work units, of testing a leaf's vertices against a plane, and of an exact test of
+ * two arcs.
+ */
 const SIDES_WORK = 1;
 const TEST_WORK = 4;
 
@@ -81,7 +84,7 @@ export class Path {
     return widened(box, bulgeOf(squaredChord));
   }
 
-  /** Whether the test holds for an arc that the probe may meet. */
+  /** Returns whether `test` passes for any arc that may intersect the probe. */
   some(probe: Probe, test: (arc: Arc) => boolean): boolean {
     const { box, normal } = probe;
     const margin = normal === undefined ? 0 : MARGIN * length(normal);
@@ -106,7 +109,10 @@ export class Path {
     return this.some(probeAround(point), (arc) => isOnArc(point, arc));
   }
 
-  /** Whether it crosses a path, which may be itself. `check` is called often, and may throw. */
+  /**
+   * Returns whether this path crosses `other`, which may be the same path. `check` is called
+   * regularly and can throw to abort the search.
+   */
   crosses(other: Path, check: () => void): boolean {
     check();
     return this.tree.somePair(other.tree, (own, others) => {
@@ -119,7 +125,7 @@ export class Path {
   }
 
   #crossesLeaf(own: number, other: Path, leaf: number): boolean {
-    // Neighbours share a vertex, and so cannot cross.
+    // Adjacent arcs share a vertex, so they cannot cross.
     const first = Math.max(leaf * LEAF_ARCS, other === this ? own + 2 : 0);
     const end = other.#lastVertexOf(leaf);
     if (first >= end) return false;
@@ -145,7 +151,8 @@ export class Path {
     countWork(TEST_WORK);
     const a = this.arc(own);
     const b = other.arc(others);
-    // For separate arcs of one great circle, the sides are only rounding errors.
+    // The box check rules out disjoint arcs on the same great circle, for which the side tests
+    // reflect only rounding errors.
     return doOverlap(boxOfArc(a), boxOfArc(b)) && doPass(a, b);
   }
 }

@@ -1,4 +1,6 @@
-/** Single places as documents and queries have them: pairs of coordinates, and GeoJSON points. */
+/**
+ * Parses single locations in documents and queries, which are coordinate pairs or GeoJSON points.
+ */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isNumeric } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -17,13 +19,16 @@ export interface Place {
   readonly y: number;
 }
 
-/** Undefined: the value is no number. */
+/** Returns the value as a double, or undefined if it is not a number. */
 export function coordinateOf(value: GeoValue | undefined): number | undefined {
   if (typeof value === "number") return value;
   return !(value instanceof Encoded) && isNumeric(value) ? toDouble(value) : undefined;
 }
 
-/** A pair of numbers, as an array or as the fields of a document; undefined: it is none. */
+/**
+ * Reads a legacy coordinate pair from an array or a document. Returns undefined for any other
+ * value.
+ */
 export function legacyPlace(value: GeoValue | undefined): Place | undefined {
   if (Array.isArray(value)) return placeAt(value[0], value[1]);
   const [first, second] = partsOf(value);
@@ -36,7 +41,7 @@ function placeAt(first: GeoValue | undefined, second: GeoValue | undefined): Pla
   return Number.isFinite(x) && Number.isFinite(y) ? { x, y } : undefined;
 }
 
-/** A point of GeoJSON, or a pair of numbers. */
+/** Reads a GeoJSON point or a legacy coordinate pair. Returns undefined for any other value. */
 export function placeOf(value: GeoValue | undefined): Place | undefined {
   const type = fieldOf(value, "type");
   if (typeof type !== "string") return legacyPlace(value);

@@ -9,7 +9,7 @@ test("PlaneCells lists points outside its square under the root", () => {
   assert.deepEqual(space.cellsOf([1]), []);
 });
 
-test("the reach of a point's cell contains its distance, whatever the interval", () => {
+test("the distance bounds of a point's cell contain its distance, for any coordinate range", () => {
   const intervals = [
     { min: -180, max: 180 },
     { min: 3, max: 1e12 },

@@ -1,6 +1,7 @@
 /**
- * The cells of 2d indexes: the square of the index is laid over the first face of S2's cube. The
- * root cell lists whatever is no point within the square, since every search reads it.
+ * Defines the cells of 2d indexes by mapping the index's square onto the first face of S2's cube.
+ * Any location that is not a point within the square is indexed under the root cell, which every
+ * search reads.
  */
 import { loadS2 } from "../search-packages.ts";
 import { cover, overlapOfDisc, QUERY_CELLS, reachOf } from "./cell-space.ts";
@@ -23,11 +24,11 @@ export interface Interval {
 
 interface Square {
   readonly center: Place;
-  /** Half of a side. */
+  /** Half of the side length. */
   readonly half: number;
 }
 
-/** Smallest cells along a side. */
+/** The number of leaf cells along one side of the square. */
 const STEPS = 2 ** 30;
 /** A generous bound for the relative error of a few operations on doubles. */
 const ROUNDING = 1e-13;
@@ -40,7 +41,8 @@ export class PlaneCells implements CellSpace {
 
   constructor({ min, max }: Interval) {
     const isUsable = Number.isFinite(max - min) && (max - min) / STEPS > 0;
-    // With any other square the results are the same, only slower.
+    // An unusable range is replaced by the default. The choice of square affects only speed, not
+    // results.
     this.#min = isUsable ? min : -180;
     this.#step = (isUsable ? max - min : 360) / STEPS;
     this.#margin = this.#step + Math.abs(this.#min) * ROUNDING;
@@ -99,7 +101,10 @@ function overlapOfBox(
   return depth >= half ? "wholly" : "partly";
 }
 
-/** With coordinates as degrees. No distance is longer on the sphere than on the plane. */
+/**
+ * Bounds a square's distance on the sphere, treating coordinates as degrees. No distance is longer
+ * on the sphere than on the plane.
+ */
 function sphericalReach({ center, half }: Square, from: Point3, unit: number): Reach {
   const distance = angleBetween(pointAt(center.x, center.y), from);
   return reachOf(distance, half * Math.SQRT2 * DEGREE + ROUNDING, unit);

@@ -1,4 +1,4 @@
-/** An area on the sphere: a shell without its holes. */
+/** A polygon on the sphere: the area within an outer ring (the shell), minus its holes. */
 import { probeAround } from "./box-tree.ts";
 import type { Box } from "./box-tree.ts";
 import { probeAlong } from "./path.ts";
@@ -12,7 +12,7 @@ const noHoles = new ShapeSet<Ring>([]);
 export class Polygon {
   readonly shell: Ring;
   readonly holes: ShapeSet<Ring>;
-  /** It is all that is not inside its shell: see `strictCrs` in geometry.ts. */
+  /** Whether the polygon is the area outside its shell; see `strictCrs` in geometry.ts. */
   readonly isOutside: boolean;
 
   constructor(shell: Ring, holes: readonly Ring[], isOutside: boolean) {
@@ -29,14 +29,14 @@ export class Polygon {
     return this.shell.has(point) || this.holes.some(probeAround(point), (hole) => hole.has(point));
   }
 
-  /** Points on the edge are inside; those on the edge of a hole, too. */
+  /** Points on the shell or on the edge of a hole count as inside. */
   contains(point: Point3): boolean {
     if (this.hasOnEdge(point)) return true;
     if (this.shell.encloses(point) === this.isOutside) return false;
     return !this.holes.some(probeAround(point), (hole) => hole.encloses(point));
   }
 
-  /** Whether the test holds for an edge that may have a point in common with the arc. */
+  /** Returns whether `test` passes for any edge that may touch the arc. */
   someEdge(arc: Arc, test: (arc: Arc, edge: Arc) => boolean): boolean {
     const probe = probeAlong(arc);
     const holdsIn = (ring: Ring) => ring.some(probe, (edge) => test(arc, edge));

@@ -20,7 +20,7 @@ const beside = polygon("30,0 40,0 40,10 30,0");
 const overlapping = polygon("15,15 30,15 30,30 15,15");
 const ring = polygon("0,0 20,0 20,20 0,20 0,0", "4,4 11,4 11,11 4,11 4,4");
 
-test("isWithin() wants all of a polygon to be in the other one", () => {
+test("isWithin() requires the whole polygon to be inside the other", () => {
   assert.ok(withoutPauses(isWithin(small, large.polygons)));
   assert.ok(withoutPauses(isWithin(large, large.polygons)));
   assert.ok(!withoutPauses(isWithin(large, small.polygons)));

@@ -1,4 +1,4 @@
-/** What geometries have to do with each other: one within another, common points, distances. */
+/** Computes spatial relations between geometries: containment, intersection and distance. */
 import { getOrCreate } from "../../../base/maps.ts";
 import { countWork } from "../../../base/work-meter.ts";
 import type { Working } from "../../steps.ts";
@@ -12,7 +12,10 @@ import { ShapeSet } from "./shape-set.ts";
 import { angleBetween, angleToArc, areSame, doPass, doTouch, NEAR } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
-/** The parts of a query's geometry, which many others are compared with. */
+/**
+ * Cached spatial indexes over the parts of a geometry, because a query's geometry is compared with
+ * many documents.
+ */
 const polygonSets = new WeakMap<readonly Polygon[], ShapeSet<Polygon>>();
 const pathSets = new WeakMap<Geometry, ShapeSet<Path>>();
 
@@ -31,7 +34,7 @@ function isInAny(point: Point3, polygons: readonly Polygon[]): boolean | Working
 function* isPathInPolygon(path: Path, polygon: Polygon): Working<boolean> {
   if (!polygon.contains(path.point(0))) return false;
   if (!(yield* some(path.arcs(), (arc) => polygon.someEdge(arc, doTouch)))) return true;
-  // At a corner of the polygon it may leave without crossing an edge.
+  // The path may leave through a vertex of the polygon without crossing an edge.
   return (
     (yield* every(path.points(), (point) => polygon.contains(point))) &&
     !(yield* some(path.arcs(), (arc) => polygon.someEdge(arc, doPass)))
@@ -41,14 +44,14 @@ function* isPathInPolygon(path: Path, polygon: Polygon): Working<boolean> {
 function* isPolygonInPolygon(inner: Polygon, outer: Polygon): Working<boolean> {
   if (inner.isOutside && !outer.isOutside) return false;
   if (!(yield* isPathInPolygon(inner.shell, outer))) return false;
-  // What the outer one leaves out may be within the inner one.
+  // A hole or other excluded area of the outer polygon may lie within the inner polygon.
   const holes = outer.holes.near({ box: inner.box, normal: undefined });
   return yield* every(outer.isOutside ? [outer.shell, ...holes] : holes, (ring) => {
     return every(ring.points(), (point) => !inner.contains(point) || inner.hasOnEdge(point));
   });
 }
 
-/** Whether all of a geometry is in polygons, each part of it in one of them. */
+/** Returns whether every part of a geometry lies entirely within one of the polygons. */
 export function* isWithin(geometry: Geometry, polygons: readonly Polygon[]): Working<boolean> {
   const around = (path: Path) => polygonsAt(path.point(0), polygons);
   if (!(yield* every(geometry.points, (point) => isInAny(point, polygons)))) return false;
@@ -61,7 +64,7 @@ export function* isWithin(geometry: Geometry, polygons: readonly Polygon[]): Wor
   return true;
 }
 
-/** Whether all of a geometry is at most so far from a point, in radians. */
+/** Returns whether the whole geometry lies within `radius` radians of `center`. */
 export function* isWithinAngle(
   { points, lines, polygons }: Geometry,
   center: Point3,
@@ -77,7 +80,7 @@ export function* isWithinAngle(
   return true;
 }
 
-/** Whether a geometry has a point in common with that of a query. */
+/** Returns whether a geometry has a point in common with the query's geometry. */
 export function* doIntersect(geometry: Geometry, query: Geometry): Working<boolean> {
   if ((yield* hasPointOf(query, geometry)) || (yield* hasPointOf(geometry, query))) return true;
   for (const path of pathsOf(geometry)) {
@@ -93,7 +96,7 @@ export function* doIntersect(geometry: Geometry, query: Geometry): Working<boole
   return false;
 }
 
-/** Its lines and rings. */
+/** Returns the lines and polygon rings of a geometry. */
 export function pathsOf({ lines, polygons }: Geometry): readonly Path[] {
   const paths = [...lines];
   for (const { shell, holes } of polygons) {
@@ -107,7 +110,10 @@ function pathSetOf(geometry: Geometry): ShapeSet<Path> {
   return getOrCreate(pathSets, geometry, () => new ShapeSet(pathsOf(geometry)));
 }
 
-/** Whether a point, or the beginning of a line or polygon, of the other geometry is in this one. */
+/**
+ * Returns whether the first geometry contains a point of the second, or the first vertex of one of
+ * its lines or polygons.
+ */
 function* hasPointOf(geometry: Geometry, { points, lines, polygons }: Geometry): Working<boolean> {
   const isIn = (point: Point3) => isInAny(point, geometry.polygons);
   if (yield* some(points, (point) => isOnPointOrLine(point, geometry) || isIn(point))) return true;
@@ -127,7 +133,7 @@ function isOnPointOrLine(point: Point3, geometry: Geometry): boolean {
   return pathSetOf(geometry).some(probeAround(point), (path) => path.has(point));
 }
 
-/** The angle from a point to the nearest one of a geometry, in radians. */
+/** Returns the angle, in radians, from `center` to the nearest point of a geometry. */
 export function* angleTo(geometry: Geometry, center: Point3): Working<number> {
   for (const polygon of geometry.polygons) {
     if (polygon.contains(center)) return 0;

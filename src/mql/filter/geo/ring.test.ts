@@ -14,7 +14,7 @@ function ring(text: string) {
   );
 }
 
-test("encloses() knows the inside of rings everywhere on the sphere", () => {
+test("encloses() is correct for rings anywhere on the sphere", () => {
   const cases: readonly (readonly [ring: string, inside: string, outside: string])[] = [
     ["0,0 10,0 10,10 0,10 0,0", "5,5 1,9 5,10.02", "-1,5 5,-1 180,0 -175,-5 5,89"],
     ["170,-10 -170,-10 -170,10 170,10 170,-10", "180,0 -175,9", "0,0 160,0 -160,0"],
@@ -30,7 +30,7 @@ test("encloses() knows the inside of rings everywhere on the sphere", () => {
   assert.ok(!ring("0,0 10,10 10,0 0,0").isCounterclockwise());
 });
 
-test("rings with many corners have the same inside", () => {
+test("encloses() is correct for rings with many vertices", () => {
   const corners = Array.from({ length: 361 }, (_, at) => {
     const angle = (at % 360) * (Math.PI / 180);
     return pointAt(100 + 10 * Math.cos(angle), 50 + 10 * Math.sin(angle));

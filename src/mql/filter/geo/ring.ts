@@ -1,4 +1,6 @@
-/** Closed lines on the sphere, and what is inside of them. */
+/**
+ * Implements rings (closed lines on the sphere) and the test for whether a ring encloses a point.
+ */
 import { countWork } from "../../../base/work-meter.ts";
 import { doOverlap, probeAround, widened } from "./box-tree.ts";
 import type { Box } from "./box-tree.ts";
@@ -8,18 +10,21 @@ import type { Arc, Point3 } from "./sphere.ts";
 
 export const sphereBox: Box = [-1.5, -1.5, -1.5, 1.5, 1.5, 1.5];
 
-/** The first vertex is also the last one. Inside is the smaller part of the sphere. */
+/**
+ * A path whose last vertex equals its first. Its interior is the smaller of the two parts of the
+ * sphere.
+ */
 export class Ring extends Path {
-  /** Somewhere outside. */
+  /** A reference point outside the ring. */
   readonly #outside = oppositeOf(this);
   readonly #box = withInside(this.tree.box);
 
-  /** Contains the inside too. */
+  /** The bounding box of the ring and its interior. */
   override get box(): Box {
     return this.#box;
   }
 
-  /** Whether it goes counterclockwise around its inside. */
+  /** Returns whether the ring runs counterclockwise around its interior. */
   isCounterclockwise(): boolean {
     let area = 0;
     for (let at = 1; at < this.size; at++) {
@@ -44,13 +49,19 @@ export class Ring extends Path {
   }
 }
 
-/** The inside of a small ring bulges out of the box of its edges by less than its diameter². */
+/**
+ * Widens the box of a ring's edges to include its interior. The interior of a small ring bulges out
+ * by less than the square of the box's diagonal.
+ */
 function withInside(box: Box): Box {
   const squared = (box[3] - box[0]) ** 2 + (box[4] - box[1]) ** 2 + (box[5] - box[2]) ** 2;
   return squared < 1 ? widened(box, squared) : sphereBox;
 }
 
-/** A bit beside the opposite of the middle, so that it is in line with no corners. */
+/**
+ * Returns a point opposite the ring's center. It is shifted slightly, so that it does not line up
+ * with any vertices.
+ */
 function oppositeOf(ring: Path): Point3 {
   const sum = { x: 0, y: 0, z: 0 };
   countWork(ring.size / 8);
@@ -66,7 +77,8 @@ function oppositeOf(ring: Path): Point3 {
 }
 
 function wayTo(outside: Point3, point: Point3): readonly Arc[] {
-  // There is no single way between opposite points.
+  // There is no unique arc between opposite points, so the route takes a detour through a third
+  // point.
   const isOpposite = dot(point, outside) < -0.9;
   const corners = isOpposite
     ? [point, normalized(cross(outside, sideways(outside))), outside]
@@ -74,7 +86,7 @@ function wayTo(outside: Point3, point: Point3): readonly Arc[] {
   return arcsOf(corners);
 }
 
-/** Some vector in another direction. */
+/** Returns a vector that is not parallel to the given vector. */
 function sideways({ x }: Point3): Point3 {
   return Math.abs(x) < 0.5 ? { x: 1, y: 0.123, z: 0.0456 } : { x: 0.0456, y: 1, z: 0.123 };
 }

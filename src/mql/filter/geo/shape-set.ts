@@ -1,4 +1,7 @@
-/** Shapes that come in any order, such as islands or lakes, found by where they are. */
+/**
+ * A spatial index over unordered shapes, such as the parts of a MultiPolygon or the holes of a
+ * polygon.
+ */
 import { countWork } from "../../../base/work-meter.ts";
 import { BoxTree } from "./box-tree.ts";
 import type { Box, Probe } from "./box-tree.ts";
@@ -10,7 +13,7 @@ const SORT_WORK = 6;
 const UNSORTED_MAX = 8;
 
 export class ShapeSet<T extends { readonly box: Box }> {
-  /** In their original order. */
+  /** The shapes in their original order. */
   readonly all: readonly T[];
   readonly #sorted: readonly T[];
   readonly #tree: BoxTree;
@@ -27,12 +30,12 @@ export class ShapeSet<T extends { readonly box: Box }> {
     countWork(SORT_WORK * all.length);
   }
 
-  /** Whether the test holds for a shape whose box the probe meets. */
+  /** Returns whether `test` passes for any shape whose box intersects the probe. */
   some(probe: Probe, test: (shape: T) => boolean): boolean {
     return this.#tree.some(probe, (at) => test(this.#sorted[at] as T));
   }
 
-  /** The shapes whose boxes the probe meets. */
+  /** Returns the shapes whose boxes intersect the probe. */
   near(probe: Probe): readonly T[] {
     const found: T[] = [];
     this.some(probe, (shape) => {

@@ -1,4 +1,4 @@
-/** The cells of 2dsphere indexes: those of S2 on the earth. */
+/** Defines the cells of 2dsphere indexes, which are the S2 cells of the earth. */
 import type { s2 } from "s2js";
 import { countWork } from "../../../base/work-meter.ts";
 import { loadS2 } from "../search-packages.ts";
@@ -15,17 +15,26 @@ import { pathsOf } from "./relations.ts";
 import { angleBetween, angleToArc, dot, length, NEAR, normalized } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
-/** For rounding, and because conditions take very near points for the same: about 6 mm. */
+/**
+ * A padding of about 6 mm. It allows for rounding errors and for conditions that treat very close
+ * points as equal.
+ */
 const MARGIN = 10 * NEAR;
-/** Cells for each line or polygon of a document. */
+/** The target number of cells that cover each line or polygon of a document. */
 const SHAPE_CELLS = 8;
-/** A geometry with more lines and polygons is covered as a whole. */
+/** A geometry with more lines and polygons than this gets one covering instead of one per shape. */
 const SHAPES_MAX = 16;
-/** With more vertices, testing cells against each edge costs more than it saves. */
+/** Above this number of vertices, testing cells against each edge costs more than it saves. */
 const VERTICES_MAX = 200;
-/** Radians. A smaller cap than a hemisphere contains the edges between its points. */
+/**
+ * The maximum radius of a bounding cap, in radians. A cap must be smaller than a hemisphere to
+ * contain the edges between its points.
+ */
 const CAP_RADIUS_MAX = 1.4;
-/** The last bit of a sine depends on the machine, and must not decide on a cell. */
+/**
+ * The scale at which coordinates are rounded. The last bit of a sine depends on the machine and
+ * must not affect the choice of cell.
+ */
 const ROUNDING = 2 ** 40;
 
 interface Cap {
@@ -34,7 +43,7 @@ interface Cap {
 }
 
 export class SphereCells implements CellSpace {
-  /** About 10 m. */
+  /** Cells of level 20 are about 10 m wide. */
   readonly shapeLevelMax = 20;
 
   get roots(): readonly CellId[] {
@@ -101,7 +110,10 @@ function capRegion({ center, radius }: Cap): CoveredRegion {
   };
 }
 
-/** Undefined: it is too large to be bounded. */
+/**
+ * Returns the region to cover for a geometry, or undefined if the geometry is too large for a
+ * bounding cap.
+ */
 function regionOf(geometry: Geometry): CoveredRegion | undefined {
   const { points, polygons } = geometry;
   if (polygons.some(({ isOutside }) => isOutside)) return undefined;
@@ -137,7 +149,8 @@ function boundingCap(points: readonly Point3[], paths: readonly Path[]): Cap | u
   });
   if (length(sum) < NEAR) return undefined;
   const center = normalized(sum);
-  // The chord grows with the angle, and is cheaper.
+  // Chord lengths are compared because they have the same order as angles and are cheaper to
+  // compute.
   const farthest = { point: center, squared: 0 };
   eachVertex((point) => {
     const chord = { x: point.x - center.x, y: point.y - center.y, z: point.z - center.z };

@@ -9,12 +9,15 @@ export interface Point3 {
   readonly z: number;
 }
 
-/** What MongoDB takes for the radius of the earth. */
+/** The radius of the earth that MongoDB uses. */
 export const EARTH_METERS = 6_378_100;
 
 export const DEGREE = Math.PI / 180;
 
-/** Nearer than a millimetre is the same place. */
+/**
+ * The angle in radians below which two points count as equal. It is less than a millimetre on the
+ * earth.
+ */
 export const NEAR = 1e-10;
 
 export function pointAt(longitude: number, latitude: number): Point3 {
@@ -41,7 +44,7 @@ export function normalized(a: Point3): Point3 {
   return { x: a.x / size, y: a.y / size, z: a.z / size };
 }
 
-/** In radians. */
+/** Returns the angle between two points in radians. */
 export function angleBetween(a: Point3, b: Point3): number {
   return Math.atan2(length(cross(a, b)), dot(a, b));
 }
@@ -55,18 +58,22 @@ export interface Arc {
   readonly to: Point3;
 }
 
-/** The cross product of its ends, in a form that keeps its precision for short arcs. */
+/**
+ * Returns the cross product of an arc's endpoints, computed in a way that stays precise for short
+ * arcs.
+ */
 export function normalOf({ from, to }: Arc): Point3 {
   return cross(from, { x: to.x - from.x, y: to.y - from.y, z: to.z - from.z });
 }
 
-/** The distance from a point to the nearest one of an arc, in radians. */
+/** Returns the angle, in radians, from a point to the nearest point of an arc. */
 export function angleToArc(point: Point3, arc: Arc): number {
   const { from, to } = arc;
   const normal = normalOf(arc);
   const size = length(normal);
   if (size > 0) {
-    // It is beside the arc if it is between the planes through both ends.
+    // The point is alongside the arc if it lies between the perpendicular planes through the two
+    // endpoints.
     const isBeside = dot(cross(normal, from), point) >= 0 && dot(cross(to, normal), point) >= 0;
     if (isBeside) return Math.abs(Math.asin(Math.min(1, Math.max(-1, dot(normal, point) / size))));
   }

@@ -1,4 +1,7 @@
-/** The vertices of a ring in a hash table with linear probing. A slot has an index, or 0. */
+/**
+ * A hash set of a ring's vertices, with linear probing. Each slot holds a vertex index, or 0 if it
+ * is empty.
+ */
 import { countWork } from "../../../base/work-meter.ts";
 import type { Path } from "./path.ts";
 
@@ -6,7 +9,7 @@ const number = new Float64Array(1);
 const words = new Int32Array(number.buffer);
 
 export class VertexSet {
-  /** The closing vertex, and vertices that repeat the one before, are no duplicates. */
+  /** Whether a vertex occurs twice. The closing vertex and consecutive repeats do not count. */
   readonly hasDuplicates: boolean = false;
   readonly #ring: Path;
   readonly #slots: Int32Array;
@@ -26,7 +29,7 @@ export class VertexSet {
     }
   }
 
-  /** How many different vertices it has in common with another ring. */
+  /** Returns the number of distinct vertices shared with another ring. */
   countShared(other: Path): number {
     const shared = new Set<number>();
     for (let at = 1; at < other.size; at++) {
@@ -36,13 +39,13 @@ export class VertexSet {
     return shared.size;
   }
 
-  /** The slot that has this vertex, or the free one for it. */
+  /** Returns the slot that holds this vertex, or the empty slot where it belongs. */
   #slotOf(path: Path, vertex: number): number {
     const mask = this.#slots.length - 1;
     const at = 3 * vertex;
     let hash = 0;
     for (let axis = 0; axis < 3; axis++) {
-      // The sum turns -0 into 0.
+      // Adding 0 turns -0 into 0.
       number[0] = (path.coordinates[at + axis] as number) + 0;
       hash = Math.imul(hash ^ (words[0] as number) ^ (words[1] as number), 0x9e3779b1);
       hash ^= hash >>> 15;

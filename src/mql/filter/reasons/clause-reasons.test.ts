@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentOf, encoded, plain } from "../../../../test/support/documents-fixture.ts";
 import { clauseOf } from "./clause-reasons.ts";
 
-test("a clause has a reason for a match as well", () => {
+test("a clause can also explain why it matches", () => {
   const clause = clauseOf(documentOf({ a: { $gt: 3, $not: { $in: [7] } } }));
   const reason = (a: number) => {
     const document = encoded({ a });

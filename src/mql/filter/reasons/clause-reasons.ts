@@ -1,6 +1,6 @@
 /**
- * Why a document does not match a filter, in the form that MongoDB's clients know: the clauses that
- * are in the way, each with what it is set to and the values that it was about.
+ * Explains why a document does not match a filter, in MongoDB's format. The result lists the
+ * failing clauses, each with its specification and the values that it tested.
  */
 import {
   BsonRegex,
@@ -20,17 +20,17 @@ import { compileFilter } from "../compile-filter.ts";
 import { isConditions } from "../parse-filter.ts";
 import { asValue, namesOf, schemaReasons } from "./schema-reasons.ts";
 
-/** A condition of a filter that can say why it matches, or why not. */
+/** A filter condition that can explain why it does or does not match. */
 export interface Clause {
   matches(document: Buffer): boolean;
-  /** `isMatch` is what matches() says. */
+  /** Explains the outcome for a document. `isMatch` must be the result of matches(). */
   reason(document: Buffer, isMatch: boolean): BsonDocument;
 }
 
 /** Validators have no time, variables or collation. */
 const context: QueryContext = { now: 0 };
 
-/** The filter as one clause. */
+/** Compiles a whole filter to one clause. */
 export function clauseOf(filter: BsonDocument): Clause {
   return conjunction([...filter].flatMap(([name, value]) => clausesIn(name, value)));
 }
@@ -124,11 +124,11 @@ function expressionClause(value: BsonValue): Clause {
 }
 
 interface OperatorReasons {
-  /** For a document that does not match, and for one that does. */
+  /** The messages for a mismatch and for a match. */
   readonly texts: readonly [no: string, yes: string];
-  /** It is about arrays as a whole. */
+  /** Whether the operator tests an array as a whole. */
   readonly takesArrays?: boolean;
-  /** It says nothing about values of other types. */
+  /** The types that the operator applies to. Other types are reported as a type mismatch. */
   readonly types?: readonly number[];
 }
 
@@ -202,7 +202,7 @@ const operators: Readonly<Record<string, OperatorReasons>> = {
   },
 };
 
-/** A condition on the values at a path. */
+/** Builds the clause for an operator on the values at a path. */
 function valueClause(path: string, operatorName: string, specifiedAs: BsonDocument): Clause {
   const { texts, types, takesArrays = false } = operators[operatorName] ?? compared;
   return clause(specifiedAs, (document, isMatch) => {

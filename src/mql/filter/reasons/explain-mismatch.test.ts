@@ -16,7 +16,7 @@ const texts: readonly (readonly [validator: object, document: object, text: stri
   [{ $expr: "$a" }, { a: 0 }, 'expression did not match for { $expr: "$a" }'],
 ];
 
-test("explainMismatch() says the first reason in a few words", () => {
+test("explainMismatch() summarizes the first reason", () => {
   for (const [validator, document, text] of texts) {
     const found = explainMismatch(documentOf({ ...validator }), encoded({ ...document }));
     assert.equal(found.text, text);

@@ -1,4 +1,7 @@
-/** Why a document does not match a filter: as a document for programs, and in a few words. */
+/**
+ * Explains why a document does not match a filter, both as a structured document and as a short
+ * message.
+ */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
@@ -7,18 +10,18 @@ import { clauseOf } from "./clause-reasons.ts";
 import type { Clause } from "./clause-reasons.ts";
 
 export interface Mismatch {
-  /** As in MongoDB's `errInfo.details`. */
+  /** The structured explanation, in the format of MongoDB's `errInfo.details`. */
   readonly details: BsonDocument;
-  /** Such as "age is 5: comparison failed for { minimum: 18 }". */
+  /** A short message, such as "age is 5: comparison failed for { minimum: 18 }". */
   readonly text: string;
 }
 
-/** Longer reasons are given without the values that they are about, as in MongoDB. */
+/** Explanations larger than this omit the tested values, as in MongoDB. */
 const REASON_BYTES_MAX = 1024 * 1024;
 
 const clauses = new WeakMap<BsonDocument, Clause>();
 
-/** To be asked for a document that does not match. */
+/** The caller must already know that the document does not match. */
 export function explainMismatch(filter: BsonDocument, document: Buffer): Mismatch {
   let clause = clauses.get(filter);
   if (clause === undefined) clauses.set(filter, (clause = clauseOf(filter)));
@@ -50,7 +53,7 @@ function shorter(value: BsonDocument | readonly BsonDocument[]): BsonValue {
   return isDocument(value) ? withoutValues(value) : value.map(withoutValues);
 }
 
-/** Where the reasons of a reason are. */
+/** The fields of a reason that contain nested reasons. */
 const innerFields = [
   "details",
   "clausesNotSatisfied",
@@ -61,7 +64,7 @@ const innerFields = [
   "failingDependencies",
 ];
 
-/** The first reason that has no others in it. */
+/** Formats the first reason that has no nested reasons. */
 function textOf(details: BsonDocument, place: string): string {
   const name = details.get("propertyName") ?? details.get("failingProperty");
   const path = joined(place, name ?? details.get("itemIndex"));
@@ -93,7 +96,7 @@ function reasonText(details: BsonDocument, place: string): string {
   return `${subject === "" ? "" : `${subject}: `}${reason} for ${showValue(specified)}`;
 }
 
-/** Whether it is a reason of a schema, whose `specifiedAs` has no path. */
+/** Returns whether a reason comes from a schema keyword, whose `specifiedAs` has no path. */
 function isKeyword(details: BsonDocument): boolean {
   return !String(details.get("operatorName")).startsWith("$");
 }

@@ -1,6 +1,6 @@
 /**
- * Why a value is not what a $jsonSchema asks for, in the form that MongoDB's clients know: a
- * document for each keyword that is not satisfied.
+ * Explains why a value does not satisfy a $jsonSchema, in MongoDB's format: one document for each
+ * failing keyword.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import { Elements, readValue } from "../../../bson/read.ts";
@@ -16,20 +16,20 @@ import { always } from "../value-test.ts";
 /** A keyword that a value does not satisfy. */
 interface Failure {
   readonly name: string;
-  /** What the keyword is set to. */
+  /** The keyword's value in the schema. */
   readonly wanted: BsonValue;
   readonly schema: BsonDocument;
   readonly value: RawValue;
 }
 
-/** The reasons of all keywords that are not satisfied, in the order that MongoDB has. */
+/** Returns a reason for each failing keyword, in MongoDB's order. */
 export function schemaReasons(schema: BsonDocument, value: RawValue): readonly BsonDocument[] {
   const isOtherType = ["bsonType", "type"].some((name) => !isSatisfied(schema, name, value));
   const reasons: BsonDocument[] = [];
   for (const [name, describe] of keywords) {
     const wanted = schema.get(name);
     if (wanted === undefined || isSatisfied(schema, name, value)) continue;
-    // Of a value that should have another type it does not matter how long it is.
+    // If the value has the wrong type, type-specific keywords such as minLength are not reported.
     if (isOtherType && typedKeywords.has(name)) continue;
     const described = describe({ name, wanted, schema, value });
     reasons.push(documentOf({ operatorName: name, ...described }));
@@ -37,12 +37,15 @@ export function schemaReasons(schema: BsonDocument, value: RawValue): readonly B
   return reasons;
 }
 
-/** What a schema is called by those who wrote it. */
+/** Returns the title and description of a schema. */
 export function namesOf(schema: BsonDocument): NamedValues {
   return { title: schema.get("title"), description: schema.get("description") };
 }
 
-/** Tests by their schemas, and of single keywords: the next document may fail as well. */
+/**
+ * Compiled tests for whole schemas and single keywords. They are cached because further documents
+ * may fail too.
+ */
 const schemaTests = new WeakMap<BsonDocument, ValueTest>();
 const keywordTests = new WeakMap<BsonDocument, Map<string, ValueTest>>();
 
@@ -64,7 +67,7 @@ function specified({ name, wanted }: Failure): BsonDocument {
   return new Map([[name, wanted]]);
 }
 
-/** A keyword about the value itself. */
+/** Describes the failure of a keyword that tests the value itself rather than its children. */
 function plain(reason: string, more: Describe = () => ({})): Describe {
   return (failure) => ({
     specifiedAs: specified(failure),
@@ -97,7 +100,7 @@ interface Part extends RawValue {
   readonly name: string;
 }
 
-/** The fields of an object, the elements of an array. */
+/** Returns the fields of an object or the elements of an array. */
 function partsOf({ bytes, at }: RawValue): readonly Part[] {
   const parts: Part[] = [];
   const elements = new Elements(bytes, at);
@@ -185,7 +188,7 @@ const dependencies: Describe = ({ wanted, value }) => {
   return { failingDependencies };
 };
 
-/** The first item that a schema does not allow. */
+/** Describes the first array item that does not satisfy the schema. */
 function badItem(reason: string, schema: BsonDocument, parts: readonly Part[]): NamedValues {
   const itemIndex = parts.findIndex((part) => !isValid(schema, part));
   const details = schemaReasons(schema, parts[itemIndex] as Part);
@@ -258,7 +261,7 @@ const type = plain("type did not match", ({ value }) => {
 });
 const length = plain("specified string length was not satisfied");
 
-/** Keywords about strings, arrays and objects. */
+/** The keywords that apply only to strings, arrays or objects. */
 const typedKeywords = new Set(
   (
     "minLength maxLength pattern minItems maxItems uniqueItems items additionalItems properties " +
@@ -297,7 +300,7 @@ const keywords: readonly (readonly [string, Describe])[] = [
   ["type", type],
 ];
 
-/** The whole document as a value. */
+/** Wraps an encoded document as a RawValue. */
 export function asValue(document: Buffer): RawValue {
   return { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
 }

@@ -1,9 +1,9 @@
-/** Equality of JSON Schema, to which the order of fields does not matter. */
+/** Implements JSON Schema's equality, which ignores the order of fields. */
 import { orderedKey } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 
-/** A text that is the same for equal values. */
+/** Returns a string that is the same for all equal values. */
 export function canonicalKey(value: BsonValue): string {
   return orderedKey(withSortedFields(value));
 }

@@ -1,4 +1,4 @@
-/** What the keywords of $jsonSchema have in common. */
+/** Types and argument parsers that the $jsonSchema keywords share. */
 import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -12,18 +12,18 @@ export interface Keyword {
   readonly name: string;
   readonly value: BsonValue;
   readonly schema: BsonDocument;
-  /** Compiles a schema within this one. */
+  /** Compiles a subschema. */
   compile(schema: BsonDocument): ValueTest;
 }
 
-/** Undefined: the keyword says nothing about values. */
+/** Compiles a keyword. Returns undefined if the keyword does not constrain values. */
 export type KeywordCompiler = (keyword: Keyword) => ValueTest | undefined;
 
 export function refuse(text: string, code: MongoCodeName = "FailedToParse"): Error {
   return mqlError(code, text, { details: { operator: "$jsonSchema" } });
 }
 
-/** An error that begins with the name of the keyword. */
+/** Creates an error whose message begins with the name of the keyword. */
 export function refuseKeyword(
   { name }: Pick<Keyword, "name">,
   text: string,
@@ -44,7 +44,7 @@ export function documentOf(keyword: Keyword): BsonDocument {
   throw refuseKeyword(keyword, "must be an object", "TypeMismatch");
 }
 
-/** An array of different strings, at least one. */
+/** Parses a keyword's value as a non-empty array of distinct strings. */
 export function namesOf(keyword: Keyword): readonly string[] {
   const names = arrayOf(keyword).map((each) => {
     if (typeof each === "string") return each;
@@ -56,7 +56,7 @@ export function namesOf(keyword: Keyword): readonly string[] {
   throw refuseKeyword(keyword, "array cannot contain duplicate values");
 }
 
-/** A whole number that is not negative. */
+/** Parses a keyword's value as a non-negative integer. */
 export function countOf({ name, value }: Keyword): number {
   const shown = showField(name, value);
   if (!isNumeric(value)) throw refuse(`Expected a number in: ${shown}`);
@@ -67,7 +67,7 @@ export function countOf({ name, value }: Keyword): number {
   return Number(whole);
 }
 
-/** Keywords say nothing about values of other types. */
+/** Restricts a test to the given types. Values of other types always pass. */
 export function onlyFor(types: readonly number[], test: ValueTest): ValueTest {
   return (bytes, type, at) => !types.includes(type) || test(bytes, type, at);
 }

@@ -1,4 +1,4 @@
-/** Keywords of $jsonSchema on the fields of objects and the elements of arrays. */
+/** Implements the $jsonSchema keywords for the fields of objects and the elements of arrays. */
 import { Elements } from "../../../bson/read.ts";
 import { BsonRegex, bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -9,7 +9,7 @@ import { canonicalKey } from "./canonical.ts";
 import { countOf, documentOf, namesOf, onlyFor, refuse, refuseKeyword } from "./keyword.ts";
 import type { Keyword, KeywordCompiler } from "./keyword.ts";
 
-/** A test for each field or element; `place` is its number. */
+/** A test for one field or element. `place` is its index. */
 type ElementTest = (element: Elements, place: number) => boolean;
 
 function forEach(type: number, test: ElementTest): ValueTest {
@@ -20,7 +20,7 @@ function forEach(type: number, test: ElementTest): ValueTest {
   });
 }
 
-/** How many fields or elements there may be. */
+/** Declares a keyword that limits the number of fields or elements. */
 function countLimit(
   type: number,
   holds: (count: number, limit: number) => boolean,
@@ -36,7 +36,7 @@ function countLimit(
   };
 }
 
-/** Whether a document has all of these fields. */
+/** Returns a test that passes if a document has all the named fields. */
 function hasAll(names: readonly string[]): ValueTest {
   const wanted = new Set(names);
   return (bytes, _type, at) => {
@@ -85,7 +85,7 @@ export function nameTest(pattern: string): (name: string) => boolean {
   return (name) => compiled.test(name);
 }
 
-/** Fields that neither `properties` nor `patternProperties` are about. */
+/** Tests the fields that neither `properties` nor `patternProperties` covers. */
 function additionalProperties(keyword: Keyword): ValueTest {
   const test = booleanOrSchema(keyword, "must be an object or a boolean");
   const { schema } = keyword;
@@ -108,7 +108,10 @@ export function fieldsOf(value: BsonValue | undefined): BsonDocument {
   return isDocument(value) ? value : new Map();
 }
 
-/** What must hold if a field exists: other fields exist, or a schema. */
+/**
+ * Compiles `dependencies`: if a field exists, certain other fields must exist or a schema must
+ * match.
+ */
 function dependencies(keyword: Keyword): ValueTest {
   const rules = [...documentOf(keyword)].map(([name, value]) => {
     return { exists: hasAll([name]), test: dependency(keyword, name, value) };
@@ -152,7 +155,7 @@ function uniqueItems(keyword: Keyword): ValueTest | undefined {
   });
 }
 
-/** A schema for all elements, or one for each place. */
+/** Compiles `items`, which is one schema for all elements or a schema for each position. */
 function items(keyword: Keyword): ValueTest {
   const { value, compile } = keyword;
   if (isDocument(value)) {
@@ -173,7 +176,7 @@ function items(keyword: Keyword): ValueTest {
   });
 }
 
-/** Elements behind those that `items` has schemas for, one by one. */
+/** Tests the elements beyond the positions for which `items` lists schemas. */
 function additionalItems(keyword: Keyword): ValueTest | undefined {
   const found = typeName(keyword.value);
   const text = `must be either an object or a boolean, but got a ${found}`;

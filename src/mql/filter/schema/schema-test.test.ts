@@ -10,7 +10,7 @@ function isValid(schema: string, document: string): boolean {
   return filter.matches(encodeDocument(parseExtendedDocument(document)));
 }
 
-test("$jsonSchema is about the whole document at the top", () => {
+test("a top-level $jsonSchema applies to the whole document", () => {
   assert.ok(isValid('{"bsonType": "object", "required": ["a"], "maximum": 1}', '{"a": 5}'));
   assert.ok(!isValid('{"bsonType": "string"}', "{}"));
   assert.ok(isValid('{"enum": [{"a": 1}]}', '{"a": 1}'));

@@ -1,6 +1,6 @@
 /**
- * $jsonSchema: draft 4 of JSON Schema with MongoDB's types, as a test on values. Each keyword is
- * one test; it holds for values of types that it says nothing about.
+ * Compiles $jsonSchema, which is draft 4 of JSON Schema with MongoDB's types. Each keyword becomes
+ * one test, which passes for types that the keyword does not apply to.
  */
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { allOf } from "../value-test.ts";
@@ -15,7 +15,10 @@ const keywords: ReadonlyMap<string, KeywordCompiler> = new Map([
   ...nestedKeywords,
 ]);
 
-/** Keywords of JSON Schema that MongoDB does not have either, and those of encrypted fields. */
+/**
+ * The JSON Schema keywords that MongoDB does not support either, and the keywords for field
+ * encryption.
+ */
 const unsupported: ReadonlySet<string> = new Set(
   "$ref $schema default definitions format id encrypt encryptMetadata".split(" "),
 );
@@ -33,7 +36,7 @@ export function schemaTest(schema: BsonDocument): ValueTest {
   return allOf(tests);
 }
 
-/** One keyword of a schema; undefined: it says nothing about values. */
+/** Compiles one keyword of a schema. Returns undefined if the keyword does not constrain values. */
 export function keywordTest(schema: BsonDocument, name: string): ValueTest | undefined {
   const compileKeyword = keywords.get(name);
   if (compileKeyword === undefined) {

@@ -1,4 +1,4 @@
-/** Keywords of $jsonSchema on types, numbers, strings, and on schemas combined. */
+/** Implements the $jsonSchema keywords for types, numbers, strings and combinations of schemas. */
 import { isZero, toDecimal } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { isZeroDecimal, remainderOfDecimals } from "../../../bson/decimal-arithmetic.ts";
@@ -23,7 +23,7 @@ import type { Keyword, KeywordCompiler } from "./keyword.ts";
 
 const numberTypes = [bsonTypes.int32, bsonTypes.int64, bsonTypes.double, bsonTypes.decimal128];
 
-/** The names of JSON Schema; "integer" is none of MongoDB's types. */
+/** The BSON types for each JSON Schema type name. MongoDB does not support "integer". */
 const jsonTypes = new Map<string, readonly number[]>([
   ["array", [bsonTypes.array]],
   ["boolean", [bsonTypes.boolean]],
