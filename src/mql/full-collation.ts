@@ -1,4 +1,4 @@
-/** A collation with all of its options, as MongoDB tells it whatever was asked for. */
+/** Fills in the default options of a collation, because MongoDB always reports all options. */
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
 
 const defaults: readonly (readonly [string, BsonValue])[] = [
@@ -15,7 +15,7 @@ const defaults: readonly (readonly [string, BsonValue])[] = [
 
 export function fullCollation(collation: BsonDocument | undefined): BsonDocument | undefined {
   const locale = collation?.get("locale");
-  // "simple" is what there is without one.
+  // The locale "simple" is the same as having no collation.
   if (collation === undefined || locale === undefined || locale === "simple") return undefined;
   return new Map([["locale", locale], ...defaults, ...collation]);
 }

@@ -1,12 +1,15 @@
 /**
- * A map for hundreds of thousands of keys. A Map grows by moving all of its entries at once, which
- * then takes tens of milliseconds; here later keys are spread over many small ones.
+ * A map for hundreds of thousands of keys. A Map of that size blocks for tens of milliseconds when
+ * it rehashes, so this class distributes later keys over many small Maps.
  */
 
-/** Keys of the first Map. Most never have more, and need no hash of their own. */
+/**
+ * The number of keys in the first Map. Most instances never grow beyond it, and so avoid the extra
+ * hashing.
+ */
 const FIRST_KEYS = 16_384;
 const PART_BITS = 8;
-/** Characters at the end of a key that choose its part. */
+/** The number of trailing characters of a key that are hashed to select its Map. */
 const HASHED_MAX = 64;
 
 export class LargeMap<T> {
@@ -22,7 +25,7 @@ export class LargeMap<T> {
     return first === undefined ? this.#later?.parts[partOf(key)]?.get(key) : first;
   }
 
-  /** The key must be new, and the value not undefined. */
+  /** Adds an entry. The key must be new, and the value must not be undefined. */
   add(key: string, value: T): void {
     if (this.#first.size < FIRST_KEYS) {
       this.#first.set(key, value);
@@ -33,14 +36,14 @@ export class LargeMap<T> {
     this.#later.values.push(value);
   }
 
-  /** In the order in which they were added. */
+  /** Returns the values in insertion order. */
   values(): T[] {
     const first = [...this.#first.values()];
     return this.#later === undefined ? first : first.concat(this.#later.values);
   }
 }
 
-/** By FNV-1a. */
+/** Selects the Map for a key with the FNV-1a hash. */
 function partOf(key: string): number {
   let hash = 0x811c9dc5;
   for (let at = Math.max(0, key.length - HASHED_MAX); at < key.length; at++) {

@@ -20,7 +20,7 @@ test("queries pause inside of a long array", () => {
   assertQueriesPause((end) => ({ list: [...numbers, end] }));
 });
 
-test("compareInSteps() pauses in a common prefix, and finds the difference behind it", () => {
+test("compareInSteps() pauses in a common prefix, and finds the difference after it", () => {
   const ends = [{}, { b: 1 }, { b: 2 }, { c: 0 }, { a: "text" }];
   const values = ends.map((end) => bson({ numbers, ...end }));
   for (const [at, a] of values.entries()) {

@@ -1,4 +1,7 @@
-/** Decodes and encodes large values in steps: 16 MB of small values take a third of a second. */
+/**
+ * Decodes and encodes large values with pauses, because 16 MB of small values take a third of a
+ * second.
+ */
 import { countWork } from "../base/work-meter.ts";
 import { Elements, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
@@ -11,15 +14,18 @@ import { mqlError } from "./mql-error.ts";
 import { eachIndex, finished, inFrame, isTurnDue } from "./pauses.ts";
 import type { Working } from "./steps.ts";
 
-/** Less BSON than this is decoded in one go. */
+/** BSON up to this size is decoded without pausing. */
 export const LARGE_BYTES = 64 * 1024;
-/** Fewer values than this are encoded in one go. */
+/** A value with up to this many nested values is encoded without pausing. */
 const LARGE_PARTS = 8_192;
 /** A string counts as one more value for every 32 characters. */
 const TEXT_PART_BITS = 5;
-/** Arrays up to this length are walked without preparing for a pause. */
+/** Arrays up to this length are processed in a plain loop that cannot pause. */
 const SHORT_LENGTH = 16;
-/** Values that share their parts can be much larger in BSON than any memory. */
+/**
+ * The limit on the encoded size. A value that refers to the same parts many times could otherwise
+ * exhaust memory when it is encoded.
+ */
 const ENCODED_BYTES_MAX = 512 * 1024 * 1024;
 
 export function* readInSteps(raw: RawValue): Working<BsonValue> {
@@ -40,20 +46,21 @@ export function isLargeRaw({ type, at, end }: RawValue): boolean {
   return end - at > LARGE_BYTES && (type === bsonTypes.array || type === bsonTypes.document);
 }
 
-/** As readValue(), for a function that can be interrupted; see pauses.ts. */
+/** Works like readValue(), but can be interrupted; see pauses.ts. */
 export function readLarge(raw: RawValue): BsonValue {
   return isLargeRaw(raw) ? interruptible(readInSteps(raw)) : readValue(raw);
 }
 
 /**
- * The result of steps, in a function that can be interrupted. A resumed call continues the steps of
- * the first call. Generators must use `yield*` instead: an interruption would end them.
+ * Runs a generator inside an interruptible function and returns its result. A resumed call
+ * continues the generator of the first call. Generators must use `yield*` instead, because an
+ * interruption would terminate them.
  */
 export function interruptible<T extends BsonValue>(steps: Working<T>): T {
   return inFrame(() => finished(steps))(undefined) as T;
 }
 
-/** The defined results of `change` for the elements, in a function that can be interrupted. */
+/** Maps the elements with `change` and drops undefined results. The loop can be interrupted. */
 export function changedElements(
   array: BsonArray,
   change: (element: BsonValue) => BsonValue | undefined,
@@ -71,30 +78,37 @@ export function changedElements(
   return results;
 }
 
-/** As valuesOf(). */
+/** Works like valuesOf(), but pauses in a large document. */
 export function* valuesInSteps(document: MqlDocument): Working<BsonDocument> {
   if (hasValues(document) || document.length <= LARGE_BYTES) return valuesOf(document);
   const raw = { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
   return (yield* readInSteps(raw)) as BsonDocument;
 }
 
-/** As valuesOf(), for a function that can be interrupted; see pauses.ts. */
+/** Works like valuesOf(), but can be interrupted; see pauses.ts. */
 export function interruptibleValues(document: MqlDocument): BsonDocument {
   const isSmall = hasValues(document) || document.length <= LARGE_BYTES;
   return isSmall ? valuesOf(document) : interruptible(valuesInSteps(document));
 }
 
-/** As bytesOf(); undefined: it is large, and needs encodeInSteps(). */
+/**
+ * Works like bytesOf(), but returns undefined if the document is large enough to need
+ * encodeInSteps().
+ */
 export function bytesIfSmall(document: MqlDocument): Buffer | undefined {
   return hasValues(document) && isLargeValue(document) ? undefined : bytesOf(document);
 }
 
-/** Whether it is an array or a document that is worth encoding in steps. */
+/**
+ * Returns whether a value is an array or document that is large enough to be processed with pauses.
+ */
 export function isLargeValue(value: BsonValue | undefined): value is BsonArray | BsonDocument {
   return typeof value === "object" && partsLeft(value, LARGE_PARTS) < 0;
 }
 
-/** What is left of `count` after the values in this one; it stops below 0. */
+/**
+ * Subtracts the number of nested values from `count`, stopping early once the result is negative.
+ */
 function partsLeft(value: BsonValue, count: number): number {
   let left = count;
   if (isArray(value)) {

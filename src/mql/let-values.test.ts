@@ -17,7 +17,7 @@ test("letValues() evaluates expressions, each with the variables before it", () 
   assert.deepEqual(letValues(spec, context), expected);
 });
 
-test("letValues() refuses fields, and names that no variable may have", () => {
+test("letValues() rejects field references and invalid variable names", () => {
   for (const spec of ['{"a": "$b"}', '{"a": "$$ROOT"}', '{"a": {"$add": ["$b", 1]}}']) {
     assert.throws(() => letValues(parseExtendedDocument(spec), context), /tried to access a field/);
   }

@@ -1,6 +1,4 @@
-/**
- * Values of a command's `let`: expressions that are evaluated once, before any document is read.
- */
+/** Evaluates the `let` variables of a command once, before any document is read. */
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { compileExpression } from "./expression/compile-expression.ts";
 import { checkNewVariable } from "./expression/references.ts";
@@ -9,7 +7,7 @@ import type { QueryContext } from "./query-context.ts";
 
 const noDocument: BsonDocument = new Map();
 
-/** Each may use those before it. */
+/** Evaluates the variables in order, so each can refer to the earlier ones. */
 export function letValues(
   spec: BsonDocument,
   context: QueryContext,

@@ -1,4 +1,6 @@
-/** Collation documents such as {locale: "en", strength: 2}. */
+/**
+ * Validates collation documents such as {locale: "en", strength: 2} and builds their collations.
+ */
 import { Double, isNumeric, typeName } from "../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { compareAndFold } from "./collation-equality.ts";
@@ -9,14 +11,19 @@ import { invalidChoice, mqlError } from "./mql-error.ts";
 import { showValue } from "./show-value.ts";
 import { isWhole, wholeNumber } from "./whole-number.ts";
 
-/** What MongoDB shows: clients compare it with that of their own collations. */
+/**
+ * The ICU version that MongoDB reports. Clients compare it with the version in their own
+ * collations.
+ */
 const VERSION = "57.1";
 
-/** Collations that are kept, since their tables take time. */
+/**
+ * The maximum number of cached collations. They are cached because their tables are slow to build.
+ */
 const KEPT_MAX = 64;
 const kept = new Map<string, Collation>();
 
-/** Undefined: texts are compared by their bytes. */
+/** Returns undefined for the "simple" locale, which compares strings by their bytes. */
 export function makeCollation(spec: BsonDocument): Collation | undefined {
   const locale = checkFields(spec).get("locale");
   if (locale === "simple") {
@@ -67,14 +74,19 @@ function checkFields(spec: BsonDocument): BsonDocument {
   throw mqlError(40414, "BSON field 'collation.locale' is missing but a required field");
 }
 
-/** Variants of a locale, as in "de@collation=phonebook"; Intl has shorter names for some. */
+/**
+ * Intl's shorter names for some collation variants, such as the one in "de@collation=phonebook".
+ */
 const variantTags: Readonly<Record<string, string>> = {
   phonebook: "phonebk",
   traditional: "trad",
   dictionary: "dict",
 };
 
-/** The locale as Intl has it, such as "de-AT-u-co-phonebk"; undefined: it is not known. */
+/**
+ * Converts a locale to an Intl tag such as "de-AT-u-co-phonebk". Returns undefined if the locale is
+ * unknown.
+ */
 function tagOf(locale: string): string | undefined {
   const match = /^([a-z]{2,3}(?:_[A-Za-z]+)*)(?:@collation=([a-z]+))?$/.exec(locale);
   if (match === null) return undefined;
@@ -95,7 +107,7 @@ function tagOf(locale: string): string | undefined {
   }
 }
 
-/** With the defaults, some of which depend on the locale. */
+/** Returns the options with defaults filled in. Some defaults depend on the locale. */
 function allOptions(
   spec: BsonDocument,
   tag: string,
@@ -120,7 +132,7 @@ function allOptions(
   };
 }
 
-/** The first of the choices is the default. */
+/** Reads an option that must be one of `choices`. The first choice is the default. */
 function choice<T extends string>(spec: BsonDocument, name: string, choices: readonly T[]): T {
   const value = spec.get(name) ?? (choices[0] as T);
   const found = choices.find((each) => each === value);
@@ -145,7 +157,7 @@ function collationOf(
   options: CollationOptions & { normalization: boolean },
   tag: string,
 ): Collation {
-  // The other way round the locale cannot be told to count accents from the beginning.
+  // fr-CA always compares accents backwards, so plain French is used when `backwards` is off.
   const order = tag === "fr-CA" && !options.backwards ? "fr" : tag;
   const levels = collationLevels(options, order);
   const { normalization, backwards, ...others } = options;

@@ -1,4 +1,7 @@
-/** $meta in sorts and projections of find: numbers of a document that are not in it. */
+/**
+ * Implements $meta in the sorts and projections of find. It provides numbers such as the text
+ * score, which are not stored in the document.
+ */
 import type { BsonValue } from "../bson/types.ts";
 import type { Filter } from "./filter/filter.ts";
 import { mqlError } from "./mql-error.ts";
@@ -6,7 +9,7 @@ import type { QueryContext } from "./query-context.ts";
 import { showValue } from "./show-value.ts";
 
 export interface MetaContext extends QueryContext {
-  /** The score is that of its $text, the distance that of its $near. */
+  /** The query's filter, which provides the $text score and the $near distance. */
   readonly filter?: Filter | undefined;
 }
 

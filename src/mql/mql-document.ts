@@ -1,16 +1,16 @@
-/** Documents on their way through a pipeline: BSON as it is stored, or values once changed. */
+/** The two forms of a document in a pipeline: encoded BSON as it is stored, or a decoded Map. */
 import { findElement, readDocument, readValue } from "../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
 
 export type MqlDocument = Buffer | BsonDocument;
 
-/** Whether a document is there as values, and not as BSON. */
+/** Returns whether a document is decoded rather than BSON. */
 export function hasValues(document: MqlDocument): document is BsonDocument {
   return !Buffer.isBuffer(document);
 }
 
-/** The value of a field at the top. */
+/** Returns the value of a top-level field. */
 export function fieldOf(document: MqlDocument, name: string): BsonValue | undefined {
   if (hasValues(document)) return document.get(name);
   const found = findElement(document, 0, Buffer.from(name, "utf8"));

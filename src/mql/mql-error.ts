@@ -1,6 +1,6 @@
 /**
- * Errors of the query language: MongoDB's code is in the details, for clients that look at it. The
- * names of the codes are those of MongoDB.
+ * Creates the errors of the query language. Each carries MongoDB's error code in its details, for
+ * clients that check the code.
  */
 import { CronosError, isCronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
@@ -132,19 +132,19 @@ const namesByCode: ReadonlyMap<number, string> = new Map(
   Object.entries(mongoCodes).map(([name, code]) => [code, name]),
 );
 
-/** The name of a code; codes without a name are "Location" and the number. */
+/** Returns the name of a code. An unnamed code becomes "Location" followed by its number. */
 export function codeNameOf(code: number): string {
   return namesByCode.get(code) ?? `Location${code}`;
 }
 
 export interface MqlErrorOptions {
-  /** More for the answer, such as keyPattern and keyValue. */
+  /** Additional fields for the error reply, such as keyPattern and keyValue. */
   readonly details?: Readonly<Record<string, unknown>>;
-  /** Default: INVALID_ARGUMENT. */
+  /** The CronosDB error code. The default is INVALID_ARGUMENT. */
   readonly kind?: ErrorCode;
 }
 
-/** An error with MongoDB's code (or its name) and text. */
+/** Creates an error with a MongoDB code, given as a number or a name. */
 export function mqlError(
   code: MongoCodeName | number,
   message: string,
@@ -154,7 +154,7 @@ export function mqlError(
   return new CronosError(kind, message, { details: { ...details, mongoCode } });
 }
 
-/** MongoDB's code in an error that has one. */
+/** Returns the MongoDB code of an error, or undefined if it has none. */
 export function mongoCodeOf(error: unknown): number | undefined {
   if (!isCronosError(error)) return undefined;
   const { mongoCode } = error.details;

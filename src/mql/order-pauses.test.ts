@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentOf, encoded } from "../../test/support/documents-fixture.ts";
 import { LENGTH, pausedResults } from "../../test/support/paused-steps.ts";
 
-/** Values in the order of `end`, with a long common prefix. */
+/** Builds values that share a long prefix and are ordered by `end`. */
 function valuesOf(ends: readonly number[], length: number): readonly object[] {
   return ends.map((end) => ({ list: Array.from({ length }, () => 0), end }));
 }

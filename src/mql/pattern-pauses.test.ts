@@ -27,7 +27,7 @@ const cases = [
   [{ a: { $regex: String.raw`^(é+) \1$` } }, `${"é".repeat(1e6)} ${"é".repeat(1e6)}`, true],
 ] as const;
 
-test("a search pauses, and others can use its pattern meanwhile", () => {
+test("a search pauses, and other searches can use its pattern meanwhile", () => {
   for (const [given, a, expected] of cases) {
     const { matches } = compileFilter(documentOf(given), { now: 0 });
     const steps = pausing(matches, encoded({ a }));

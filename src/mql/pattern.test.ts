@@ -34,7 +34,7 @@ const cases: readonly (readonly [pattern: string, options: string, yes: string[]
     ["\\p{L}+é", "u", ["aé"], ["1"]],
   ];
 
-test("compilePattern() takes patterns as PCRE does", () => {
+test("compilePattern() interprets patterns as PCRE does", () => {
   for (const [pattern, options, yes, no] of cases) {
     for (const text of yes)
       assert.ok(matches(pattern, options, text), `/${pattern}/${options} ${text}`);
@@ -47,7 +47,7 @@ test("patterns take time in proportion to the text", () => {
   assert.equal(matches("^(a+)+$", "", `${"a".repeat(5_000)}b`), false);
 });
 
-test("compilePattern() says what it cannot do", () => {
+test("compilePattern() reports unsupported syntax", () => {
   const refused: readonly (readonly [
     pattern: string,
     options: string,
@@ -76,7 +76,7 @@ test("compilePattern() says what it cannot do", () => {
   }
 });
 
-test("plainPattern() finds patterns that are only a text", () => {
+test("plainPattern() recognizes literal patterns", () => {
   const plain = (pattern: string, options = "") => plainPattern(new BsonRegex(pattern, options));
   assert.deepEqual(plain("^a\\.b"), { text: "a.b", isAtStart: true, isAtEnd: false });
   assert.deepEqual(plain("ab$"), { text: "ab", isAtStart: false, isAtEnd: true });

@@ -1,7 +1,7 @@
 /**
- * Regular expressions of clients, in the syntax of PCRE. The matchers are in regex/. A regular
- * pattern takes time in proportion to the text. One with look-arounds, back-references or atomic
- * groups needs backtracking, which fails with an error after a number of steps.
+ * Compiles and runs clients' regular expressions, in PCRE syntax, with the matchers in regex/. A
+ * strictly regular pattern runs in linear time. A pattern with lookarounds, backreferences or
+ * atomic groups needs backtracking, which throws when it exceeds a step limit.
  */
 import { isCronosError } from "../base/errors.ts";
 import { countBytes, countWork } from "../base/work-meter.ts";
@@ -20,20 +20,32 @@ import { invalidPattern } from "./regex/syntax.ts";
 import type { ParsedPattern } from "./regex/syntax.ts";
 import type { Steps, Working } from "./steps.ts";
 
-/** Compiling a pattern, and the first states of its DFA. */
+/** The cost, in work units, of compiling a pattern and building the first states of its DFA. */
 const COMPILE_WORK = 8_000;
 
-/** Longest pattern that is accepted, as in PCRE2 of MongoDB. */
+/** The maximum length of a pattern, as in MongoDB's PCRE2. */
 const PATTERN_LENGTH_MAX = 16_384;
-/** From so many bytes on, it pays to ask the automaton before looking for the groups. */
+/**
+ * From this input size on, it pays to test for a match with the DFA before searching for capture
+ * groups.
+ */
 const LONG_TEXT_BYTES = 4096;
 
-/** In a shorter text, the automaton is faster than a search for the required text. */
+/**
+ * Below this input size, running the DFA is faster than first searching for the pattern's required
+ * literal.
+ */
 const SHORT_TEXT_BYTES = 256;
-/** A search for a longer text could take quadratic time. */
+/**
+ * The maximum length of the required literal. Searching for a longer literal could take quadratic
+ * time.
+ */
 const REQUIRED_BYTES_MAX = 16;
 
-/** Queries repeat their patterns, so small ones are kept with the states of their automata. */
+/**
+ * The limits of the pattern cache. Queries repeat their patterns, so small patterns are cached with
+ * their DFA states.
+ */
 const KNOWN_MAX = 32;
 const KNOWN_SIZE_MAX = 1000;
 const known = new Map<string, Pattern>();
@@ -63,10 +75,10 @@ export function compilePattern({ pattern, options }: BsonRegex): Pattern {
 /** The positions of the whole match and of each group: start, end; -1 for a group that is unset. */
 export type Bounds = readonly number[];
 
-/** Its searches throw an mqlError if they need too many steps. */
+/** A compiled regular expression. Searches throw an mqlError if they exceed the step limit. */
 export class Pattern {
   readonly groupCount: number;
-  /** About the number of instructions, with repetitions written out. */
+  /** The approximate number of instructions, with repetitions unrolled. */
   readonly size: number;
   readonly #parsed: ParsedPattern;
   readonly #program: Program;
@@ -88,13 +100,16 @@ export class Pattern {
     return this.occursIn(new Subject(Buffer.from(text, "utf8")));
   }
 
-  /** Inside of a filter, it pauses as an operator does: see pauses.ts. */
+  /**
+   * Returns whether the pattern matches. Inside a filter, it can be interrupted like an operator;
+   * see pauses.ts.
+   */
   occursIn(subject: Subject): boolean {
     if (!isResumed()) return completed(this.search(subject));
     return inFrame(() => finished(this.search(subject)))(undefined) === true;
   }
 
-  /** Whether it occurs. */
+  /** Returns whether the pattern matches anywhere in the subject, with pauses. */
   *search(subject: Subject): Working<boolean> {
     const tester = (this.#tester ??= this.#makeTester());
     const isShort = tester instanceof Dfa && subject.end - subject.start < SHORT_TEXT_BYTES;
@@ -107,7 +122,7 @@ export class Pattern {
     return isFound;
   }
 
-  /** Matches that do not overlap. Each is valid until the next one is asked for. */
+  /** Yields all non-overlapping matches. Each result is valid only until the next is requested. */
   *matchesIn(subject: Subject): Steps<Bounds> {
     const { start, end } = subject;
     const parsed = this.#parsed;
@@ -127,7 +142,7 @@ export class Pattern {
       }
       return yield* findLinearly(automaton, subject, from);
     }
-    // Behind the last character nothing is looked for, unless there is none.
+    // No search starts at the end of the subject, unless the subject is empty.
     for (let from = start; from === start || from < end;) {
       const bounds = yield* find(from);
       subject.endSlice();
@@ -152,7 +167,7 @@ export class Pattern {
   }
 }
 
-/** A pattern that is a text, perhaps bound to the beginning or the end. */
+/** A pattern that is a literal string, optionally anchored at the start or the end. */
 export interface PlainPattern {
   readonly text: string;
   readonly isAtStart: boolean;
@@ -161,7 +176,7 @@ export interface PlainPattern {
 
 const plain = /^(\^?)((?:[^\\.[\](){}*+?|^$]|\\[^\p{L}\p{N}])*)(?:\.\*)?(\$?)$/u;
 
-/** Undefined: it is more than a text. */
+/** Returns undefined if the pattern is not a literal string. */
 export function plainPattern({ pattern, options }: BsonRegex): PlainPattern | undefined {
   if (!/^[su]*$/.test(options)) return undefined;
   const match = plain.exec(pattern);

@@ -14,7 +14,7 @@ import { compilePipeline } from "./pipeline/compile-pipeline.ts";
 import { InnerPipeline } from "./pipeline/inner-pipeline.ts";
 import type { QueryContext } from "./query-context.ts";
 
-/** About 12 ms: an abandoned attempt, and what was done before it. */
+/** This is about 12 ms of work, enough for an abandoned attempt and the work before it. */
 const WORK_MAX = 4 * ATTEMPT_WORK;
 const LENGTH = 6_000;
 
@@ -24,7 +24,9 @@ const documents = Array.from({ length: 2 }, (_, id) => {
   return encodeDocument(bson(fields) as BsonDocument);
 });
 
-/** Expressions of each type. All are valid; arrays have numbers, and stay near their length. */
+/**
+ * Generates valid expressions of each type. Arrays contain numbers and roughly keep their length.
+ */
 const typed = fc.letrec<Record<"list" | "number" | "text", unknown>>((tie) => {
   const list = tie("list");
   const number = tie("number");
@@ -125,11 +127,11 @@ function densified(): unknown {
 
 interface Outcome {
   readonly results: readonly Buffer[] | string;
-  /** The most work between two pauses. */
+  /** The largest amount of work between two pauses. */
   readonly work: number;
 }
 
-/** `onPause` is called whenever a reader would look at the clock. */
+/** `onPause` is called wherever a real consumer would check the clock. */
 function run(stages: readonly unknown[], context: QueryContext, onPause = () => {}): Outcome {
   const sources = sourcesOf({ o: `[{"_id":1,"next":2},{"_id":2,"next":[1,3]}]` }, context);
   const results: Buffer[] = [];
@@ -167,7 +169,7 @@ test("pipelines pause after little work, and pauses change no result", () => {
   );
 });
 
-test("calls of $rand and of a collation are few between two pauses", () => {
+test("only a few $rand and collation calls run between two pauses", () => {
   // These counts do not depend on what the operators report to the meter.
   let calls = 0;
   let most = 0;

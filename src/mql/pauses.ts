@@ -1,15 +1,17 @@
 /**
- * Pauses inside of ordinary functions that evaluate expressions, such as filters and projections.
+ * Lets ordinary functions that evaluate expressions, such as filters and projections, pause so that
+ * they do not block the event loop. Progress is measured in the work units of `workMeter`.
  *
- * attempt() calls the function directly, which is enough for nearly all documents. When it has done
- * too much work it is abandoned, and resumed() calls it again, as often as needed: each call ends
- * with an interruption after a slice of work, and the next call continues from there. For that,
- * every operator in progress has a frame with the results of its finished operands, and a loop also
- * has its position. So the function must call its expressions in the same order each time, and must
- * not change anything before the last of them has returned.
+ * attempt() calls the function directly, which is enough for nearly all documents. If the call does
+ * too much work, it is abandoned, and resumed() calls the function again as often as needed. Each
+ * of these calls is interrupted by an exception after a slice of work, and the next call continues
+ * from that point. To make this possible, every operator in progress has a frame with the results
+ * of its finished operands and, for a loop, its position. The function must therefore evaluate its
+ * expressions in the same order each time, and must have no side effects until the last expression
+ * has returned.
  *
- * The state is that of the module: it is only set while a synchronous call runs. Outside of
- * withPauses() nothing is interrupted, and the limit of expression/work.ts applies instead.
+ * The state is global to this module and is only set during a synchronous call. Outside of
+ * withPauses(), nothing is interrupted, and the limit in expression/work.ts applies instead.
  */
 import { workMeter } from "../base/work-meter.ts";
 import type { BsonValue } from "../bson/types.ts";
@@ -21,37 +23,50 @@ import { estimatedBytes } from "./value-memory.ts";
 
 type Value = BsonValue | undefined;
 
-/** Work between two pauses: about a millisecond. */
+/** The number of work units between two pauses, which take about a millisecond. */
 export const TURN_WORK = 16_384;
-/** Work after which a direct call is abandoned. */
+/** The number of work units after which attempt() abandons a call. */
 export const ATTEMPT_WORK = 4 * TURN_WORK;
-/** Intermediate values of one call, also where queries have no memory limit. */
+/**
+ * The memory limit for the intermediate values of one call. It applies even if queries have no
+ * memory limit.
+ */
 const HELD_BYTES_MAX = 1024 * 1024 * 1024;
-/** An operator allocates at most this for each unit of work; the rest of its result is shared. */
+/**
+ * The most that an operator can allocate per work unit. The rest of a larger result must be shared
+ * with its inputs.
+ */
 const BYTES_PER_WORK = 128;
-/** The result of less work is not worth measuring. */
+/** A result that took no more than this much work is too small to be worth measuring. */
 const MEASURED_WORK = 64;
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** An operator in progress. */
+/** The saved state of an operator in progress. */
 class Frame {
   readonly results: Value[] = [];
-  /** Results that are valid, and how many of them this call has used. */
+  /**
+   * `count` is the number of saved operand results, and `used` is how many of them the current call
+   * has consumed.
+   */
   count = 0;
   used = 0;
-  /** Continues the operator, if it does not begin again with its operands. */
+  /**
+   * The function that continues the operator. If it is undefined, the operator restarts and replays
+   * its saved operand results.
+   */
   task: (() => Value) | undefined;
-  /** Of the operand in progress; it is used again for the next one. */
+  /** The frame of the operand in progress. The object is reused for the next operand. */
   inner: Frame | undefined;
   isOpen = false;
   beganAt = 0;
-  /** Memory of the results, and of what the task keeps. */
+  /** The memory used by the saved results, and the memory that the task retains. */
   resultBytes = 0;
   keptBytes = 0;
 
   clearResults(): void {
-    // Large values must not stay reachable; for small ones this would cost more than it frees.
+    // Large values must be released for garbage collection. For small values, clearing the array is
+    // not worth its cost.
     if (this.resultBytes > 0) this.results.length = 0;
     this.count = this.used = this.resultBytes = 0;
   }
@@ -60,11 +75,14 @@ class Frame {
 interface State {
   mayPause: boolean;
   memory: SharedMemory | undefined;
-  /** Defined inside of resumed(). */
+  /** The current frame. It is only set inside resumed(). */
   frame: Frame | undefined;
-  /** The reading of the meter at which the call is interrupted. */
+  /** The work meter reading at which the call is interrupted. */
   stopAt: number;
-  /** The reading at which the call began, while it repeats what it has done before; else -1. */
+  /**
+   * The work meter reading at the start of the call while it is replaying earlier work, and -1
+   * otherwise.
+   */
   repeatsFrom: number;
   turnAt: number;
 }
@@ -78,13 +96,19 @@ const state: State = {
   turnAt: 0,
 };
 
-/** Always the same object: making a stack trace would cost more than the pause. */
+/**
+ * The exception that interrupts a call. It is reused because capturing a stack trace would cost
+ * more than the pause.
+ */
 const interruption = new Error("Evaluation was interrupted for a pause");
 
-/** What attempt() returns instead of a result. */
+/** The value that attempt() returns if it abandoned the call. */
 export const unfinished: unique symbol = Symbol("unfinished");
 
-/** Runs code that reads steps and really pauses between them. Large values count in `memory`. */
+/**
+ * Enables interruptions during `run`, which must consume generators and really pause when they
+ * yield. Large intermediate values are charged to `memory`.
+ */
 export function withPauses<T>(memory: SharedMemory | undefined, run: () => T): T {
   const { mayPause, memory: outer } = state;
   state.mayPause = true;
@@ -97,10 +121,11 @@ export function withPauses<T>(memory: SharedMemory | undefined, run: () => T): T
   }
 }
 
-/** Whether enough work was done since it was last true: then the caller yields a pause. */
+/** Returns true once per slice of work. The caller must then yield a pause. */
 export function isTurnDue(): boolean {
   workMeter.done++;
-  // Inside of a call the pause would not reach the reader, so the turn must stay due.
+  // Inside an interruptible call, the yield does not reach the query's consumer, so the pause must
+  // remain due.
   if (state.stopAt !== NEVER) return workMeter.done > state.stopAt;
   if (workMeter.done < state.turnAt) return false;
   state.turnAt = workMeter.done + TURN_WORK;
@@ -117,7 +142,10 @@ export function isResumed(): boolean {
   return state.frame !== undefined;
 }
 
-/** The result of a function, or `unfinished`: then resumed() has to compute it. */
+/**
+ * Calls `compute` with a work limit. Returns `unfinished` if the limit is exceeded, in which case
+ * the caller must use resumed().
+ */
 export function attempt<A, R>(
   compute: (argument: A) => R,
   argument: A,
@@ -135,7 +163,9 @@ export function attempt<A, R>(
   }
 }
 
-/** The result of a function, computed in slices. */
+/**
+ * Calls `compute` repeatedly, with a pause before each slice of work, until it returns a result.
+ */
 export function* resumed<A, R>(compute: (argument: A) => R, argument: A): Working<R> {
   const root = new Frame();
   const part = new SharedPart(state.memory);
@@ -161,7 +191,7 @@ export function* resumed<A, R>(compute: (argument: A) => R, argument: A): Workin
   }
 }
 
-/** attempt() and resumed() in one, for callers that can afford a generator for each call. */
+/** Combines attempt() and resumed(), for callers that can afford a generator for each call. */
 export function* pausing<A, R>(compute: (argument: A) => R, argument: A): Working<R> {
   if (isTurnDue()) yield undefined;
   const result = attempt(compute, argument);
@@ -178,7 +208,9 @@ function heldBytes(root: Frame): number {
   throw mqlError("ExceededMemoryLimit", text, { kind: "TOO_LARGE" });
 }
 
-/** Runs something that is no part of the running call, such as a compiler. */
+/**
+ * Runs unrelated code, such as compilation, outside the frames and work limit of the current call.
+ */
 export function apart<T>(run: () => T, workMax = NEVER): T | typeof unfinished {
   const { frame, stopAt } = state;
   state.frame = undefined;
@@ -194,12 +226,18 @@ export function apart<T>(run: () => T, workMax = NEVER): T | typeof unfinished {
   }
 }
 
-/** Abandons a direct call that has done too much. A resumed call pauses between operators. */
+/**
+ * Abandons an attempt() that has exceeded its work limit. It has no effect in a resumed call, which
+ * pauses between operators.
+ */
 export function checkpoint(): void {
   if (workMeter.done > state.stopAt && state.frame === undefined) throw interruption;
 }
 
-/** The result of steps, in a direct call that is abandoned if they take long. */
+/**
+ * Runs a generator to completion. Inside attempt(), the call is abandoned if the generator takes
+ * too long.
+ */
 export function completed<T>(steps: Working<T>): T {
   for (;;) {
     const step = steps.next();
@@ -209,16 +247,17 @@ export function completed<T>(steps: Working<T>): T {
 }
 
 /**
- * A value that is computed at its first use, and then shared by all calls. An interruption keeps
- * the progress here and not in a frame.
+ * Returns a getter that computes a value on first use and then shares it among all calls. After an
+ * interruption, the progress is kept in the getter instead of in a frame.
  */
 export function lazyInSteps<T extends object>(begin: () => Working<T>): () => T {
   let value: T | undefined;
-  // A call that creates the function would create it again after a pause, and lose the progress.
+  // A getter created inside an interruptible call would be recreated after a pause and lose its
+  // progress, so it must not pause.
   if (isInterruptible()) return () => (value ??= apart(() => completed(begin())) as T);
   let paused: Working<T> | undefined;
   const compute = (): T => {
-    // Steps that throw begin again, and so throw again, at the next use.
+    // If the generator throws, the next use starts it again and gets the same error.
     const steps = paused ?? begin();
     paused = undefined;
     if (state.repeatsFrom >= 0) beginSlice();
@@ -234,12 +273,17 @@ export function lazyInSteps<T extends object>(begin: () => Working<T>): () => T 
   return () => (value ??= compute());
 }
 
-/** At least half of each slice is new work, however long it takes to get back to it. */
+/**
+ * Sets the end of the slice so that at least half of it is new work, however long the replay took.
+ */
 function beginSlice(): void {
   state.stopAt = workMeter.done + Math.max(TURN_WORK, workMeter.done - state.repeatsFrom);
 }
 
-/** An operator that remembers its result until the operator around it has finished. */
+/**
+ * Wraps an operator so that its result is saved across interruptions until the enclosing operator
+ * has finished.
+ */
 export function inFrame<D, V>(
   evaluate: (document: D, variables?: V) => Value,
 ): (document: D, variables?: V) => Value {
@@ -285,7 +329,7 @@ function leave(outer: Frame, frame: Frame, value: Value): void {
   if (workMeter.done > state.stopAt) throw interruption;
 }
 
-/** The running operator keeps so much more memory until it returns. */
+/** Records that the current operator retains `bytes` more memory until it returns. */
 export function keepBytes(bytes: number): void {
   if (state.frame !== undefined) state.frame.keptBytes += bytes;
 }
@@ -301,9 +345,9 @@ function asTask(task: () => Value): Value {
 }
 
 /**
- * A loop that can pause: it calls `visit` for each index until that returns true, then `result`.
- * An operator must return what this returns. `visit` may evaluate operands, before it changes
- * anything.
+ * Runs an interruptible loop: it calls `visit` for each index until `visit` returns true, and then
+ * returns `result()`. The operator must return this value directly. `visit` may evaluate operands,
+ * but only before it has any side effects.
  */
 export function eachIndex(
   length: number,
@@ -333,7 +377,10 @@ function eachIndexInFrame(
   });
 }
 
-/** The result of steps that evaluate no operands. An operator must return what this returns. */
+/**
+ * Runs a generator as the interruptible last step of an operator, which must return the result
+ * directly. The generator must not evaluate operands.
+ */
 export function finished(steps: Working<Value>): Value {
   return asTask(() => {
     for (;;) {

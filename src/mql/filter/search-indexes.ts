@@ -1,4 +1,4 @@
-/** Indexes without which MongoDB does not search: for $text, $near and $geoNear. */
+/** Checks for the indexes that MongoDB requires for $text, $near and $geoNear. */
 import { mqlError } from "../mql-error.ts";
 import type { FilterNode } from "./filter-node.ts";
 import type { TextIndex } from "./text/text-index.ts";
@@ -6,13 +6,16 @@ import type { TextIndex } from "./text/text-index.ts";
 export interface GeoIndex {
   readonly path: string;
   readonly kind: "2d" | "2dsphere";
-  /** Fields before it: a search must be about them as well. */
+  /**
+   * The fields that precede the geo field in the index. A query must have a condition on each of
+   * them.
+   */
   readonly prefix: readonly string[];
 }
 
 export interface SearchIndexes {
   readonly text?: TextIndex | undefined;
-  /** Absent: it does not matter which there are. */
+  /** The collection's geo indexes. If omitted, geo queries are allowed without an index. */
   readonly geo?: readonly GeoIndex[] | undefined;
 }
 
@@ -21,14 +24,17 @@ function noPlan(reason: string): Error {
   return mqlError("NoQueryExecutionPlans", `${text} ${reason}`);
 }
 
-/** Where documents are only tested, none of them comes first. */
+/** Creates the error for $near in a context that only tests documents and cannot sort them. */
 export function nearNotAllowed(): Error {
   const text = "$geoNear, $near, and $nearSphere are not allowed in this context, as these";
   const hint = "If you do not need sort, consider using $geoWithin instead.";
   return mqlError(5626500, `${text} operators require sorting geospatial data. ${hint}`);
 }
 
-/** `others` is all that must hold for a document. */
+/**
+ * Throws unless a geo index can serve the query. `others` holds the filter's top-level AND
+ * conditions.
+ */
 export function checkGeoIndex(
   { geo }: SearchIndexes,
   near: { readonly path: string; readonly kinds: readonly string[] },

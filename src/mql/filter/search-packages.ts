@@ -12,7 +12,10 @@ const require = createRequire(import.meta.url);
 
 export type Stemmer = (word: string) => string;
 
-/** Snowball's stemmers by language. The English stemmer of Orama is the older one of Porter. */
+/**
+ * The Snowball stemmers by language. English uses another package, because Orama has only the older
+ * Porter algorithm.
+ */
 export const stemmers: Readonly<Record<string, () => Stemmer>> = {
   danish: () => require("@orama/stemmers/danish").stemmer,
   dutch: () => require("@orama/stemmers/dutch").stemmer,

@@ -1,9 +1,10 @@
 /**
- * Tests on values where they lie in a document. A filter is compiled into closures of them, so that
- * documents need not be decoded.
+ * Defines predicates on encoded values. Filters are compiled to these predicates, so that documents
+ * need not be decoded.
  *
- * They take the bytes, the type and where the value begins, as numbers: an object for each value
- * would cost more than most tests do. A missing value has the type 0, which BSON does not use.
+ * A predicate takes the buffer, the BSON type and the value's offset as separate arguments, because
+ * allocating an object per value would cost more than most tests. A missing value has type 0, which
+ * BSON does not use.
  */
 import { compareRaw } from "../../bson/compare-raw.ts";
 import { compareValues } from "../../bson/compare.ts";
@@ -16,7 +17,7 @@ import { isLargeRaw } from "../large-values.ts";
 
 export type ValueTest = (bytes: Buffer, type: number, at: number) => boolean;
 
-/** `at` is where the document begins. */
+/** A predicate on the encoded document that begins at offset `at`. */
 export type DocumentTest = (bytes: Buffer, at: number) => boolean;
 
 export const MISSING = 0;
@@ -24,20 +25,23 @@ export const MISSING = 0;
 export const always: ValueTest = () => true;
 export const never: ValueTest = () => false;
 
-/** Decodes a value; undefined: it is missing. */
+/** Decodes a value. Returns undefined if it is missing. */
 export function valueAt(bytes: Buffer, type: number, at: number): BsonValue | undefined {
   if (type === MISSING) return undefined;
   return readValue({ bytes, type, at, end: endOfValue(bytes, type, at) });
 }
 
-/** Compares a stored value with others. A small one is decoded once, a large one never. */
+/**
+ * Returns a function that compares a stored value with other values. A small stored value is
+ * decoded once, and a large one is compared in its encoded form.
+ */
 export function comparerOf(raw: RawValue, compareText?: CompareText): (other: BsonValue) => number {
   if (isLargeRaw(raw)) return (other) => compareRaw(raw, other, compareText);
   const value = readValue(raw);
   return (other) => compareValues(value, other, compareText);
 }
 
-/** All of the tests hold, in their order. */
+/** Combines tests with AND, evaluating them in order. */
 export function allOf(tests: readonly ValueTest[]): ValueTest {
   const [first, second, third] = tests;
   if (first === undefined) return always;
@@ -51,7 +55,7 @@ export function allOf(tests: readonly ValueTest[]): ValueTest {
   };
 }
 
-/** At least one of the tests holds. */
+/** Combines tests with OR. */
 export function anyOf(tests: readonly ValueTest[]): ValueTest {
   return (bytes, type, at) => {
     for (const test of tests) if (test(bytes, type, at)) return true;
@@ -59,7 +63,7 @@ export function anyOf(tests: readonly ValueTest[]): ValueTest {
   };
 }
 
-/** Where a name that begins at `at` ends: after its zero byte. */
+/** Returns the offset after the zero byte that terminates the field name at `at`. */
 export function afterName(bytes: Buffer, at: number): number {
   let next = at;
   while (bytes[next] !== 0) next++;
@@ -70,7 +74,7 @@ export function isString(type: number): boolean {
   return type === bsonTypes.string || type === bsonTypes.symbol;
 }
 
-/** The text of a string at `at`. */
+/** Decodes the BSON string at offset `at`. */
 export function textAt(bytes: Buffer, at: number): string {
   return bytes.toString("utf8", at + 4, at + 3 + int32At(bytes, at));
 }

@@ -1,11 +1,14 @@
-/** Adding units of time to dates, in UTC: as $dateAdd does it. */
+/** Adds time units to dates in UTC, with the semantics of $dateAdd. */
 import type { BsonDate, BsonValue } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import type { QueryContext } from "../query-context.ts";
 
 export type AddTime = (date: BsonDate, amount: BsonValue) => BsonDate;
 
-/** Throws for a unit that does not exist. */
+/**
+ * Returns a function that adds an amount of `unit` to a date. That function throws if the unit is
+ * unknown.
+ */
 export function timeAdder(unit: string, context: QueryContext): AddTime {
   const argument = new Map<string, BsonValue>([
     ["startDate", "$date"],

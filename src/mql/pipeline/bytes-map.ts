@@ -1,4 +1,4 @@
-/** A map whose keys are short pieces of BSON: looking one up copies nothing. */
+/** A hash map keyed by short encoded BSON values. Lookups do not copy or decode the key. */
 import type { RawValue } from "../../bson/read.ts";
 
 const FIRST_SLOTS = 256;
@@ -11,7 +11,7 @@ interface Entry<T> {
 }
 
 export class BytesMap<T> {
-  /** Open addressing: an entry is in its slot or in one of the next. */
+  /** The hash table, which uses open addressing with linear probing. */
   #slots: (Entry<T> | undefined)[] = new Array(FIRST_SLOTS).fill(undefined);
   #size = 0;
 
@@ -32,7 +32,7 @@ export class BytesMap<T> {
     }
   }
 
-  /** The key must be new. */
+  /** Adds an entry. The key must not be in the map yet. */
   add(key: RawValue, value: T): void {
     if (2 * ++this.#size > this.#slots.length) this.#grow();
     const { bytes, type, at, end } = key;
@@ -54,7 +54,7 @@ function place<T>(slots: (Entry<T> | undefined)[], entry: Entry<T>): void {
   slots[slot] = entry;
 }
 
-/** FNV-1a. */
+/** Hashes a value's type and bytes with a variant of FNV-1a. */
 function hashOf({ bytes, type, at, end }: RawValue): number {
   let hash = type;
   for (let each = at; each < end; each++) {

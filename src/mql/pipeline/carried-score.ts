@@ -1,7 +1,7 @@
 /**
- * Metadata ends at a stage that holds documents back (metadata.ts). Where a pipeline asks for it in
- * $facet, or for the score of $vectorSearch after such a stage, the documents carry it there in a
- * temporary field.
+ * Carries metadata past stages that buffer documents, where it would otherwise be lost (see
+ * metadata.ts). If a pipeline reads metadata inside $facet, or the $vectorSearch score after such a
+ * stage, it is rewritten to keep the value in a temporary field.
  */
 import { areEqual } from "../../bson/compare.ts";
 import { documentOf, isArray, isDocument } from "../../bson/types.ts";
@@ -13,7 +13,7 @@ import type { StageSpec } from "./parse-stages.ts";
 type Specs = readonly StageSpec[];
 
 const holding = ["$graphLookup", "$lookup", "$setWindowFields", "$sort"];
-/** Stages that can pass on the field. */
+/** The stages that can preserve the temporary field. */
 const keeping = [
   ...holding,
   ..."$addFields $limit $match $project $set $skip $unset $unwind".split(" "),
@@ -33,7 +33,10 @@ function withCarried(specs: Specs, meta: string): Specs {
   return [...specs.slice(0, 1), ...parseStages([added], undefined), ...carrying(rest, meta)];
 }
 
-/** The same stages for documents that have the field. Their results do not have it. */
+/**
+ * Rewrites stages to read the temporary field instead of $meta, and removes the field after its
+ * last use.
+ */
 function carrying(specs: Specs, meta: string): Specs {
   const between = untilLastUse(specs, meta);
   return [
@@ -43,7 +46,7 @@ function carrying(specs: Specs, meta: string): Specs {
   ];
 }
 
-/** The stages up to the last one that uses the metadata, as far as the field can get. */
+/** Returns the stages up to the last use of the metadata that the temporary field can reach. */
 function untilLastUse(specs: Specs, meta: string): Specs {
   const kept = specs.findIndex(({ name }) => !keeping.includes(name));
   const reached = specs.slice(0, kept < 0 ? undefined : kept + 1);
@@ -51,7 +54,7 @@ function untilLastUse(specs: Specs, meta: string): Specs {
     return name !== "$unionWith" && has(argument, (value) => isUse(value, meta));
   });
   const between = specs.slice(0, last + 1);
-  // A whole document would show the field.
+  // A reference to the whole document would expose the temporary field.
   const isShown = between.some(({ name, argument }) => name !== "$facet" && has(argument, isWhole));
   return isShown ? [] : between;
 }
@@ -69,7 +72,7 @@ function readingField({ name, argument }: StageSpec, meta: string): BsonValue {
 }
 
 function carryingFacet(stages: BsonValue, meta: string): BsonValue {
-  // $facet reports what is wrong with it.
+  // An invalid pipeline is left unchanged, so that $facet reports the error.
   if (!isArray(stages) || !stages.every(isDocument)) return stages;
   const specs = carrying(parseStages(stages, "$facet"), meta);
   return specs.map(({ name, argument }) => new Map([[name, argument]]));

@@ -1,4 +1,4 @@
-/** Names of collections in the arguments of stages. */
+/** Validates the collection names in stage arguments. */
 import { isDocument, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -22,7 +22,7 @@ export function checkCollection(
   throw mqlError("InvalidNamespace", `invalid ${stage} namespace: ${name}`);
 }
 
-/** A document with `db` and `coll`. */
+/** Parses a namespace of the form {db, coll}. */
 export function namespaceDocument(value: BsonValue, field: string): Partial<CollectionName> {
   if (!isDocument(value)) return {};
   let result: Partial<CollectionName> = {};

@@ -85,7 +85,7 @@ const stages: fc.Arbitrary<BsonDocument> = fc.oneof(
 const other = `[{"_id":1,"a":1,"b":[1,2]},{"_id":2,"a":null,"c":{"b":1}},{"_id":3,"b":3,
   "c":[{"b":2}]}]`;
 
-test("a pipeline gives the same as its stages, each run alone", () => {
+test("a pipeline gives the same results as running its stages one at a time", () => {
   const run = { sources: sourcesOf({ other }), context: testContext };
   fc.assert(
     fc.property(documents, fc.array(stages, { minLength: 1, maxLength: 6 }), (given, pipeline) => {

@@ -5,7 +5,10 @@ import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { checkCases, testContext } from "../../../test/support/pipeline-cases.ts";
 import { compilePipeline } from "./compile-pipeline.ts";
 
-/** What the planner is to do, as JSON; `fields` are what is read behind it. */
+/**
+ * Returns the part pushed down to the planner as JSON. `fields` lists the fields that the remaining
+ * stages read.
+ */
 function startOf(pipeline: string): string {
   const { start } = compilePipeline(parseExtendedJson(pipeline) as BsonArray, testContext);
   if (start.kind !== "documents") return start.kind;
@@ -15,7 +18,7 @@ function startOf(pipeline: string): string {
   return printExtendedValue(new Map(shown as [string, BsonValue][]));
 }
 
-test("compilePipeline() gives the planner what it can do", () => {
+test("compilePipeline() pushes leading stages down to the planner", () => {
   const cases = [
     [`[]`, `{}`],
     [`[{"$match":{}},{"$match":{"a":1}}]`, `{"filter":{"a":1}}`],
@@ -33,7 +36,7 @@ test("compilePipeline() gives the planner what it can do", () => {
   for (const [pipeline, expected] of cases) assert.equal(startOf(pipeline), expected, pipeline);
 });
 
-test("compilePipeline() moves conditions forward where they mean the same", () => {
+test("compilePipeline() moves conditions earlier if the result stays the same", () => {
   const cases = [
     [`{"$set":{"b":1}}`, `{"filter":{"a":1}}`],
     [`{"$unwind":"$a"}`, `{"filter":{"b":1}}`],
@@ -65,7 +68,7 @@ test("compilePipeline() knows which fields are read", () => {
   }
 });
 
-test("compilePipeline() bounds how deep pipelines are in each other", () => {
+test("compilePipeline() limits the nesting depth of pipelines", () => {
   let pipeline = "[]";
   for (let depth = 0; depth < 21; depth++)
     pipeline = `[{"$unionWith":{"coll":"a","pipeline":${pipeline}}}]`;

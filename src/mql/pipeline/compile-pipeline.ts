@@ -1,4 +1,4 @@
-/** Pipelines as clients write them, made ready to run. */
+/** Validates, optimizes and compiles aggregation pipelines. */
 import { assert } from "../../base/assert.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
@@ -17,10 +17,13 @@ import type { Opening } from "./stage-table.ts";
 import type { InnerPlace, Stage, StageContext } from "./stage.ts";
 import { joinFields } from "./stage.ts";
 
-/** A document of 16 MB, and what commands may put around it. */
+/**
+ * The maximum size of a result: 16 MB, plus an allowance for the fields that commands wrap around a
+ * document.
+ */
 const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024 + 16 * 1024;
 
-/** Pipelines in stages of pipelines in stages. */
+/** The maximum nesting depth of sub-pipelines. */
 const DEPTH_MAX = 20;
 
 /** Throws an mqlError for a pipeline that is not valid. */
@@ -38,7 +41,10 @@ function* encoded(documents: Steps<MqlDocument>): Steps<Buffer> {
   }
 }
 
-/** Between stages documents may be larger, as those of $facet often are. */
+/**
+ * Checks the size of a final result. Intermediate documents, such as the output of $facet, may be
+ * larger.
+ */
 function withinLimit(bytes: Buffer): Buffer {
   if (bytes.length <= DOCUMENT_BYTES_MAX) return bytes;
   const text = `BSONObj size: ${bytes.length} is invalid. Size must be between 0 and`;
@@ -88,7 +94,8 @@ function planned(
   const taken = opening === undefined ? takeStart(moved) : undefined;
   const rest = moved.slice(taken?.count ?? 0);
   const own = rest.map(({ name, argument, rule, stage }, at) => {
-    // What $sort has to keep depends on what is behind it now.
+    // $sort is compiled again, because the number of documents it must keep depends on the stages
+    // that now follow it.
     if (stage !== undefined && name !== "$sort") return stage;
     assert(rule.kind === "stage", () => `${name} has its place at an end`);
     return rule.compile(argument, context, rest.slice(at + 1));
@@ -106,7 +113,7 @@ function runnerOf(stages: readonly Stage[]): Pipeline["run"] {
   };
 }
 
-/** Fields of the input that are used; undefined: perhaps all. */
+/** Returns the input fields that the stages need, or undefined if they may need any field. */
 function fieldsOf(stages: readonly Stage[]): ReadonlySet<string> | undefined {
   const last = stages.findIndex(({ isBound }) => isBound === true);
   return last < 0 ? undefined : joinFields(stages.slice(0, last + 1).map(({ fields }) => fields));

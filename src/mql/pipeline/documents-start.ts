@@ -1,4 +1,7 @@
-/** What the planner does of a pipeline: $match, $sort, $skip and $limit at its beginning. */
+/**
+ * Extracts the leading $match, $sort, $skip and $limit stages of a pipeline, which the planner
+ * executes.
+ */
 import type { BsonDocument } from "../../bson/types.ts";
 import { joinFilters } from "./move-matches.ts";
 import type { StageSpec } from "./parse-stages.ts";
@@ -9,7 +12,7 @@ type DocumentsStart = Extract<PipelineStart, { readonly kind: "documents" }>;
 
 export interface TakenStart {
   readonly start: DocumentsStart;
-  /** So many stages are in it. */
+  /** The number of stages that were merged into `start`. */
   readonly count: number;
 }
 

@@ -6,7 +6,7 @@ import { mongoCodeOf } from "../mql-error.ts";
 import { valuesOf } from "../mql-document.ts";
 import { fieldPath, valueAtPath, withDocumentsAt, withValueAt } from "./field-path.ts";
 
-test("fieldPath() refuses names that fields of paths cannot have", () => {
+test("fieldPath() rejects invalid field names", () => {
   const cases = [
     ["", 40352],
     ["a.", 40353],
@@ -26,7 +26,7 @@ test("fieldPath() refuses names that fields of paths cannot have", () => {
   assert.deepEqual(fieldPath("a.0.b"), ["a", "0", "b"]);
 });
 
-test("values at paths are read and set in BSON as in values", () => {
+test("paths are read and set the same way in encoded and decoded documents", () => {
   const document = parseExtendedDocument(`{"a":{"b":1,"c":2},"d":[{"b":3}],"e":5}`);
   const cases = [
     ["a.b", "1", `{"a":{"b":9,"c":2},"d":[{"b":3}],"e":5}`, `{"a":{"c":2},"d":[{"b":3}],"e":5}`],
@@ -50,7 +50,7 @@ test("values at paths are read and set in BSON as in values", () => {
   }
 });
 
-test("withDocumentsAt() puts an array of documents of both forms into one", () => {
+test("withDocumentsAt() embeds both encoded and decoded documents", () => {
   const a = parseExtendedDocument(`{"x":1}`);
   const b = parseExtendedDocument(`{"y":[2]}`);
   const document = parseExtendedDocument(`{"a":1,"b":2}`);

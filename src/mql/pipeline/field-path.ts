@@ -1,6 +1,6 @@
 /**
- * Dotted paths as stages have them in their arguments, and reading and setting what is there. They
- * do not go through arrays, unlike the paths of expressions and of $project and $addFields.
+ * Parses the dotted paths in stage arguments, and reads and sets values at those paths. They do not
+ * traverse arrays, unlike the paths of expressions, $project and $addFields.
  */
 import { countBytes } from "../../base/work-meter.ts";
 import { findElement, readValue } from "../../bson/read.ts";
@@ -15,7 +15,7 @@ import { mqlError } from "../mql-error.ts";
 
 export type FieldPath = readonly string[];
 
-/** MongoDB takes no longer ones either. */
+/** The maximum number of components in a path, as in MongoDB. */
 const PATH_DEPTH_MAX = 200;
 
 /** Checks a path as MongoDB does, and splits it. */
@@ -41,7 +41,7 @@ export function checkFieldName(name: string): void {
   }
 }
 
-/** The value at a path; undefined: there is none. */
+/** Returns the value at a path, or undefined if it is missing. */
 export function valueAtPath(document: MqlDocument, path: FieldPath): BsonValue | undefined {
   if (!hasValues(document)) return valueInBytes(document, path);
   let value: BsonValue | undefined = document;
@@ -57,7 +57,7 @@ function valueInBytes(bytes: Buffer, path: FieldPath): BsonValue | undefined {
   return found === undefined ? undefined : readValue(found);
 }
 
-/** The same where the document is in BSON. */
+/** Finds the element at a path in an encoded document, without decoding it. */
 export function elementAtPath(bytes: Buffer, path: FieldPath): Elements | undefined {
   let found: Elements | undefined;
   for (const name of path) {
@@ -69,8 +69,8 @@ export function elementAtPath(bytes: Buffer, path: FieldPath): Elements | undefi
 }
 
 /**
- * The document with another value at a path; undefined removes the field. What is on the way and is
- * no document is replaced by one.
+ * Returns a copy of the document with `value` at a path. An undefined value removes the field.
+ * Setting a value replaces any non-document along the path with a document.
  */
 export function withValueAt(
   document: MqlDocument,
@@ -85,7 +85,10 @@ export function withValueAt(
   return changed(document, path, value);
 }
 
-/** The document with an array of documents at a path; those that are BSON are only copied. */
+/**
+ * Returns a copy of the document with an array of documents at a path. Encoded documents are copied
+ * without decoding where possible.
+ */
 export function withDocumentsAt(
   document: MqlDocument,
   path: FieldPath,
@@ -100,7 +103,8 @@ export function withDocumentsAt(
   const found = findElement(document, 0, key);
   const last = document.length - 1;
   const [from, to] = found === undefined ? [last, last] : [found.nameAt - 1, found.end];
-  // The size is known, so the result is written in place: this is much of the time of $lookup.
+  // The result is written directly into a buffer of the exact size, because $lookup spends much of
+  // its time here.
   let arrayBytes = 5;
   for (const [at, { length }] of values.entries()) arrayBytes += 2 + String(at).length + length;
   const result = Buffer.allocUnsafe(document.length - (to - from) + 2 + key.length + arrayBytes);
@@ -148,7 +152,10 @@ function changed(
   return result;
 }
 
-/** A document in BSON with another value for a field at the top, which keeps its place. */
+/**
+ * Returns a copy of an encoded document with a top-level field set or removed. An existing field
+ * keeps its position.
+ */
 export function withField(bytes: Buffer, name: string, value: BsonValue | undefined): Buffer {
   return replaced(bytes, name, (writer) => {
     if (value !== undefined) writer.field(name, value);

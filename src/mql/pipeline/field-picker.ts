@@ -1,12 +1,15 @@
-/** Copies some fields at the top of a document in BSON: the most common $project. */
+/**
+ * Copies selected top-level fields of an encoded document. This is the fast path for the most
+ * common $project.
+ */
 import { Elements } from "../../bson/read.ts";
 
-/** With more names than this, comparing each of them takes longer than a look into a set. */
+/** With more names than this, a linear search is slower than a set lookup. */
 export const PICKED_FIELDS_MAX = 12;
 
 export function fieldPicker(names: Iterable<string>): (bytes: Buffer) => Buffer {
   const keys = [...names].map((name) => Buffer.from(name, "utf8"));
-  /** Where the fields of one document begin and end. */
+  /** The start and end offsets of the fields found in the current document. */
   const ranges: number[] = new Array(2 * keys.length).fill(0);
   return (bytes) => {
     const elements = new Elements(bytes);

@@ -5,7 +5,7 @@ import { Double } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { FieldSlots } from "./field-slots.ts";
 
-test("FieldSlots shows the fields of the last document", () => {
+test("FieldSlots returns the fields of the most recent document", () => {
   const slots = new FieldSlots(["b", "none", "a"]);
   const first = parseExtendedDocument(`{"a":1,"ab":2,"b":"x"}`);
   const second = parseExtendedDocument(`{"a":5.0,"c":{"b":1}}`);

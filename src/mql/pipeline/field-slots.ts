@@ -1,4 +1,4 @@
-/** Finds several fields at the top of documents in one walk, without decoding them. */
+/** Locates several top-level fields of a document in one pass, without decoding them. */
 import { endOfValue, int32At, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, doubleOf } from "../../bson/types.ts";
@@ -8,18 +8,21 @@ import type { MqlDocument } from "../mql-document.ts";
 
 const MISSING = 0;
 
-/** One object is used for all documents: what it shows is about the last one. */
+/**
+ * One instance is reused for all documents. It returns the fields of the document last passed to
+ * look().
+ */
 export class FieldSlots {
   readonly #names: readonly string[];
   readonly #keys: readonly Buffer[];
   readonly #types: number[];
   readonly #starts: number[];
   readonly #ends: number[];
-  /** Undefined: the document is BSON. */
+  /** The current document if it is decoded, or undefined if it is BSON. */
   #document: BsonDocument | undefined;
   #bytes: Buffer = Buffer.alloc(0);
 
-  /** Each name has the slot of its place. */
+  /** A field's slot number is its index in `names`. */
   constructor(names: readonly string[]) {
     this.#names = names;
     this.#keys = names.map((name) => Buffer.from(name, "utf8"));
@@ -58,7 +61,7 @@ export class FieldSlots {
     }
   }
 
-  /** The slot for a name that was not found yet. */
+  /** Returns the slot for a field name, or -1 if the field is not wanted or was already found. */
   #slotAt(bytes: Buffer, nameAt: number, nameEnd: number): number {
     const keys = this.#keys;
     for (let slot = 0; slot < keys.length; slot++) {
@@ -72,7 +75,9 @@ export class FieldSlots {
     return -1;
   }
 
-  /** A value as it lies in BSON; undefined: it is missing, or the document is no BSON. */
+  /**
+   * Returns the encoded value in a slot, or undefined if it is missing or the document is decoded.
+   */
   raw(slot: number): RawValue | undefined {
     const type = this.#types[slot] as number;
     if (this.#document !== undefined || type === MISSING) return undefined;

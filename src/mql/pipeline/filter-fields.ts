@@ -1,4 +1,4 @@
-/** What a filter reads: fields, or a text index. */
+/** Determines which fields a filter reads, and whether it uses $text or $near. */
 import { isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
@@ -9,8 +9,8 @@ import type { QueryContext } from "../query-context.ts";
 import { joinFields, noFields } from "./stage.ts";
 
 /**
- * Fields at the top of a document that a filter reads; undefined: perhaps all. What expressions
- * read is only known with a context to compile them.
+ * Returns the top-level fields that a filter reads, or undefined if it may read any field. $expr
+ * can only be analyzed if `context` is given.
  */
 export function fieldsOfFilter(
   node: FilterNode,
@@ -37,7 +37,7 @@ export function fieldsOfFilter(
   }
 }
 
-/** The first name of a dotted path. */
+/** Returns the first component of a dotted path. */
 export function topOf(path: string): string {
   const dot = path.indexOf(".");
   return dot < 0 ? path : path.slice(0, dot);
@@ -48,7 +48,7 @@ export function hasText(filter: BsonValue): boolean {
   return isDocument(filter) && hasNode(parseFilter(filter), ({ kind }) => kind === "text");
 }
 
-/** Whether a filter asks for an order, as $near does. */
+/** Returns whether a filter contains $near or $nearSphere, which impose an order. */
 export function hasNear(node: FilterNode): boolean {
   return hasNode(node, (each) => each.kind === "geo" && isNear(each.shape));
 }

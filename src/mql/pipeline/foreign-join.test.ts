@@ -23,7 +23,7 @@ function resultOf<T>(work: Working<T>): T {
   }
 }
 
-test("joinAll() finds for each document what its own filter matches", () => {
+test("joinAll() finds the same matches as one query per document", () => {
   const find = (filter: Parameters<typeof filterOf>[0]) => {
     return matching(documents, filterOf(filter, testContext));
   };
@@ -47,7 +47,7 @@ test("joinAll() finds for each document what its own filter matches", () => {
   }
 });
 
-test("joinAll() gives up when it finds too much", () => {
+test("joinAll() gives up when the matches exceed the size limit", () => {
   const rule = { local: ["a"], foreign: ["a"], context: testContext };
   assert.equal(
     resultOf(joinAll(documents, rule, { find: () => documents, bytesMax: 10 })),
@@ -55,7 +55,7 @@ test("joinAll() gives up when it finds too much", () => {
   );
 });
 
-test("joinAll() looks for very many values in parts, and finds each document once", () => {
+test("joinAll() splits very many values into several queries, and finds each document once", () => {
   const values = Array.from({ length: 40_000 }, (_, at) => (at % 20_000 === 0 ? 1 : at));
   const others = parseExtendedJson(`[{"a":1},{"a":[2,39999]},{"a":30001},{"a":-1},{"a":"x"},{}]`);
   let queries = 0;

@@ -1,7 +1,7 @@
 /**
- * Finds what documents are joined with in another collection. It looks for many at once: with an
- * index that is no more work than one after the other, and without one the collection is read once
- * for all of them.
+ * Joins a batch of local documents with a foreign collection in one query. With an index, this
+ * costs no more than one query per document. Without an index, the collection is scanned only once
+ * per batch.
  */
 import { pushTo } from "../../base/maps.ts";
 import { countWork } from "../../base/work-meter.ts";
@@ -25,16 +25,16 @@ import { bytesOfDocument } from "./held-bytes.ts";
 import { isPlace, joinFilter, joinValues, joinValuesInSteps } from "./join-values.ts";
 import { isTurnAfter } from "./stage.ts";
 
-/** Values that one query looks for: planning it cannot pause. */
+/** The maximum number of values in one query. It is limited because query planning cannot pause. */
 const VALUES_MAX = 16_384;
-/** Making a key of a value, and later a range of an index. */
+/** The cost, in work units, of building a value's key and later its index range. */
 const VALUE_WORK = 32;
-/** Making a key and looking it up. */
+/** The cost, in work units, of building a key and looking it up. */
 const KEY_WORK = 8;
-/** Calling a filter. */
+/** The cost, in work units, of calling a filter. */
 const TEST_WORK = 4;
 
-/** The documents that a filter matches. */
+/** Returns the foreign documents that match a filter. */
 export type FindForeign = (filter: FilterNode) => Steps<MqlDocument>;
 
 export interface JoinRule {
@@ -49,7 +49,10 @@ export interface JoinSearch {
   readonly part?: SharedPart | undefined;
 }
 
-/** For each document what it is joined with; undefined: they are too many for one search. */
+/**
+ * Returns the matching foreign documents for each local document, or undefined if the batch has too
+ * many values or its matches exceed `bytesMax`.
+ */
 export function* joinAll(
   documents: readonly MqlDocument[],
   rule: JoinRule,
@@ -101,7 +104,7 @@ function* joinInParts(
   for (const [at, own] of parts.entries()) {
     for (const found of find(joinFilter(rule.foreign.join("."), own))) {
       if (found === undefined || isTurnAfter(found)) yield undefined;
-      // Several parts may find the same document: it belongs to the first of them.
+      // Several queries may return the same document. Only the first of them keeps it.
       if (found === undefined || Math.min(...(yield* sought.placesOf(found))) !== at) continue;
       results.push(found);
       if ((held += bytesOfDocument(found)) > bytesMax) return undefined;
@@ -124,19 +127,28 @@ function* keysOf(values: readonly BsonValue[], { collation }: QueryContext): Wor
 
 const nowhere: readonly number[] = [];
 
-/** What some documents are joined by. */
+/**
+ * The join values of a batch of local documents, indexed to find which of them a foreign document
+ * matches.
+ */
 class Sought {
   readonly #rule: JoinRule;
   readonly #path: string;
   readonly #isPlain: boolean;
-  /** The foreign field, if it is at the top and its bytes say what is equal. */
+  /**
+   * The name of the foreign field, if it is top-level and there is no collation, so that it can be
+   * matched without decoding.
+   */
   readonly #name: Buffer | undefined;
   readonly #values: BsonValue[] = [];
-  /** Which documents have a value, by its key. */
+  /** Maps the key of each join value to the indexes of the local documents that have it. */
   readonly #byKey = new Map<string, number[]>();
-  /** For documents whose values match more than what is equal to them. */
+  /**
+   * The filters of local documents that a key lookup cannot handle, such as those with null or
+   * array values.
+   */
   readonly #tests: { readonly at: number; readonly filter: Filter }[] = [];
-  /** Documents without a value share one test. */
+  /** The local documents whose join value is null or missing. They share one filter. */
   readonly #withNull: number[] = [];
   #nullFilter: Filter | undefined;
 
@@ -157,7 +169,10 @@ class Sought {
     return joinFilter(this.#path, this.#values);
   }
 
-  /** `keys` are those of the values, if they were made in advance. */
+  /**
+   * Adds the join values of the local document with index `at`. `keys` optionally holds their
+   * precomputed keys.
+   */
   add(own: readonly BsonValue[], at: number, keys?: readonly string[]): void {
     const { context } = this.#rule;
     countWork(VALUE_WORK * (1 + own.length));
@@ -179,7 +194,9 @@ class Sought {
     }
   }
 
-  /** The documents that one of the other collection is joined with, each once. */
+  /**
+   * Returns the indexes of the local documents that a foreign document matches, without duplicates.
+   */
   *placesOf(found: MqlDocument): Working<readonly number[]> {
     const { foreign, context } = this.#rule;
     const { collation } = context;
@@ -201,7 +218,10 @@ class Sought {
     return this.#withNulls(bytes, [...equal]);
   }
 
-  /** As placesOf(), for one small value in a field at the top; otherwise undefined. */
+  /**
+   * The fast path of placesOf() for a small value in a top-level field. Returns undefined if it
+   * does not apply.
+   */
   placesByBytes(found: MqlDocument): readonly number[] | undefined {
     if (this.#name === undefined || this.#tests.length > 0 || hasValues(found)) return undefined;
     const raw = findElement(found, 0, this.#name);
@@ -210,7 +230,7 @@ class Sought {
     return this.#withNulls(found, this.#byKey.get(orderedKeyOf(raw)) ?? nowhere);
   }
 
-  /** Adds the documents without a value, if they match. */
+  /** Adds the local documents without a join value, if the foreign document matches null. */
   #withNulls(found: MqlDocument, equal: readonly number[]): readonly number[] {
     const isNull = this.#nullFilter?.matches(bytesOf(found)) === true;
     const places = isNull ? equal.concat(this.#withNull) : equal;

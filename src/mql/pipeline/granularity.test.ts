@@ -27,7 +27,7 @@ test("granularities round to the next number above and below", () => {
   }
 });
 
-test("granularityNamed() knows only names of series, and keeps decimals", () => {
+test("granularityNamed() accepts only known series, and preserves the decimal type", () => {
   for (const name of ["R6", "r5", "constructor", ""])
     assert.equal(granularityNamed(name), undefined);
   const rounded = granularityNamed("R5")?.up(writeDecimal(decimalOf(7n)));

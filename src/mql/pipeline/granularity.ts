@@ -4,7 +4,7 @@ import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { writeDecimal } from "../../bson/decimal.ts";
 import { Decimal128, doubleOf } from "../../bson/types.ts";
 
-/** The numbers of one power of ten; the other powers have the same digits. */
+/** The numbers of each series within one decade. Other decades use the same digits. */
 const series: ReadonlyMap<string, string> = new Map([
   ["R5", "10 16 25 40 63"],
   ["R10", "100 125 160 200 250 315 400 500 630 800"],
@@ -59,7 +59,7 @@ export interface Granularity {
   down(value: BsonNumber): BsonNumber;
 }
 
-/** Undefined: there is none of this name. */
+/** Returns undefined if there is no series with this name. */
 export function granularityNamed(name: string): Granularity | undefined {
   if (name === "POWERSOF2") {
     return {

@@ -34,7 +34,7 @@ test("GroupFields accumulates plain fields, constants and expressions", () => {
   assert.ok(held > 0);
 });
 
-test("plainField() knows fields at the top", () => {
+test("plainField() recognizes references to top-level fields", () => {
   const cases = [
     ["$a", "a"],
     ["$a.b", undefined],

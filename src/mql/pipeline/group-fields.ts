@@ -1,4 +1,4 @@
-/** The fields of $group, $bucket and $bucketAuto that accumulators make. */
+/** Compiles and evaluates the accumulator fields of $group, $bucket and $bucketAuto. */
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { AccumulatorRule } from "../expression/accumulator.ts";
@@ -22,34 +22,37 @@ interface GroupField {
   readonly name: string;
   readonly operator: string;
   readonly rule: AccumulatorRule;
-  /** The accumulator needs the same memory however much it gets. */
+  /** Whether the accumulator uses constant memory. */
   readonly isSmall: boolean;
-  /** Its input is a field at the top, which is in this slot. */
+  /** The input's slot in FieldSlots, if the input is a plain top-level field. */
   readonly slot: number | undefined;
 }
 
-/** What one group has so far, by the places of the fields. */
+/** The accumulators of one group, in field order. */
 export type GroupValues = ValueAccumulator[];
 
 export interface InputPlaces {
   readonly slots: FieldSlots;
-  /** Undefined: the group is not known, so all inputs are needed. */
+  /**
+   * The group's accumulators, or undefined if the group is not known yet, in which case all inputs
+   * are evaluated.
+   */
   values: GroupValues | undefined;
   readonly into: Value[];
 }
 
 export class GroupFields {
-  /** Fields at the top that they read; undefined: perhaps all. */
+  /** The top-level fields that the accumulators read, or undefined if they may read any field. */
   readonly reads: ReadonlySet<string> | undefined;
-  /** Some accumulators grow with their input, and takeOut() can empty them. */
+  /** Whether any accumulator grows with its input and can be emptied by takeOut(). */
   readonly canTakeOut: boolean;
-  /** Memory of the accumulators of one group, besides what they report. */
+  /** The fixed memory overhead of one group's accumulators, in addition to their `heldBytes`. */
   readonly emptyBytes: number;
   readonly #fields: readonly GroupField[];
   readonly #slotNames: string[];
   readonly #variables: Variables;
 
-  /** `keyField` has the first slot. */
+  /** If `keyField` is given, it is assigned slot 0. */
   constructor(spec: BsonDocument, context: StageContext, keyField?: string) {
     this.#slotNames = keyField === undefined ? [] : [keyField];
     this.#variables = variablesOf(context);
@@ -72,23 +75,26 @@ export class GroupFields {
     return slot < 0 ? this.#slotNames.push(field) - 1 : slot;
   }
 
-  /** For one run of the stage. */
+  /** Creates the field slots for one run of the stage. */
   slots(): FieldSlots {
     return new FieldSlots(this.#slotNames);
   }
 
-  /** `key` is that of the group, if accumulators may refer to it. */
+  /**
+   * Creates the accumulators of a new group. `key` is the group key, if accumulators may refer to
+   * it.
+   */
   create(key?: BsonValue): GroupValues {
     return this.#fields.map(({ rule }) => rule.create(key));
   }
 
   /**
-   * Computes what the accumulators get of a document, which the slots look at. It changes only
-   * `into`, so it can be interrupted.
+   * Evaluates the accumulator inputs for a document, which must already be loaded into `slots`. It
+   * changes only `into`, so it can be interrupted.
    */
   readInputs(document: MqlDocument, { slots, values, into }: InputPlaces): void {
     const fields = this.#fields;
-    // Expressions decode large values in steps.
+    // Large documents bypass the slots, because expressions can decode large values with pauses.
     const hasSlots = hasValues(document) || document.length <= LARGE_BYTES;
     for (let at = 0; at < fields.length; at++) {
       const { slot, rule, isSmall } = fields[at] as GroupField;
@@ -99,7 +105,7 @@ export class GroupFields {
     }
   }
 
-  /** Adds the inputs of one document; returns how many bytes more the group holds. */
+  /** Adds the inputs of one document to a group, and returns the group's growth in bytes. */
   add(values: GroupValues, inputs: readonly Value[]): number {
     const fields = this.#fields;
     let more = 0;
@@ -123,7 +129,7 @@ export class GroupFields {
     return false;
   }
 
-  /** As add(). */
+  /** Works like add(), but pauses in large inputs. */
   *addInSteps(values: GroupValues, inputs: readonly Value[]): Working<number> {
     let more = 0;
     for (const [at, accumulator] of values.entries()) {
@@ -138,7 +144,9 @@ export class GroupFields {
     return more;
   }
 
-  /** Inputs as fields of a document, named by their places; missing ones are left out. */
+  /**
+   * Packs inputs into a document whose field names are their indexes. Missing inputs are omitted.
+   */
   static pack(inputs: readonly Value[]): Map<string, BsonValue> {
     const document = new Map<string, BsonValue>();
     for (const [at, input] of inputs.entries()) {
@@ -152,8 +160,8 @@ export class GroupFields {
   }
 
   /**
-   * Empties the accumulators that grow. Returns their places, each with the inputs that bring an
-   * empty accumulator to the same state.
+   * Empties the accumulators that grow. Returns the index of each, with the inputs that would
+   * restore its state.
    */
   takeOut(values: GroupValues, key: BsonValue): readonly (readonly [number, BsonArray])[] {
     const taken: (readonly [number, BsonArray])[] = [];
@@ -167,7 +175,7 @@ export class GroupFields {
     return taken;
   }
 
-  /** Adds the results of a group to a document. Those that are missing are null. */
+  /** Writes the results of a group into a document. Missing results become null. */
   results(values: GroupValues, document: Map<string, BsonValue>): void {
     this.#fields.forEach(({ name }, at) => {
       document.set(name, values[at]?.result() ?? null);
@@ -175,7 +183,7 @@ export class GroupFields {
   }
 }
 
-/** Accumulators whose result is a part of their inputs that stands for all of them. */
+/** The accumulators whose state can be restored by adding their result to an empty accumulator. */
 const collecting: ReadonlySet<string> = new Set([
   "$addToSet",
   "$firstN",
@@ -194,7 +202,10 @@ const smallAccumulators: ReadonlySet<string> = new Set([
   "$sum",
 ]);
 
-/** Measured in V8: its objects and closures, and the first room of its arrays and maps. */
+/**
+ * Returns the memory of an empty accumulator as measured in V8: its objects, its closures and the
+ * initial capacity of its arrays and maps.
+ */
 function emptyBytesOf(operator: string): number {
   if (/^\$(top|bottom)/.test(operator)) return 1_200;
   if (collecting.has(operator) || operator === "$median" || operator === "$percentile") return 220;
@@ -217,7 +228,7 @@ function accumulatorOf(name: string, value: BsonValue): readonly [string, BsonVa
   return entry;
 }
 
-/** The name of a field at the top, if an expression is nothing else. */
+/** Returns the field name if an expression is just a reference to a top-level field. */
 export function plainField(expression: BsonValue): string | undefined {
   const isPlain = typeof expression === "string" && /^\$[^$.][^.]*$/.test(expression);
   return isPlain ? expression.slice(1) : undefined;

@@ -10,7 +10,10 @@ import { interruptible, isLargeValue } from "../large-values.ts";
 import { isTurnDue } from "../pauses.ts";
 import type { Working } from "../steps.ts";
 
-/** Keys of elements are joined early, so that the garbage collector never has to move them. */
+/**
+ * The number of element keys that are joined at a time. Joining them early spares the garbage
+ * collector from moving them.
+ */
 const JOINED_PARTS = 1_024;
 const PART_WORK = 6;
 
@@ -20,17 +23,19 @@ export function groupKey(value: BsonValue | undefined, collation?: Collation): s
   return orderedKey(collation === undefined ? value : folded(value, collation));
 }
 
-/** Whether making its key or comparing it may take long. */
+/** Returns whether a value is so large that building its key or comparing it needs pauses. */
 export function needsSteps(value: BsonValue): boolean {
   return typeof value === "string" ? value.length > PIECE_LENGTH : isLargeValue(value);
 }
 
-/** As groupKey(); undefined: the value is large, and needs keyInSteps(). */
+/**
+ * Works like groupKey(), but returns undefined if the value is large enough to need keyInSteps().
+ */
 export function keyIfSmall(value: BsonValue, collation?: Collation): string | undefined {
   return needsSteps(value) ? undefined : groupKey(value, collation);
 }
 
-/** As groupKey(), for a function that can be interrupted; see pauses.ts. */
+/** Works like groupKey(), but can be interrupted; see pauses.ts. */
 export function interruptibleKey(value: BsonValue, collation?: Collation): string {
   return keyIfSmall(value, collation) ?? interruptible(keyInSteps(value, collation));
 }
@@ -52,7 +57,7 @@ export function* keyInSteps(value: BsonValue, collation?: Collation): Working<st
   return nestedKey(value, joined.concat(parts));
 }
 
-/** The value with all texts in it as the collation folds them. */
+/** Returns a copy of the value with every string folded by the collation. */
 function folded(value: BsonValue, collation: Collation): BsonValue {
   if (typeof value === "string") {
     checkMarks(value);

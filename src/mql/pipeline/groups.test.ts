@@ -18,7 +18,7 @@ function run(stages: readonly unknown[]) {
   return { results: plain(results), counts };
 }
 
-test("$group holds little, whether its groups are many or grow", () => {
+test("$group uses little memory, both with many groups and with growing groups", () => {
   for (const [id, count] of [
     ["$text", 2_000],
     [{ $mod: ["$n", 40] }, 40],

@@ -1,11 +1,10 @@
 /**
- * One run of $group. Groups are in a hash table until it reaches the stage's budget. From then on:
+ * Executes $group. Groups are kept in a hash table until it reaches the stage's memory budget.
+ * After that, the accumulator inputs of new groups go to an external sort, and accumulators that
+ * grow, such as $push, are periodically emptied into the same sort.
  *
- * - documents of groups that are not in the table go to an external sort, as their inputs;
- * - accumulators that grow, such as $push, are emptied into the same sort from time to time.
- *
- * The sort is by the key of the group, and stable. So at the end one group after the other gets its
- * values in their original order, and no partial results have to be merged.
+ * The sort is stable and ordered by group key. At the end, each group therefore receives its values
+ * in their original order, and no partial results have to be merged.
  */
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -31,7 +30,7 @@ import type { StageContext } from "./stage.ts";
 
 export interface GroupPlan {
   readonly id: Expression;
-  /** The key is a field at the top. */
+  /** The name of the field, if the group key is a plain top-level field. */
   readonly keyField: string | undefined;
   readonly fields: GroupFields;
   readonly context: StageContext;
@@ -39,24 +38,27 @@ export interface GroupPlan {
 
 interface Group {
   readonly key: string;
-  /** The first one that was seen. */
+  /** The group's `_id`, taken from its first document. */
   readonly id: BsonValue;
   readonly values: GroupValues;
-  /** Some of its values are in the sort. */
+  /** Whether some of the group's values were spilled to the external sort. */
   isSplit: boolean;
 }
 
-/** What a group costs besides its values: it is in a map under its key. */
+/** The memory overhead of a group and its map entry, excluding its values. */
 const GROUP_BYTES = 160;
-/** Keys are remembered by their bytes only while there are not too many different ones. */
+/** The maximum number of groups that are also indexed by the encoded bytes of their key. */
 const RAW_KEYS_MAX = 20_000;
-/** Longer ones are not remembered. */
+/** The maximum size of a key that is indexed by its encoded bytes. */
 const RAW_KEY_BYTES_MAX = 64;
-/** Values of an accumulator in one record of the sort. */
+/** The maximum number of accumulator values in one record of the external sort. */
 const RECORD_VALUES = 256;
-/** The heap grows to several times its live objects before they are collected. */
+/**
+ * The fraction of the budget that the hash table may use. The heap grows to several times its live
+ * size between collections.
+ */
 const TABLE_PART = 1 / 2;
-/** The part of its budget that a stage may hold also when memory is scarce. */
+/** The fraction of its budget that the stage may use even when memory is scarce. */
 const SCARCE_PART = 1 / 16;
 const VALUE_WORK = 8;
 
@@ -82,13 +84,16 @@ class Groups {
   readonly #held: HeldBytes;
   readonly #spilling: Spilling | undefined;
   readonly #groups = new LargeMap<Group>();
-  /** Groups by the bytes of their key: for most documents no key has to be decoded. */
+  /** Groups indexed by the encoded bytes of their key, so that most keys need not be decoded. */
   readonly #byBytes = new BytesMap<Group>();
-  /** Defined once the table takes no new groups. */
+  /**
+   * The external sort. It is created at the first spill, after which the table accepts no new
+   * groups.
+   */
   #sort: ExternalSort<string> | undefined;
-  /** What was left in the table when its accumulators were last emptied. */
+  /** The memory that remained in use after the last spill. */
   #keptBytes = 0;
-  /** What read() has found. */
+  /** The results of the last read() call. */
   readonly #inputs: InputPlaces;
   #group: Group | undefined;
   #id: Value;
@@ -225,7 +230,7 @@ class Groups {
     if (group !== undefined) yield this.#resultOf(group);
   }
 
-  /** Returns how many bytes more the group holds. */
+  /** Adds a spilled record to its group, and returns the group's growth in bytes. */
   *#addRecord({ values }: Group, record: BsonDocument): Working<number> {
     const { fields } = this.#plan;
     if (record.has("id")) {
@@ -244,7 +249,10 @@ class Groups {
     return accumulator.heldBytes - before;
   }
 
-  /** The group's accumulators are freed: it may still be in the table. */
+  /**
+   * Builds a group's output document. After a spill, it also frees the accumulators, because the
+   * table may still refer to the group.
+   */
   #resultOf({ id, values }: Group): BsonDocument {
     const result = new Map<string, BsonValue>().set("_id", id);
     this.#plan.fields.results(values, result);

@@ -31,7 +31,7 @@ const stages = [
     "connectToField":"zero","as":"j"}}`,
 ];
 
-test("stages that collect documents count them for all queries until they end", () => {
+test("stages charge buffered documents to the shared query memory until they end", () => {
   const sources = { find: () => foreign };
   for (const stage of stages) {
     for (const wanted of [1, Number.POSITIVE_INFINITY]) {

@@ -1,4 +1,4 @@
-/** How much memory a stage holds. */
+/** Tracks and limits the memory that a pipeline stage uses. */
 import { hasValues } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
@@ -7,15 +7,15 @@ import { SharedPart } from "../shared-part.ts";
 import type { Steps } from "../steps.ts";
 import { bytesOfValue } from "../value-memory.ts";
 
-/** What a stage of MongoDB holds before it uses the disk. */
+/** The memory that MongoDB allows a stage before it spills to disk. */
 export const STAGE_BYTES_MAX = 100 * 1024 * 1024;
 
-/** What one sort or stage may hold. */
+/** Returns the memory limit of one sort or stage. */
 export function stageBytesMax(memory: SharedMemory | undefined): number {
   return memory?.stageBytesMax ?? STAGE_BYTES_MAX;
 }
 
-/** Undefined: nothing may go to the disk. */
+/** Returns the spill settings, or undefined if the query may not use the disk. */
 export function spillingOf(memory: SharedMemory | undefined): Spilling | undefined {
   return memory?.spilling === "refused" ? undefined : memory?.spilling;
 }
@@ -36,10 +36,10 @@ export function exceededMemory(stage: string, bytesMax: number, isRefused = fals
   return mqlError("QueryExceededMemoryLimitNoDiskUseAllowed", text, { kind: "TOO_LARGE" });
 }
 
-/** A Buffer object, without its bytes. */
+/** The memory overhead of a Buffer object, excluding its contents. */
 const DOCUMENT_BYTES = 96;
 
-/** Counts what one run of a stage holds, also for all queries together. */
+/** Tracks the memory of one run of a stage, and charges it to the budget that all queries share. */
 export class HeldBytes {
   readonly #stage: string;
   readonly #part: SharedPart;
@@ -47,11 +47,15 @@ export class HeldBytes {
   readonly #isRefused: boolean;
   #bytes = 0;
 
-  /** To be ended with end(). `canSpill`: the stage uses the disk for whatever can wait there. */
+  /**
+   * The caller must call end() when the stage finishes. `canSpill` is true if the stage can move
+   * its data to disk.
+   */
   constructor(stage: string, memory: SharedMemory | undefined, canSpill = false) {
     this.#stage = stage;
     this.#part = new SharedPart(memory);
-    // What is left in memory then cannot be split, as one group: it may take the rest too.
+    // A stage that spills gets twice the limit, because the data left in memory, such as a single
+    // group, cannot be split.
     const isSpilling = canSpill && spillingOf(memory) !== undefined;
     this.#bytesMax = stageBytesMax(memory) * (isSpilling ? 2 : 1);
     this.#isRefused = canSpill && memory?.spilling === "refused";
@@ -61,7 +65,10 @@ export class HeldBytes {
     return this.#bytes;
   }
 
-  /** Throws when it becomes too much. A negative number is given back. */
+  /**
+   * Adds to the memory in use, and throws if it exceeds the limit. A negative number releases
+   * memory.
+   */
   add(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > this.#bytesMax) {
@@ -75,7 +82,10 @@ export class HeldBytes {
   }
 }
 
-/** Runs a stage with a count of what it holds, until it has ended or nobody reads on. */
+/**
+ * Runs a stage with a memory tracker, which is released when the stage ends or its consumer stops
+ * reading.
+ */
 export function* holding<T>(
   stage: string,
   { memory }: Pick<QueryContext, "memory">,
@@ -89,7 +99,7 @@ export function* holding<T>(
   }
 }
 
-/** About how much memory a document takes. */
+/** Estimates the memory use of a document. */
 export function bytesOfDocument(document: MqlDocument): number {
   if (hasValues(document)) return bytesOfValue(document);
   return DOCUMENT_BYTES + document.length;

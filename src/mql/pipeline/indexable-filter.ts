@@ -1,10 +1,11 @@
 /**
- * The part of a filter that an index can serve, without variables. It matches at least what the
- * filter does, so what it finds must still be checked.
+ * Derives a filter without variables that an index can serve. It matches a superset of the original
+ * filter, so its results must still be checked.
  *
- * {$expr: {$eq: ["$a.b", "$$x"]}} becomes {"a.b": x}, with the value that x has now. An expression
- * is more exact than a condition: it does not look into arrays. But with an array as x it can be
- * true where the condition is not: a path through an array makes an array of what it finds.
+ * {$expr: {$eq: ["$a.b", "$$x"]}} becomes {"a.b": x}, with the current value of x. The expression
+ * is stricter than the condition, because it does not match individual array elements. The rewrite
+ * is skipped if x is an array: a path through an array evaluates to an array, so the expression
+ * could be true where the condition is false.
  */
 import { isArray, isDocument, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -12,7 +13,7 @@ import { compileExpression } from "../expression/compile-expression.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import type { QueryContext } from "../query-context.ts";
 
-/** Undefined: nothing of it can be served. */
+/** Returns the indexable part of a filter, or undefined if there is none. */
 export function indexable(node: FilterNode, context: QueryContext): FilterNode | undefined {
   if (node.kind === "expression") return ofExpression(node.expression, context);
   if (node.kind === "and") {
@@ -76,7 +77,10 @@ function pathOf(value: BsonValue): string | undefined {
   return typeof value === "string" && /^\$[^$]/.test(value) ? value.slice(1) : undefined;
 }
 
-/** The value of an expression that is the same for all documents; a missing one is null. */
+/**
+ * Evaluates an expression that does not depend on the document, with missing converted to null.
+ * Returns undefined for other expressions.
+ */
 function knownValue(
   value: BsonValue,
   context: QueryContext,

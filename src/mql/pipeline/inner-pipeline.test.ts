@@ -14,7 +14,7 @@ function inner(pipeline: string): InnerPipeline {
   return new InnerPipeline(compilePipeline(stages, testContext), testContext);
 }
 
-test("InnerPipeline asks for what an index can find, and does the rest itself", () => {
+test("InnerPipeline pushes down the indexable filter and evaluates the rest itself", () => {
   const filters: (FilterNode | undefined)[] = [];
   const own = sourcesOf({ c: `[{"a":1,"b":3},{"a":1,"b":1},{"a":1,"b":2},{"a":2,"b":0}]` });
   const sources = {
@@ -34,7 +34,7 @@ test("InnerPipeline asks for what an index can find, and does the rest itself", 
   assert.deepEqual(filters, [{ kind: "compare", path: "a", operator: "eq", value: 1 }]);
 });
 
-test("InnerPipeline knows what it reads, and whether it has documents of its own", () => {
+test("InnerPipeline reports the fields it reads and whether it produces its own documents", () => {
   const grouping = inner(`[{"$match":{"a":1}},{"$sort":{"b.c":1}},{"$group":{"_id":"$d"}}]`);
   assert.deepEqual([...(grouping.fields ?? [])].sort(), ["a", "b", "d"]);
   assert.equal(grouping.isSource, false);

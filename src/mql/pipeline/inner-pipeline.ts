@@ -1,6 +1,6 @@
 /**
- * A pipeline that belongs to a stage. There is no planner for its start: the documents of the
- * collection are found by what an index can serve, and the rest is done here.
+ * Runs the sub-pipeline of a stage. The planner does not execute its leading stages: documents are
+ * fetched with the indexable part of the filter, and are then filtered, sorted and limited here.
  */
 import type { FilterNode } from "../filter/filter-node.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
@@ -24,7 +24,7 @@ export class InnerPipeline {
   readonly #filter: Filter | undefined;
   readonly #order: SortOrder | undefined;
 
-  /** `context` is what the pipeline was compiled with. */
+  /** `context` must be the context with which the pipeline was compiled. */
   constructor(pipeline: Pipeline, context: QueryContext) {
     this.#pipeline = pipeline;
     this.#context = context;
@@ -35,13 +35,13 @@ export class InnerPipeline {
       this.#order = compileSort(start.sort, { ...context, filter: this.#filter });
   }
 
-  /** Whether it has documents of its own, and reads no collection at its start. */
+  /** Whether the pipeline produces its own documents instead of reading a collection. */
   get isSource(): boolean {
     const { kind } = this.#pipeline.start;
     return kind !== "documents" && kind !== "vectors";
   }
 
-  /** Fields at the top of its documents that it reads; undefined: perhaps all. */
+  /** The top-level fields that the pipeline reads, or undefined if it may read any field. */
   get fields(): ReadonlySet<string> | undefined {
     const { start } = this.#pipeline;
     if (start.kind !== "documents" || start.fields === undefined) return undefined;
@@ -51,7 +51,7 @@ export class InnerPipeline {
     return joinFields([start.fields, filter, new Set(sort)]);
   }
 
-  /** Runs on the documents of a collection. */
+  /** Runs the pipeline on the documents of a collection. */
   runFrom(from: CollectionName, sources: PipelineSources): Steps<MqlDocument> {
     if (this.isSource) return this.runAlone(sources);
     const { start } = this.#pipeline;
@@ -61,7 +61,7 @@ export class InnerPipeline {
     return this.runOn(sources.find(from, this.#indexable()), sources);
   }
 
-  /** Runs on these documents. */
+  /** Runs the pipeline on the given documents. */
   runOn(documents: Steps<MqlDocument>, sources: PipelineSources): Steps<MqlDocument> {
     return this.#pipeline.run(this.#started(documents), sources);
   }
@@ -70,7 +70,7 @@ export class InnerPipeline {
     return this.#pipeline.run([], sources);
   }
 
-  /** Depends on the values that variables have now. */
+  /** Returns the indexable part of the filter for the current values of the variables. */
   #indexable(): FilterNode | undefined {
     return this.#filter === undefined ? undefined : indexable(this.#filter.node, this.#context);
   }

@@ -1,7 +1,7 @@
-/** Errors of $project, $addFields and the like say which stage is wrong. */
+/** Adds the stage name to the compile errors of stages such as $project and $addFields. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 
-/** Puts the name of the stage before what a function throws. */
+/** Calls `compile` and prefixes the message of any query error with the stage name. */
 export function inStage<T>(stage: string, compile: () => T): T {
   try {
     return compile();

@@ -1,4 +1,4 @@
-/** The values by which $lookup and $graphLookup join documents: all at a path, through arrays. */
+/** Extracts the values on which $lookup and $graphLookup join documents. */
 import { findElement } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -9,14 +9,17 @@ import type { MqlDocument } from "../mql-document.ts";
 import type { Working } from "../steps.ts";
 import type { FieldPath } from "./field-path.ts";
 
-/** An array at the end of the path gives its elements. Missing values give none. */
+/**
+ * Returns all values at a path, traversing arrays. An array at the end contributes its elements,
+ * and missing values are skipped.
+ */
 export function joinValues(document: MqlDocument, [top = "", ...rest]: FieldPath): BsonValue[] {
   const values: BsonValue[] = [];
   collect(fieldOf(document, top), rest, values);
   return values;
 }
 
-/** As joinValues(); a large field is decoded with pauses. */
+/** Works like joinValues(), but decodes a large field with pauses. */
 export function* joinValuesInSteps(document: MqlDocument, path: FieldPath): Working<BsonValue[]> {
   if (hasValues(document) || document.length <= LARGE_BYTES) return joinValues(document, path);
   const [top = "", ...rest] = path;
@@ -29,7 +32,7 @@ export function* joinValuesInSteps(document: MqlDocument, path: FieldPath): Work
 function collect(start: BsonValue | undefined, path: FieldPath, into: BsonValue[]): void {
   let value = start;
   let depth = 0;
-  // A number is a place in an array.
+  // A numeric path component is an array index.
   while (isArray(value) && depth < path.length && isPlace(path[depth] as string)) {
     value = value[Number(path[depth])];
     depth++;
@@ -50,7 +53,7 @@ export function isPlace(name: string): boolean {
   return /^(?:0|[1-9]\d*)$/.test(name);
 }
 
-/** What matches documents that have one of these values; no value is null. */
+/** Returns a filter that matches any of `values` at `path`. An empty list matches null. */
 export function joinFilter(path: string, values: readonly BsonValue[]): FilterNode {
   if (values.length > 1) return { kind: "in", path, values, regexes: [] };
   return { kind: "compare", path, operator: "eq", value: values[0] ?? null };

@@ -1,6 +1,6 @@
 /**
- * Variables of a pipeline that belongs to a stage: `let`. The pipeline is compiled once, with their
- * names; their values are set before it runs for a document.
+ * Implements the `let` variables of a sub-pipeline. The sub-pipeline is compiled once with their
+ * names, and their values are set before it runs for each document.
  */
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
@@ -15,9 +15,9 @@ import { joinFields, variablesOf } from "./stage.ts";
 
 export class LetVariables {
   readonly spec: BsonDocument;
-  /** What the pipeline is to be compiled with. */
+  /** The context with which the sub-pipeline must be compiled. */
   readonly context: QueryContext;
-  /** Fields at the top that the expressions read; undefined: perhaps all. */
+  /** The top-level fields that the expressions read, or undefined if they may read any field. */
   readonly fields: ReadonlySet<string> | undefined;
   readonly #outer: QueryContext;
   readonly #expressions: readonly (readonly [string, Expression])[];

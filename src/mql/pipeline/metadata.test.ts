@@ -4,7 +4,7 @@ import { TextIndex } from "../filter/text/text-index.ts";
 
 const searchIndexes = { text: new TextIndex({ weights: [["t", 1]] }) };
 
-test("$meta gives what belongs to a document", () => {
+test("$meta returns the metadata of each document", () => {
   const text = `{"$match":{"$text":{"$search":"coffee"}}}`;
   const documents = `[{"_id":1,"t":"tea and coffee and more"},{"_id":2,"t":"coffee"},{"_id":3,
     "t":"tea"}]`;
@@ -33,7 +33,7 @@ test("$meta gives what belongs to a document", () => {
   );
 });
 
-test("$meta is refused where it is not known", () => {
+test("$meta is rejected where the metadata is not available", () => {
   const refusal = "40218 query requires text score metadata, but it is not available";
   checkCases(
     [

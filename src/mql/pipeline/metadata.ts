@@ -1,9 +1,9 @@
 /**
- * What {$meta: …} means in a pipeline: numbers that belong to a document without being in it, such
- * as its distance from the place of $geoNear.
+ * Provides {$meta: …} in pipelines. Metadata belongs to a document without being stored in it, such
+ * as its $geoNear distance.
  *
- * They are in the variables, where each document has its own while it goes through the stages that
- * take one after the other. Behind a stage that holds documents back they are gone.
+ * The values are kept in the query's variables and overwritten for each document. They are
+ * therefore valid in streaming stages, but are lost after a stage that buffers documents.
  */
 import { toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
@@ -28,13 +28,13 @@ const shownNames: ReadonlyMap<string, string> = new Map([
   ["vectorSearchScore", "$vectorSearch score"],
 ]);
 
-/** First stages that set the variables themselves. */
+/** The initial stages that set metadata variables themselves, with the names that they set. */
 const givenByStages: ReadonlyMap<string | undefined, readonly string[]> = new Map([
   ["$geoNear", ["geoNearDistance", "geoNearPoint"]],
   ["$vectorSearch", ["vectorSearchScore"]],
 ]);
 
-/** Stages that take one document after the other. */
+/** The stages that process one document at a time without buffering. */
 const streaming: ReadonlySet<string> = new Set([
   "$addFields",
   "$limit",
@@ -50,9 +50,9 @@ const streaming: ReadonlySet<string> = new Set([
 ]);
 
 export interface Metadata {
-  /** What the stages are compiled with. */
+  /** The context with which the stages must be compiled. */
   readonly context: QueryContext & { readonly filter?: Filter };
-  /** Sets the variables; it comes first. */
+  /** A stage that sets the metadata variables. It must run first. */
   readonly stage: Stage;
 }
 
@@ -62,7 +62,10 @@ export function metadataNames(first: StageSpec | undefined): readonly string[] {
   return givenByStages.get(first?.name) ?? [];
 }
 
-/** Undefined: documents have none. Throws where a stage wants what is not there. */
+/**
+ * Sets up the metadata of a pipeline, or returns undefined if it has none. Throws if a stage uses
+ * unavailable metadata.
+ */
 export function metadataOf(specs: readonly StageSpec[], query: QueryContext): Metadata | undefined {
   const [first] = specs;
   const names = metadataNames(first);
@@ -108,7 +111,8 @@ export function metadataOf(specs: readonly StageSpec[], query: QueryContext): Me
 
 function checkUses(specs: readonly StageSpec[], given: readonly string[]): void {
   let available = given;
-  // A $sort that comes at once is done before the documents have their metadata here.
+  // A leading $sort does not lose metadata, because the planner runs it before the metadata is
+  // computed.
   const first = specs.find(({ name }) => name !== "$match");
   for (const spec of specs) {
     const { name, argument } = spec;
@@ -124,7 +128,7 @@ function checkUses(specs: readonly StageSpec[], given: readonly string[]): void 
   }
 }
 
-/** The metadata that a value asks for. */
+/** Returns the names of all $meta references in a value. */
 function usesOf(value: BsonValue): readonly string[] {
   if (isArray(value)) return value.filter(isNested).flatMap(usesOf);
   if (!isDocument(value)) return [];

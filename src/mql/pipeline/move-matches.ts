@@ -1,6 +1,7 @@
 /**
- * Moves each $match as far to the beginning as gives the same result: fewer documents go through
- * the stages between, and at the very beginning an index can serve it. A filter is moved in parts.
+ * Moves each $match as early in the pipeline as possible without changing the result. Fewer
+ * documents then pass through the other stages, and a leading $match can use an index. The
+ * conditions of a filter are moved separately.
  */
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -9,12 +10,15 @@ import { fieldsOfFilter } from "./filter-fields.ts";
 import type { StageSpec } from "./parse-stages.ts";
 import type { Stage } from "./stage.ts";
 
-/** A stage as it is written, and as it was compiled; a $match that was changed is not yet. */
+/**
+ * A parsed stage with its compiled form. `stage` is absent for a rewritten $match that has not been
+ * compiled yet.
+ */
 export interface PlannedStage extends StageSpec {
   readonly stage?: Stage;
 }
 
-/** Conditions of $match stages that now stand together. */
+/** Conditions that were moved to the same position and will form one $match. */
 interface Conditions {
   readonly match: StageSpec;
   readonly filters: BsonDocument[];
@@ -41,11 +45,12 @@ export function joinFilters(filters: readonly BsonDocument[]): BsonDocument {
 function place(part: BsonDocument, match: StageSpec, stages: (PlannedStage | Conditions)[]): void {
   const fields = fieldsOfFilter(parseFilter(part));
   let at = stages.length;
-  // What is random has to be asked at its place.
+  // A random condition must stay at its original position.
   const first = isRandom(part) ? at : 0;
   while (at > first) {
     const before = stages[at - 1] as PlannedStage | Conditions;
-    // An expression may fail for documents that the conditions before it keep away.
+    // An expression must not move before other conditions, because it may throw for documents that
+    // they filter out.
     if ("match" in before ? fields === undefined : !isPassed(before, fields)) break;
     at--;
   }
@@ -56,13 +61,16 @@ function place(part: BsonDocument, match: StageSpec, stages: (PlannedStage | Con
   else stages.splice(at, 0, { match, filters: [part] });
 }
 
-/** `fields` is what the condition reads; undefined: perhaps all. */
+/**
+ * Returns whether a condition can move before a stage. `fields` holds the fields that it reads, or
+ * is undefined if they are unknown.
+ */
 function isPassed({ name, stage }: PlannedStage, fields: ReadonlySet<string> | undefined): boolean {
   if (fields === undefined) return name === "$sort";
   return stage?.passes !== undefined && [...fields].every((field) => stage.passes?.(field));
 }
 
-/** Conditions that all must match, each for itself. */
+/** Splits a filter into separate conditions that must all match. */
 function partsOf(filter: BsonDocument): readonly BsonDocument[] {
   return [...filter].flatMap(([name, value]) => {
     const isList = name === "$and" && isArray(value);
@@ -70,7 +78,7 @@ function partsOf(filter: BsonDocument): readonly BsonDocument[] {
   });
 }
 
-/** Whether it may answer otherwise when it is asked again. */
+/** Returns whether a condition uses $rand or $sampleRate. */
 function isRandom(value: BsonValue): boolean {
   if (isArray(value)) return value.some(isRandom);
   if (!isDocument(value)) return false;

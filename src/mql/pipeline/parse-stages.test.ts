@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../../../test/support/pipeline-cases.ts";
 
-test("parseStages() refuses what is no pipeline", () => {
+test("parseStages() rejects malformed pipelines", () => {
   const long = JSON.stringify(Array.from({ length: 1001 }, () => ({ $limit: 1 })));
   checkCases([
     [`[1]`, "[]", "14 Each element of the 'pipeline' array must be an object"],
@@ -21,7 +21,7 @@ test("parseStages() refuses what is no pipeline", () => {
   ]);
 });
 
-test("parseStages() refuses stages where they may not stand", () => {
+test("parseStages() rejects stages in positions where they are not allowed", () => {
   checkCases([
     [
       `[{"$limit":1},{"$documents":[]}]`,

@@ -1,4 +1,4 @@
-/** The stages of a pipeline as they are written: which ones, and whether they may stand there. */
+/** Parses a pipeline into stages, and checks that each stage is allowed in its position. */
 import { isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -15,7 +15,9 @@ export interface StageSpec {
 
 const STAGES_MAX = 1000;
 
-/** `place` is the stage that the pipeline belongs to. */
+/**
+ * `place` names the enclosing stage of a sub-pipeline, and is undefined for a top-level pipeline.
+ */
 export function parseStages(stages: BsonArray, place: InnerPlace | undefined): StageSpec[] {
   if (stages.length > STAGES_MAX) {
     throw mqlError(7749501, `Pipeline length must be no longer than ${STAGES_MAX} stages`);
@@ -57,7 +59,7 @@ function parseStage(stage: BsonValue): StageSpec {
   return { name, argument, rule };
 }
 
-/** Stages of MongoDB that only work beside its search server. */
+/** The MongoDB stages that require Atlas Search. */
 const searchStages: ReadonlySet<string> = new Set([
   "$rankFusion",
   "$scoreFusion",

@@ -13,15 +13,18 @@ export interface CollectionName {
 /** The documents of other collections, for $lookup, $unionWith and $graphLookup. */
 export interface PipelineSources {
   /**
-   * The documents that a filter matches, in no order; by an index, if there is one. `filter` is a
-   * parsed filter without variables. A collection that does not exist is empty.
+   * Returns the documents that match a filter, in any order, using an index if possible. The filter
+   * must not contain variables. A missing collection is treated as empty.
    */
   find(from: CollectionName, filter?: FilterNode): Steps<Buffer>;
-  /** The input for a pipeline that begins with $vectorSearch. Absent: there are no indexes. */
+  /**
+   * Returns the input of a pipeline that begins with $vectorSearch. It is omitted if there are no
+   * vector indexes.
+   */
   searchVectors?(from: CollectionName, query: VectorQuery): Steps<BsonDocument>;
 }
 
-/** What $vectorSearch asks for. */
+/** The parameters of a $vectorSearch stage. */
 export interface VectorQuery {
   readonly index: string;
   readonly field: string;
@@ -30,39 +33,39 @@ export interface VectorQuery {
   readonly filter: BsonDocument | undefined;
 }
 
-/** What a pipeline begins with: documents of its collection, or something else. */
+/** Describes the input that the caller must supply to a pipeline. */
 export type PipelineStart =
   | {
       readonly kind: "documents";
       /**
-       * $match, $sort, $skip and $limit at the beginning, in this order: the planner does them, and
-       * run() does not.
+       * The leading $match, $sort, $skip and $limit. The planner must apply them in this order,
+       * because run() does not.
        */
       readonly filter?: BsonDocument | undefined;
       readonly sort?: BsonDocument | undefined;
       readonly skip?: number | undefined;
       readonly limit?: number | undefined;
-      /** Fields at the top that run() reads; undefined: perhaps all. */
+      /** The top-level fields that run() reads, or undefined if it may read any field. */
       readonly fields?: ReadonlySet<string> | undefined;
     }
-  /** run() takes the results as scoredDocument() makes them. */
+  /** The input is the results of a vector search, each wrapped by scoredDocument(). */
   | { readonly kind: "vectors"; readonly query: VectorQuery }
-  /** $documents: run() needs no input. */
+  /** The pipeline begins with $documents and needs no input. */
   | { readonly kind: "none" }
-  /** $changeStream, $collStats, $indexStats, $currentOp and the like, with its argument. */
+  /** The input comes from a stage such as $changeStream, $collStats, $indexStats or $currentOp. */
   | { readonly kind: "special"; readonly stage: string; readonly argument: BsonValue };
 
-/** $out or $merge: what is done with the documents at the end. */
+/** A final $out or $merge stage, which writes the results to a collection. */
 export interface PipelineEnd {
   readonly stage: "$out" | "$merge";
   readonly into: CollectionName;
-  /** The rest of the argument of $merge, checked. */
+  /** The remaining options of $merge, already validated. */
   readonly argument: BsonDocument;
 }
 
 export interface Pipeline {
   readonly start: PipelineStart;
   readonly end: PipelineEnd | undefined;
-  /** All stages between `start` and `end`. */
+  /** Runs all stages between `start` and `end`. */
   run(input: Steps<MqlDocument>, sources: PipelineSources): Steps<MqlDocument>;
 }

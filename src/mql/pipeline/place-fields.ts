@@ -1,9 +1,9 @@
-/** Where documents have places: geometries of GeoJSON, or pairs of coordinates. */
+/** Finds the locations in decoded documents, which are GeoJSON geometries or coordinate pairs. */
 import { isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { FieldPath } from "./field-path.ts";
 
-/** All places at a path, through arrays. */
+/** Returns all locations at a path, traversing arrays. */
 export function placesAt(value: BsonValue | undefined, path: FieldPath): readonly BsonValue[] {
   const [name, ...rest] = path;
   if (name === undefined) {
@@ -14,7 +14,7 @@ export function placesAt(value: BsonValue | undefined, path: FieldPath): readonl
   return isDocument(value) ? placesAt(value.get(name), rest) : [];
 }
 
-/** The places of the first field that has some, in the document or in one that is in it. */
+/** Returns the locations in the first field that has any, including fields of subdocuments. */
 export function firstPlaces(document: BsonDocument): readonly BsonValue[] {
   for (const value of document.values()) {
     const own = placesAt(value, []);

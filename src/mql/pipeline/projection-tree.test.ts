@@ -8,7 +8,9 @@ import { testContext } from "../../../test/support/pipeline-cases.ts";
 import { fieldsOfNode, newNode, projector } from "./projection-tree.ts";
 import type { ProjectionKind } from "./projection-tree.ts";
 
-/** A tree with "b", "c.d", and "e" that is the value of "a" if `isComputing`. */
+/**
+ * Builds a tree that lists "b" and "c.d". If `isComputing` is set, it also computes "e" from "a".
+ */
 function tree(isComputing: boolean) {
   const root = newNode();
   const inner = newNode();
@@ -23,7 +25,7 @@ function tree(isComputing: boolean) {
   return root;
 }
 
-test("projector() does the same to BSON and to values", () => {
+test("projector() gives the same result for encoded and decoded documents", () => {
   const document = parseExtendedDocument(`{"a":1,"b":2,"c":[{"d":3,"x":4},5],"e":6}`);
   const cases: readonly (readonly [ProjectionKind, boolean, string])[] = [
     ["inclusion", false, `{"b":2,"c":[{"d":3}]}`],
@@ -38,6 +40,6 @@ test("projector() does the same to BSON and to values", () => {
   }
 });
 
-test("fieldsOfNode() has the fields at the top that are read", () => {
+test("fieldsOfNode() returns the top-level fields that are read", () => {
   assert.deepEqual([...(fieldsOfNode(tree(true)) ?? [])].sort(), ["a", "b", "c"]);
 });

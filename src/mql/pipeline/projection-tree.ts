@@ -1,13 +1,14 @@
 /**
- * What $project, $addFields and $unset do to a document: a tree of the names in their paths. Below
- * an array it applies to each element.
+ * Applies $project, $addFields and $unset, which are represented as a tree of path components. When
+ * a node meets an array, it applies to each element.
  *
- *   kind        fields that are listed       other fields
- *   inclusion   stay                         go
- *   exclusion   go                           stay
- *   addition    (none are)                   stay
+ *   kind        listed fields      other fields
+ *   inclusion   kept               removed
+ *   exclusion   removed            kept
+ *   addition    (none)             kept
  *
- * Computed fields come where the field was; new ones come last, in the order of the stage.
+ * A computed field that replaces a kept field takes its position. New fields are appended in the
+ * order of the specification.
  */
 import { getOrCreate } from "../../base/maps.ts";
 import { countWork } from "../../base/work-meter.ts";
@@ -34,7 +35,7 @@ export interface ProjectionNode {
   readonly listed: Set<string>;
   readonly children: Map<string, ProjectionNode>;
   readonly computed: Map<string, Expression>;
-  /** The names of children and computed fields, as they are first mentioned. */
+  /** The names of children and computed fields, in order of first appearance. */
   readonly order: string[];
 }
 
@@ -42,7 +43,7 @@ export function newNode(): ProjectionNode {
   return { listed: new Set(), children: new Map(), computed: new Map(), order: [] };
 }
 
-/** The child of that name, which is added if it is missing. */
+/** Returns the named child node, creating it if necessary. */
 export function childOf(node: ProjectionNode, name: string): ProjectionNode {
   return getOrCreate(node.children, name, () => {
     node.order.push(name);
@@ -54,7 +55,10 @@ function computes({ computed, children }: ProjectionNode): boolean {
   return computed.size > 0 || [...children.values()].some(computes);
 }
 
-/** Fields at the top that it reads or keeps, but for those that an exclusion leaves. */
+/**
+ * Returns the top-level fields that a tree names or reads. Fields that are only kept implicitly are
+ * not included.
+ */
 export function fieldsOfNode(node: ProjectionNode): ReadonlySet<string> | undefined {
   const own = new Set([...node.listed, ...node.children.keys()]);
   return joinFields([own, ...expressionsOf(node).map(({ fields }) => fields)]);
@@ -64,7 +68,7 @@ function expressionsOf({ computed, children }: ProjectionNode): Expression[] {
   return [...computed.values(), ...[...children.values()].flatMap(expressionsOf)];
 }
 
-/** Applies a tree to documents. */
+/** Returns a function that applies a projection tree to a document. */
 export function projector(
   kind: ProjectionKind,
   node: ProjectionNode,
@@ -80,7 +84,7 @@ export function projector(
     if (hasValues(document)) return apply.toDocument(node, document);
     const bytes = document;
     if (bytes.length > LARGE_BYTES && node.children.size > 0) {
-      // Decoding and encoding can pause only for whole values.
+      // A large document is decoded first, because the paths that work on bytes cannot pause.
       const values = kind === "inclusion" ? fieldsNamed(bytes, names) : interruptibleValues(bytes);
       return apply.toDocument(node, values);
     }
@@ -90,7 +94,7 @@ export function projector(
   };
 }
 
-/** Decodes these fields only. */
+/** Decodes only the named fields. */
 function fieldsNamed(bytes: Buffer, names: ReadonlySet<string>): BsonDocument {
   const fields = new Map<string, BsonValue>();
   const elements = new Elements(bytes);
@@ -115,7 +119,7 @@ function withFields(
 
 const empty: BsonDocument = new Map();
 
-/** A tree applied to one document, which the expressions read. */
+/** Applies a projection tree to one document, which is also the input of the tree's expressions. */
 class Application {
   readonly #kind: ProjectionKind;
   readonly #root: MqlDocument;
@@ -148,7 +152,7 @@ class Application {
     return result;
   }
 
-  /** The new value of a field that is computed, or below which something is. */
+  /** Returns the new value of a field that is computed or has a child node. */
   #computed(
     { children, computed }: ProjectionNode,
     name: string,
@@ -166,7 +170,7 @@ class Application {
     return this.#kind === "inclusion" ? undefined : value;
   }
 
-  /** Without computed fields, what stays is copied as it lies. */
+  /** Applies a tree without computed fields, copying the kept fields without decoding them. */
   toBytes(node: ProjectionNode, bytes: Buffer): Buffer {
     const { listed, children } = node;
     const keepsOthers = this.#kind === "exclusion";
@@ -191,7 +195,9 @@ class Application {
     });
   }
 
-  /** Only the new fields are encoded. */
+  /**
+   * Adds fields to an encoded document. Only the new values are encoded, and the rest is copied.
+   */
   addToBytes(node: ProjectionNode, bytes: Buffer): MqlDocument {
     const values = new Map<string, BsonValue | undefined>();
     let isLarge = false;
@@ -201,7 +207,7 @@ class Application {
       values.set(name, value);
       isLarge ||= typeof value === "object" && isLargeValue(value);
     }
-    // Large values are encoded in steps, by whoever needs their bytes.
+    // With large values, the result stays decoded, so that it can later be encoded with pauses.
     if (isLarge) return withFields(interruptibleValues(bytes), values);
     const elements = new Elements(bytes);
     return written((writer) => {

@@ -1,4 +1,4 @@
-/** Running $lookup: by fields, by a pipeline, or by both. */
+/** Executes $lookup, which joins on fields, through a sub-pipeline, or both. */
 import type { FilterNode } from "../filter/filter-node.ts";
 import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
@@ -18,27 +18,35 @@ import { isTurnAfter } from "./stage.ts";
 
 export interface Lookup {
   readonly as: FieldPath;
-  /** Undefined: only the pipeline says what belongs to a document. */
+  /**
+   * The local and foreign fields, or undefined if only the sub-pipeline selects the foreign
+   * documents.
+   */
   readonly join: JoinRule | undefined;
   readonly variables: LetVariables;
-  /** Undefined: the pipeline begins with documents of its own. */
+  /** The foreign collection, or undefined if the sub-pipeline produces its own documents. */
   readonly from: CollectionName | undefined;
   readonly pipeline: InnerPipeline | undefined;
-  /** The pipeline reads no variables, so that its result is the same for all documents. */
+  /**
+   * Whether the sub-pipeline reads no variables, so that its result is the same for all documents.
+   */
   readonly isFixed: boolean;
   readonly memory: SharedMemory | undefined;
   find(filter: FilterNode, sources: PipelineSources): Steps<MqlDocument>;
 }
 
-/** So many documents are joined at once: few at first, as perhaps no more are wanted. */
+/**
+ * The maximum number of documents joined in one batch. Batches start small, because the consumer
+ * may need only a few results.
+ */
 const BATCH_MAX = 1024;
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
-/** Of what documents are joined with, unless it is a single one. */
+/** The maximum size of the foreign documents found for a batch of more than one document. */
 const FOUND_BYTES_MAX = 32 * 1024 * 1024;
 
 interface Places {
   readonly sources: PipelineSources;
-  /** What documents are joined with counts here until the next ones are looked for. */
+  /** The memory reservation for the current matches, held until the next lookup. */
   readonly part: SharedPart;
 }
 
@@ -56,7 +64,7 @@ export function* runLookup(
   }
 }
 
-/** The same documents for all. */
+/** Runs the sub-pipeline once and attaches its result to every document. */
 function* withFixed(
   documents: Steps<MqlDocument>,
   lookup: Lookup,
@@ -77,7 +85,7 @@ function* withFixed(
   }
 }
 
-/** A run of the pipeline for each document. */
+/** Runs the sub-pipeline separately for each document. */
 function* withOwn(
   documents: Steps<MqlDocument>,
   lookup: Lookup,
@@ -177,7 +185,7 @@ function* joinedBatch(
   }
 }
 
-/** What the pipeline makes of the documents that one is joined with. */
+/** Runs the sub-pipeline on the foreign documents that match one local document. */
 function* piped(
   found: readonly MqlDocument[],
   document: MqlDocument,

@@ -12,7 +12,7 @@ const values: readonly BsonValue[] = Array.from({ length: 300 }, (_, at) => {
   return kinds[((at * at) % 7) % (at < 100 ? 1 : 7)] as BsonValue;
 });
 
-test("sliding accumulators have the results of those that begin anew", () => {
+test("sliding accumulators give the same results as recomputing each window", () => {
   for (const operator of ["$sum", "$avg", "$min", "$max", "$stdDevPop", "$stdDevSamp"]) {
     const sliding = slidingFor(operator);
     assert.ok(sliding);
@@ -35,7 +35,7 @@ test("sliding accumulators have the results of those that begin anew", () => {
   }
 });
 
-test("sliding sums give up on what cannot be taken out", () => {
+test("sliding sums return no result for values that cannot be subtracted", () => {
   const sum = slidingFor("$sum");
   sum?.add(Number.POSITIVE_INFINITY, 0);
   assert.equal(sum?.result(), undefined);

@@ -1,6 +1,6 @@
 /**
- * Accumulators for long windows that move on: what leaves the window is taken out again, instead of
- * beginning anew for each document.
+ * Incremental accumulators for long sliding windows. They remove the values that leave the window
+ * instead of recomputing it for each document.
  */
 import { isInt64 } from "../../base/bigints.ts";
 import { divide, isInteger, shortestInt, toDouble } from "../../bson/arithmetic.ts";
@@ -16,16 +16,19 @@ import type { Working } from "../steps.ts";
 
 type Value = BsonValue | undefined;
 
-/** Values enter at the end of the window and leave at its start. */
+/** An accumulator whose values enter at the end of the window and leave at its start. */
 export interface Sliding {
-  /** If it returns steps, they add the value. */
+  /** Adds a value. If a generator is returned, the caller must run it to complete the addition. */
   add(value: Value, index: number): Working<void> | void;
   remove(value: Value, index: number): void;
-  /** Undefined: these values cannot be taken out; the window has to be read anew. */
+  /**
+   * Returns undefined if the window has values that cannot be handled incrementally. The caller
+   * must then recompute the window.
+   */
   result(): BsonValue | undefined;
 }
 
-/** Undefined: there is none for this accumulator. */
+/** Returns the incremental version of an accumulator, or undefined if there is none. */
 export function slidingFor(operator: string, compareText?: CompareText): Sliding | undefined {
   switch (operator) {
     case "$sum":
@@ -51,7 +54,9 @@ class SlidingSum implements Sliding {
   #longs = 0;
   #doubles = 0;
   #sum = new NumberSum();
-  /** Infinities, NaN and decimals: they do not go away by taking them off. */
+  /**
+   * The number of infinities, NaNs and decimals in the window. Subtraction cannot undo adding them.
+   */
   #fixed = 0;
 
   add(value: Value): void {
@@ -104,7 +109,10 @@ function isLongText(value: BsonValue): boolean {
   return typeof value === "string" && value.length > SHORT_TEXT;
 }
 
-/** Keeps only values that can still become the result: each is better than all behind it. */
+/**
+ * Implements a sliding $min or $max with a monotonic queue, which keeps only the values that can
+ * still become the result.
+ */
 class SlidingExtreme implements Sliding {
   readonly #sign: number;
   readonly #compareText: CompareText | undefined;
@@ -122,7 +130,7 @@ class SlidingExtreme implements Sliding {
     const best = this.#best;
     while (best.length > this.#first) {
       const last = best.at(-1)?.value;
-      // Of equal values the first one is the result.
+      // Among equal values, the earliest is the result.
       if (this.#sign * compareValues(value, last, this.#compareText) <= 0) break;
       best.pop();
     }
@@ -149,7 +157,7 @@ class SlidingExtreme implements Sliding {
   }
 }
 
-/** By the mean and the sum of squared differences to it. */
+/** Computes a sliding standard deviation from the mean and the sum of squared deviations. */
 class SlidingDeviation implements Sliding {
   readonly #missing: 0 | 1;
   #count = 0;
@@ -157,7 +165,7 @@ class SlidingDeviation implements Sliding {
   #squares = 0;
   #fixed = 0;
 
-  /** `missing` is 1 for a sample. */
+  /** `missing` is Bessel's correction: 1 for a sample, and 0 for a population. */
   constructor(missing: 0 | 1) {
     this.#missing = missing;
   }

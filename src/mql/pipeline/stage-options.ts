@@ -1,9 +1,12 @@
-/** Options of stages that have a fixed set of them. */
+/** Reads and validates the arguments of stages that have a fixed set of options. */
 import { isArray, isDocument, typeName } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 
-/** `path` is what messages call the document: the stage, and perhaps a field in it. */
+/**
+ * `path` names the options document in error messages. It is the stage name, optionally followed by
+ * a field.
+ */
 export class StageOptions {
   readonly #path: string;
   readonly #given: BsonDocument;
@@ -40,7 +43,7 @@ export class StageOptions {
     throw this.#wrongType(name, value, "object");
   }
 
-  /** Undefined: it is not given. */
+  /** Returns an option that is an array of strings, or undefined if it is absent. */
   texts(name: string): readonly string[] | undefined {
     const value: BsonValue | undefined = this.#given.get(name);
     if (value === undefined) return undefined;

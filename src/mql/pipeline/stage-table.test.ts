@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stageRules } from "./stage-table.ts";
 
-test("stageRules have what begins and ends pipelines at its place", () => {
+test("stageRules marks the stages that must come first or last", () => {
   const named = (kind: string) => {
     return [...stageRules]
       .filter(([, rule]) => rule.kind === kind)

@@ -1,4 +1,4 @@
-/** The stages by their names, and where they may stand. */
+/** The table of all pipeline stages, with the positions in which each is allowed. */
 import type { BsonValue } from "../../bson/types.ts";
 import type { PipelineEnd, PipelineStart } from "./pipeline.ts";
 import type { InnerPlace, Stage, StageCompiler, StageContext } from "./stage.ts";
@@ -28,23 +28,23 @@ import { compileUnionWith } from "./stages/union-with.ts";
 import { compileUnwind } from "./stages/unwind.ts";
 import { compileVectorSearch } from "./stages/vector-search.ts";
 
-/** A stage that says what the pipeline begins with; it may do work of its own, too. */
+/** A compiled first stage. It defines the pipeline's input, and may also process that input. */
 export interface Opening {
   readonly start: PipelineStart;
   readonly stage?: Stage;
 }
 
 export type StageRule = {
-  /** Pipelines of other stages that it must not be in. */
+  /** The stages in whose sub-pipelines this stage is not allowed. */
   readonly barredIn?: readonly InnerPlace[];
 } & (
   | { readonly kind: "stage"; readonly compile: StageCompiler }
-  /** Only as the first one. */
+  /** A stage that must come first. */
   | {
       readonly kind: "start";
       readonly compile: (argument: BsonValue, context: StageContext) => Opening;
     }
-  /** Only as the last one. */
+  /** A stage that must come last. */
   | {
       readonly kind: "end";
       readonly compile: (argument: BsonValue, context: StageContext) => PipelineEnd;

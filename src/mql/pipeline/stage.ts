@@ -1,4 +1,4 @@
-/** What all stages of a pipeline have in common. */
+/** The interface of pipeline stages, and the helpers that they share. */
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { isDocument, typeName } from "../../bson/types.ts";
@@ -15,37 +15,45 @@ import type { Pipeline, PipelineSources } from "./pipeline.ts";
 /** A stage that is ready to run, any number of times. */
 export interface Stage {
   run(documents: Steps<MqlDocument>, sources: PipelineSources): Steps<MqlDocument>;
-  /** Fields at the top of its input that it reads; undefined: perhaps all. */
+  /** The top-level input fields that the stage reads, or undefined if it may read any field. */
   readonly fields: ReadonlySet<string> | undefined;
-  /** Later stages see nothing of its input but what it read. */
+  /**
+   * Whether the output depends only on `fields`, so that later stages cannot see any other input
+   * field.
+   */
   readonly isBound?: boolean;
-  /** Whether a $match on this field at the top gives the same when it is before the stage. */
+  /**
+   * Returns whether a $match on this top-level field can move before the stage without changing the
+   * result.
+   */
   passes?(field: string): boolean;
 }
 
-/** Where a pipeline is that belongs to a stage; it decides which stages may be in it. */
+/**
+ * The stage that encloses a sub-pipeline. It determines which stages the sub-pipeline may contain.
+ */
 export type InnerPlace = "$lookup" | "$unionWith" | "$facet" | "$merge";
 
 export interface StageContext extends QueryContext {
-  /** What $sort means by the score of a text. */
+  /** The filter that provides the text score to $sort. */
   readonly filter?: Filter | undefined;
   /** Compiles the pipeline of a stage. `context` may have more variables. */
   compileInner(stages: BsonArray, place: InnerPlace, context?: QueryContext): Pipeline;
 }
 
-/** `following` are the stages behind it, if they are known. */
+/** Compiles a stage. `following` holds the later stages, if they are known. */
 export type StageCompiler = (
   argument: BsonValue,
   context: StageContext,
   following?: readonly { readonly name: string; readonly argument: BsonValue }[],
 ) => Stage;
 
-/** After so many documents of its own work a stage gives others a turn. */
+/** The maximum number of documents that a stage processes between pauses. */
 export const TURN_DOCUMENTS = 256;
 
 /**
- * Counts the handling of one document; true: the stage must yield a pause. Every stage that makes
- * or drops documents calls it, so the work of the stages behind it is looked at too.
+ * Counts the work for one document, and returns true if the stage must yield a pause. Every stage
+ * that creates or drops documents calls this, so the work of later stages is checked too.
  */
 export function isTurnAfter(document: MqlDocument): boolean {
   countWork(TURN_WORK / TURN_DOCUMENTS + (hasValues(document) ? 0 : document.length >> 5));
@@ -58,7 +66,7 @@ export function variablesOf({ variables }: QueryContext): Variables {
   return variables ?? noVariables;
 }
 
-/** The argument of a stage that takes a document; `code` is MongoDB's for anything else. */
+/** Returns a stage's argument if it is a document, and throws an error with `code` otherwise. */
 export function documentArgument(
   argument: BsonValue,
   stage: string,
@@ -69,7 +77,7 @@ export function documentArgument(
   throw mqlError(code, `the ${stage} stage specification must be an object, found ${found}`);
 }
 
-/** All fields of several sets; undefined if one of them is. */
+/** Returns the union of sets of fields, or undefined if any set is undefined. */
 export function joinFields(
   sets: Iterable<ReadonlySet<string> | undefined>,
 ): ReadonlySet<string> | undefined {

@@ -10,7 +10,7 @@ import { bsonDocuments } from "../../../test/support/bson-values.ts";
 import { runPipeline, sourcesOf, testContext } from "../../../test/support/pipeline-cases.ts";
 import { stageRules } from "./stage-table.ts";
 
-/** Options of stages that take a document with them. */
+/** The option names of stages whose argument is a document. */
 const options: Readonly<Record<string, string>> = {
   $bucket: "groupBy boundaries default output",
   $bucketAuto: "groupBy buckets output granularity",
@@ -28,7 +28,7 @@ const options: Readonly<Record<string, string>> = {
   $unwind: "path includeArrayIndex preserveNullAndEmptyArrays",
 };
 
-/** Arguments that are right somewhere. */
+/** Each of these arguments is valid for some stage. */
 const shapes = [
   `{"$sum":"$a"}`,
   `{"a":{"$sum":"$a"}}`,
@@ -92,7 +92,7 @@ const stages = fc.constantFrom(...stageRules.keys()).chain((name) => {
   return given.map((value) => new Map([[name, value]]));
 });
 
-test("stages with any argument have results or a proper error", () => {
+test("stages return results or a query error for any argument", () => {
   const run = { sources: sourcesOf({ other: `[{"_id":1,"a":1,"b":[1]}]` }), context: testContext };
   const numbered = fc.record({ a: fc.integer({ min: 0, max: 9 }), b: argument }).map(mapOf);
   const documents = fc.array(fc.oneof(numbered, bsonDocuments(2)), { maxLength: 5 });

@@ -15,7 +15,7 @@ const document = {
   notes: [{ text: "the cake" }, { text: ["the tea", 5], language: "none" }],
 };
 
-test("textsOf() has the fields of the index with their weights and languages", () => {
+test("textsOf() returns the indexed strings with their weights and languages", () => {
   const english = { language: "english" };
   assert.deepEqual(new TextIndex({ weights }).textsOf(encoded(document)), [
     { text: "Coffee", weight: 10, ...english },
@@ -33,7 +33,7 @@ test("textsOf() has the fields of the index with their weights and languages", (
   assert.deepEqual(found, ["Coffee 2", "tea 1", "the cake 1", "the tea 1"]);
 });
 
-test("a hit counts as much as its field, and by the language of its text", () => {
+test("a match is scored with its field's weight and its text's language", () => {
   const score = (index: TextIndex, text: string) => {
     return textSearch(new Map([["$search", text]]), index).score(encoded(document));
   };
@@ -45,7 +45,7 @@ test("a hit counts as much as its field, and by the language of its text", () =>
   assert.equal(score(new TextIndex({ weights }), "the"), 0);
 });
 
-test("check() refuses languages that there are not", () => {
+test("check() rejects unknown languages", () => {
   const index = new TextIndex({ weights, languageField: "lang" });
   const cases = [
     [{ lang: "klingon" }, 17262],

@@ -1,13 +1,13 @@
 /**
- * What a text index says about the texts of a document: which fields count, how much, and in which
- * language they are. A document, and each one in it, can name its own language in a field.
+ * Applies a text index definition to documents: it finds the indexed strings with their weights and
+ * languages. A document or subdocument can override the language in a field.
  */
 import { Elements, findElement, readValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { insensitive, isLanguage, WordRules } from "./words.ts";
 
-/** A string of a document that is searched. */
+/** An indexed string of a document, with its weight and language. */
 export interface TextPart {
   readonly text: string;
   readonly weight: number;
@@ -15,13 +15,16 @@ export interface TextPart {
 }
 
 export interface TextIndexOptions {
-  /** By path; "$**" are all strings. */
+  /** The weight of each indexed path. The path "$**" indexes all strings. */
   readonly weights: Iterable<readonly [path: string, weight: number]>;
-  /** Default: english. */
+  /** The default language of the index. It is English if omitted. */
   readonly language?: string | undefined;
-  /** The field that names the language of a document; default: language. */
+  /** The field that overrides the language of a document. The default is "language". */
   readonly languageField?: string | undefined;
-  /** Fields before the texts: a search must say what they are equal to. */
+  /**
+   * The fields that precede the text in the index. A query must have an equality condition on each
+   * of them.
+   */
   readonly prefix?: readonly string[] | undefined;
 }
 
@@ -39,7 +42,7 @@ export class TextIndex {
   readonly prefix: readonly string[];
   readonly #languageField: Buffer;
   readonly #root = newField();
-  /** Of fields that have none of their own: 1 with "$**"; undefined: they do not count. */
+  /** The weight of unlisted fields. It is 1 with "$**", and undefined if they are not indexed. */
   readonly #otherWeight: number | undefined;
 
   constructor({ weights, language, languageField, prefix }: TextIndexOptions) {
@@ -68,7 +71,7 @@ export class TextIndex {
     return texts;
   }
 
-  /** The terms under which the index lists a document. */
+  /** Returns the terms under which a document is indexed. */
   termsOf(document: Buffer): ReadonlySet<string> {
     const terms = new Set<string>();
     for (const { text, language } of this.textsOf(document)) {
@@ -77,7 +80,7 @@ export class TextIndex {
     return terms;
   }
 
-  /** Throws for a document that names a language that there is not. */
+  /** Throws if the document specifies an unknown language. */
   check(document: Buffer): void {
     const { language } = this;
     this.#visit(document, 0, { field: this.#root, language, isArray: false, texts: undefined });
@@ -88,7 +91,7 @@ export class TextIndex {
     const language = isArray ? place.language : this.#languageAt(bytes, at, place);
     const elements = new Elements(bytes, at);
     while (elements.next()) {
-      // Elements of an array are at the path of the array.
+      // Array elements have the same path as their array, so their names are ignored.
       if (!isArray && elements.isNamed(this.#languageField)) continue;
       const inner = isArray ? field : field?.fields.get(elements.name);
       const weight = inner?.weight ?? this.#otherWeight;
@@ -109,7 +112,7 @@ export class TextIndex {
     if (found === undefined) return language;
     const own = readValue(found);
     if (typeof own === "string" && isLanguage(own)) return own.toLowerCase();
-    // It was there before the index.
+    // Searches tolerate an invalid language, because the document may predate the index.
     if (texts !== undefined) return "none";
     if (typeof own === "string") throw mqlError(17262, `language override unsupported: ${own}`);
     const text = "found language override field in document with non-string type";
@@ -121,6 +124,6 @@ interface Place {
   readonly field: Field | undefined;
   readonly language: string;
   readonly isArray: boolean;
-  /** Undefined: the document is only checked. */
+  /** The collected strings, or undefined if the document is only being validated. */
   readonly texts: TextPart[] | undefined;
 }

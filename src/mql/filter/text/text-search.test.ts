@@ -32,7 +32,7 @@ function found(text: string, options?: Readonly<Record<string, BsonValue>>): num
   return subjects.flatMap((subject, at) => (matches(documentOf(subject)) ? [at] : []));
 }
 
-test("$text finds words, phrases and what is left out", () => {
+test("$text supports words, phrases and negations", () => {
   assert.deepEqual(found("coffee"), [0, 1, 6]);
   assert.deepEqual(found("bake coffee cake"), [0, 1, 2, 3, 6, 7]);
   assert.deepEqual(found('"coffee shop"'), [1]);
@@ -50,7 +50,7 @@ test("$text has options for the language, capitals and accents", () => {
   assert.deepEqual(found("baking", { $language: "none" }), []);
 });
 
-test("the score grows with the part of a text that is found", () => {
+test("the score grows with the fraction of a text that matches", () => {
   const { score } = search("coffee");
   const scores = ["coffee", "Coffee Shopping", "coffee coffee tea"];
   assert.deepEqual(
@@ -60,7 +60,7 @@ test("the score grows with the part of a text that is found", () => {
   assert.equal(search("cat").score(documentOf("cat")), 1.1);
 });
 
-test('"$**" are all strings of a document', () => {
+test('"$**" indexes all strings of a document', () => {
   const index = new TextIndex({ weights: [["$**", 1]] });
   const { matches } = textSearch(new Map([["$search", "coffee"]]), index);
   assert.ok(matches(documentOf("coffee")));

@@ -1,10 +1,10 @@
 /**
- * $text: words, of which one is enough, "phrases", which must all be there, and -words that must
- * not. The score of a document is the sum over its fields and the words that are found:
+ * Implements $text. A document matches if it contains any of the words, all of the "phrases" and
+ * none of the -negated words. Its score is the sum, over its fields and the matching words, of
  *
- *   (1 + 1/2 + 1/4 + …, a term for each time) * (1/2 + times / (2 * words of the field))
+ *   (1 + 1/2 + 1/4 + …, one term per occurrence) * (1/2 + occurrences / (2 * words in the field))
  *
- * times the weight of the field, and a tenth more if the field is nothing but the word.
+ * times the weight of the field, plus 10% if the field consists of only that word.
  */
 import { typeName } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
@@ -15,7 +15,7 @@ import { insensitive, isLanguage, WordRules } from "./words.ts";
 import type { Sensitivity } from "./words.ts";
 
 export interface TextSearch {
-  /** A document that matches has one of these terms in the index. */
+  /** The index terms to look up. Every matching document has at least one of them. */
   readonly terms: ReadonlySet<string>;
   matches(document: Buffer): boolean;
   score(document: Buffer): number;
@@ -32,7 +32,8 @@ export function textSearch(search: BsonDocument, index: TextIndex | undefined): 
     terms,
     matches: (document) => {
       const texts = index.textsOf(document);
-      // A stemmer may treat the forms of a word differently, and then the index does not list it.
+      // Stemming can depend on case and diacritics, so a sensitive search also requires a term
+      // under which the index would find the document.
       return isFound(texts, query) && (!isSensitive || texts.some((own) => hasTerm(own, terms)));
     },
     score: (document) => {
@@ -56,7 +57,7 @@ const argumentTypes: Readonly<Record<string, string>> = {
 
 interface ParsedSearch {
   readonly text: string;
-  /** Empty: that of the index. */
+  /** The language of the query, or "" for the default language of the index. */
   readonly language: string;
   readonly sensitivity: Sensitivity;
 }
@@ -90,10 +91,16 @@ interface TextQuery {
   readonly unwantedPhrases: string[];
 }
 
-/** White space, a minus, a phrase (whose closing quote may be missing), or other characters. */
+/**
+ * Matches one token: whitespace, a minus, a phrase (whose closing quote may be missing) or a run of
+ * other characters.
+ */
 const tokens = /(\s+)|(-)|"([^"]*)("?)|[^\s"-]+/gu;
 
-/** A minus after white space negates all up to the next white space, or to the end of a phrase. */
+/**
+ * Parses a search string. A minus after whitespace negates everything up to the next whitespace or
+ * the end of a phrase.
+ */
 function parseQuery(text: string, language: string, sensitivity: Sensitivity): TextQuery {
   const rules = WordRules.of(language, sensitivity);
   const query: TextQuery = {

@@ -23,7 +23,7 @@ const cases: readonly (readonly [language: string, text: string, terms: string])
   ["turkish", "ve Işık İstanbul kitapları", "ısık istanbul kitap"],
 ];
 
-test("WordRules.termsOf() has MongoDB's terms in each language", () => {
+test("WordRules.termsOf() returns MongoDB's terms in each language", () => {
   for (const [language, text, terms] of cases) {
     assert.equal(WordRules.of(language, insensitive).termsOf(text).join(" "), terms, language);
   }

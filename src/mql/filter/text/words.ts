@@ -1,13 +1,16 @@
 /**
- * The terms of a text, as version 3 of MongoDB's text indexes finds them: split at delimiters,
- * without stop words, folded to lower case, stemmed, and without diacritics.
+ * Extracts the terms of a text as version 3 of MongoDB's text indexes does: it splits at
+ * delimiters, drops stop words, converts to lower case, stems, and removes diacritics.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import { stemmers } from "../search-packages.ts";
 import type { Stemmer } from "../search-packages.ts";
 import { stopWords } from "./stop-words.ts";
 
-/** Increase it when any text gets other terms: stored entries are then built again. */
+/**
+ * The version of the term extraction. Increase it when the terms of any text change, so that stored
+ * index entries are rebuilt.
+ */
 export const WORDS_VERSION = 1;
 
 export interface Sensitivity {
@@ -15,7 +18,7 @@ export interface Sensitivity {
   readonly isDiacriticSensitive: boolean;
 }
 
-/** That of index entries. */
+/** The sensitivity of index entries, which ignore case and diacritics. */
 export const insensitive: Sensitivity = { isCaseSensitive: false, isDiacriticSensitive: false };
 
 const languagesByCode: Readonly<Record<string, string>> = {
@@ -52,11 +55,17 @@ const beyondAscii = /[^\0-\x7f]/;
 /** Letters that case folding changes although they are in lower case. */
 const foldedLetters: Readonly<Record<string, string>> = { µ: "μ", ſ: "s", ς: "σ" };
 
-/** Words whose terms are cached, in all languages: a few thousand are most of a language. */
+/**
+ * The maximum number of cached words across all languages. A few thousand words cover most text in
+ * a language.
+ */
 const CACHED_MAX = 50_000;
-/** A longer part of a text would keep all of it in memory. */
+/**
+ * The maximum length of a cached word. In V8, a longer substring would keep its whole source string
+ * in memory.
+ */
 const CACHED_LENGTH_MAX = 12;
-/** Stemmers take quadratic time for some long words. */
+/** Longer words are not stemmed, because stemmers take quadratic time for some long words. */
 const STEMMED_LENGTH_MAX = 256;
 
 const allRules = new Map<string, WordRules>();
@@ -80,14 +89,16 @@ export class WordRules {
     this.#stem = stemmers[language]?.();
   }
 
-  /** An unknown language has neither stop words nor stems. */
+  /**
+   * Returns the shared rules for a language. An unknown language has no stop words and no stemming.
+   */
   static of(name: string, sensitivity: Sensitivity): WordRules {
     const language = languages.get(name.toLowerCase()) ?? "none";
     const key = `${language} ${sensitivity.isCaseSensitive} ${sensitivity.isDiacriticSensitive}`;
     return getOrCreate(allRules, key, () => new WordRules(language, sensitivity));
   }
 
-  /** In the order of the words. */
+  /** Returns the terms of a text in word order. */
   termsOf(text: string): readonly string[] {
     const terms: string[] = [];
     for (const word of text.match(this.#words) ?? []) {
@@ -97,12 +108,12 @@ export class WordRules {
     return terms;
   }
 
-  /** The form in which phrases and texts are compared. */
+  /** Normalizes case and diacritics for phrase matching. */
   plainText(text: string): string {
     return this.#unaccented(this.#sensitivity.isCaseSensitive ? text : this.#lowerCase(text));
   }
 
-  /** Empty for a stop word. */
+  /** Returns the term for a word, or "" for a stop word. */
   #termOf(word: string): string {
     const lower = this.#lowerCase(word);
     if (this.#stopWords.has(lower)) return "";

@@ -44,7 +44,7 @@ test("$where reads documents as JavaScript does", () => {
   for (const script of falseScripts) assert.equal(matches(script), false, script);
 });
 
-test("$where refuses what is no expression, and what has no value", () => {
+test("$where rejects scripts that are not expressions or cannot be evaluated", () => {
   const deep = `${"(".repeat(60)}1${")".repeat(60)}`;
   const scripts = ["", "this.a;this.b", "while (true) {}", "process.exit()", "this.a = 1", deep];
   for (const script of [...scripts, `"${"x".repeat(10_000)}"`]) {
@@ -59,7 +59,7 @@ test("$where refuses what is no expression, and what has no value", () => {
   assert.throws(() => matches("this.text.constructor('x')"), /knows no method constructor/);
 });
 
-test("sleep() in $where counts as time, for all documents together", () => {
+test("sleep() in $where uses up one time budget for all documents", () => {
   const run = compileScript("sleep(40) || true", 100);
   assert.deepEqual([run(document), run(document)], [true, true]);
   assert.throws(() => run(document), { message: "operation exceeded time limit" });

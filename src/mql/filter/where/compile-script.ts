@@ -1,7 +1,6 @@
 /**
- * $where: an expression in the syntax of JavaScript, compiled here to functions. There are no
- * statements but `return`, and none of JavaScript's objects, so a script can neither loop nor reach
- * anything but its document:
+ * Compiles $where, an expression in JavaScript syntax, to closures. The only statement is `return`,
+ * and there are no built-in objects, so a script cannot loop or access anything but its document:
  *
  *   this.title && this.title === this.author
  *   function() { return this.tags.length > 2; }
@@ -51,7 +50,10 @@ const constants: ReadonlyMap<string, ScriptValue> = new Map<string, ScriptValue>
   ["Infinity", Number.POSITIVE_INFINITY],
 ]);
 
-/** `sleepMs`: how long it may sleep, for all documents together. */
+/**
+ * Compiles a script to a predicate. `sleepMs` is the total time that sleep() may request across all
+ * documents.
+ */
 export function compileScript(
   script: string,
   sleepMs: number,
@@ -127,7 +129,7 @@ class ScriptCompiler {
     return left;
   }
 
-  /** Operators of a level bind less than those of the next. */
+  /** Parses the binary operators of one precedence level. Higher levels bind more tightly. */
   #operation(level: number): Run {
     const known = operations[level];
     if (known === undefined) return this.#unary();
@@ -158,7 +160,7 @@ class ScriptCompiler {
     return (self) => factor * values.numberOf(operand(self));
   }
 
-  /** A value with what is behind it: .name, [index], .method(argument). */
+  /** Parses a value followed by any number of .name, [index] and .method(argument) suffixes. */
   #members(): Run {
     const tokens = this.#tokens;
     let value = this.#primary(tokens.take());
@@ -208,7 +210,10 @@ class ScriptCompiler {
     return (self) => items.map((item) => item(self) ?? null);
   }
 
-  /** Nobody waits, but the time counts: others need the thread. */
+  /**
+   * Compiles sleep(). It counts against the time limit but does not wait, because that would block
+   * the event loop.
+   */
   #sleep(): Run {
     this.#tokens.expect("(");
     const argument = this.#argument();

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { BsonRegex } from "../../../bson/types.ts";
 import { ScriptTokens } from "./script-tokens.ts";
 
-test("ScriptTokens knows names, numbers, texts, signs and regular expressions", () => {
+test("ScriptTokens reads names, numbers, strings, punctuation and regular expressions", () => {
   const tokens = new ScriptTokens("a1 /* no */ !== .5e1 'x\\'\\u0041' // end");
   const all = Array.from({ length: 5 }, () => tokens.take().value);
   assert.deepEqual(all, ["a1", "!==", 5, "x'A", ""]);

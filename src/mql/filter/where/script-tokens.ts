@@ -1,4 +1,4 @@
-/** The words and signs of a $where script. */
+/** Splits a $where script into tokens. */
 import { BsonRegex } from "../../../bson/types.ts";
 import { scriptError } from "./script-values.ts";
 
@@ -6,7 +6,7 @@ export type Token =
   | { readonly kind: "number"; readonly value: number }
   | { readonly kind: "text"; readonly value: string }
   | { readonly kind: "regex"; readonly value: BsonRegex }
-  /** Names and signs; "" is the end. */
+  /** An identifier or a punctuation mark. The value "" marks the end of the script. */
   | { readonly kind: "name" | "sign"; readonly value: string };
 
 const SCRIPT_LENGTH_MAX = 10_000;
@@ -22,7 +22,10 @@ export class ScriptTokens {
   readonly #script: string;
   #at = 0;
   #next: Token | undefined;
-  /** Then "/" divides; elsewhere it begins a regular expression. */
+  /**
+   * Whether the previous token ended a value. If so, "/" is a division instead of the start of a
+   * regular expression.
+   */
   #isBehindValue = false;
 
   constructor(script: string) {
@@ -48,7 +51,10 @@ export class ScriptTokens {
     return token;
   }
 
-  /** Takes a name or a sign if it is the next; false: it is not. */
+  /**
+   * Consumes the next token if it is the given name or punctuation mark, and returns whether it
+   * did.
+   */
   skip(value: string): boolean {
     if (!this.is(value)) return false;
     this.#next = undefined;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { BsonDate, Double } from "../../../bson/types.ts";
 import { isAlike, isLess, isTruthy, memberOf, numberOf, sumOf } from "./script-values.ts";
 
-test("values of $where have JavaScript's numbers and truth", () => {
+test("$where converts values to numbers and booleans as JavaScript does", () => {
   const falsy = [0, 0n, new Double(Number.NaN), "", false, null, undefined];
   assert.deepEqual(
     falsy.map(isTruthy),

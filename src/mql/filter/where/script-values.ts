@@ -1,4 +1,4 @@
-/** Values of $where: those of BSON, which compare and add as in JavaScript. */
+/** Implements JavaScript's operators and a few of its methods on BSON values, for $where. */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import {
   BsonDate,
@@ -20,7 +20,7 @@ export function scriptError(text: string): Error {
   return mqlError("JSInterpreterFailure", text);
 }
 
-/** Numbers of all types are JavaScript's. */
+/** Converts any BSON number to a JavaScript number, and returns other values unchanged. */
 function plain(value: ScriptValue): ScriptValue {
   return isNumeric(value) ? toDouble(value) : value;
 }
@@ -43,12 +43,12 @@ function textOf(value: ScriptValue): string {
   throw scriptError(`TypeError: a value of type ${typeName(given)} has no text in $where`);
 }
 
-/** === */
+/** Implements the === operator. */
 export function isSame(a: ScriptValue, b: ScriptValue): boolean {
   return plain(a) === plain(b);
 }
 
-/** == */
+/** Implements the == operator. */
 export function isAlike(a: ScriptValue, b: ScriptValue): boolean {
   const left = plain(a) ?? null;
   const right = plain(b) ?? null;
@@ -117,7 +117,7 @@ const ofDates: Readonly<Record<string, Method<Date>>> = {
   getTime: (date) => date.getTime(),
 };
 
-/** Compiled once for all documents. */
+/** Caches compiled patterns, so that they are not compiled again for each document. */
 const patterns = new WeakMap<BsonRegex, ReturnType<typeof compilePattern>>();
 
 function isMatch(regex: BsonRegex, text: string): boolean {
@@ -126,7 +126,7 @@ function isMatch(regex: BsonRegex, text: string): boolean {
   return pattern.test(text);
 }
 
-/** Calls a method with its first argument. */
+/** Calls a built-in method, which takes at most one argument. */
 export function callMethod(target: ScriptValue, name: string, argument: ScriptValue): ScriptValue {
   if (name === "toString") return textOf(target);
   let method: (() => ScriptValue) | undefined;

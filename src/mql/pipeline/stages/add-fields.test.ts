@@ -19,7 +19,7 @@ test("$addFields and $set add and change fields, and leave the others", () => {
   ]);
 });
 
-test("$addFields refuses what contradicts itself", () => {
+test("$addFields rejects conflicting specifications", () => {
   checkCases([
     [`[{"$addFields":1}]`, "[]", "40272 $addFields specification stage must be an object, got int"],
     [

@@ -1,4 +1,4 @@
-/** $addFields and $set: new and changed fields beside the others. */
+/** Implements $addFields and $set, which add or replace fields and keep all other fields. */
 import { isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
@@ -64,7 +64,7 @@ function addValue(addition: Addition, name: string, value: BsonValue): void {
   parent.computed.set(last, compileExpression(value, context));
 }
 
-/** Whether a document is an operator with its argument, and not one with fields. */
+/** Returns whether a document is an operator expression rather than a set of nested fields. */
 function isOperator(value: BsonDocument): boolean {
   const hasOperator = [...value.keys()].some((name) => name.startsWith("$"));
   if (hasOperator && value.size !== 1) {
@@ -74,7 +74,10 @@ function isOperator(value: BsonDocument): boolean {
   return hasOperator;
 }
 
-/** The node that the last name of a path belongs to. */
+/**
+ * Returns the parent node of a path's last component. Throws if the path conflicts with another
+ * path.
+ */
 function parentOf(root: ProjectionNode, path: readonly string[]): ProjectionNode {
   const place = placeOfAddition(root, path);
   if (place !== undefined) return place.parent;
@@ -83,7 +86,10 @@ function parentOf(root: ProjectionNode, path: readonly string[]): ProjectionNode
   throw mqlError(40176, `${text} '${path.join(".")}' and '${other}'`);
 }
 
-/** Where a new field belongs, in nodes that are made if need be; undefined: a path conflicts. */
+/**
+ * Returns the position of a new field in the tree, creating nodes as needed. Returns undefined if
+ * the path conflicts with another path.
+ */
 export function placeOfAddition(root: ProjectionNode, path: readonly string[]): Place | undefined {
   let node = root;
   for (const [at, name] of path.entries()) {
@@ -95,7 +101,10 @@ export function placeOfAddition(root: ProjectionNode, path: readonly string[]): 
   return undefined;
 }
 
-/** The path that is there already: a shorter one, or the first of those that go on. */
+/**
+ * Returns the existing path that conflicts with `path`: either a prefix of it, or the first path
+ * that extends it.
+ */
 function conflictOf(root: ProjectionNode, path: readonly string[]): readonly string[] {
   let node: ProjectionNode | undefined = root;
   for (const [at, name] of path.entries()) {
