@@ -1,14 +1,16 @@
-/** Parts of arrays that a projection leaves: $slice, and the element that the filter matched. */
+/**
+ * Implements the projection operators that select array elements: $slice and the positional "$".
+ */
 import { isArray, isDocument } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
 import type { FieldPath } from "./pipeline/field-path.ts";
 import type { Slice } from "./projection-spec.ts";
 
-/** The value of the field at the top, changed at the rest of the path. */
+/** Transforms the value of a top-level field at the remaining path `rest`. */
 export type ChangeValue = (value: BsonValue, rest: FieldPath) => BsonValue;
 
-/** In all arrays that the path leads to. */
+/** Returns a transformation that slices every array at the path. */
 export function sliced({ skip, limit }: Slice): ChangeValue {
   const cut = (array: BsonArray): BsonArray => {
     if (skip === undefined) return limit < 0 ? array.slice(limit) : array.slice(0, limit);
@@ -24,7 +26,10 @@ export function sliced({ skip, limit }: Slice): ChangeValue {
   return change;
 }
 
-/** `index` is the place of the element; undefined: the filter has matched none. */
+/**
+ * Returns a transformation that keeps only the element at `index`. An undefined index means that
+ * the filter matched no element.
+ */
 export function positioned(index: number | undefined): ChangeValue {
   const change: ChangeValue = (value, rest) => {
     if (isArray(value)) {

@@ -17,7 +17,7 @@ const types: Readonly<Record<string, string>> = {
   '{"a": "$b"}': "inclusion",
 };
 
-test("parseProjection() decides whether the fields stay or go", () => {
+test("parseProjection() distinguishes inclusion from exclusion", () => {
   for (const [spec, type] of Object.entries(types)) {
     assert.equal(parseProjection(parseExtendedDocument(spec)).type, type, spec);
   }

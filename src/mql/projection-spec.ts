@@ -1,6 +1,6 @@
 /**
- * Projections of find as clients write them, such as {a: 1, "b.c": {$slice: 2}}. Whether the fields
- * are those that stay or those that go depends on all of them together.
+ * Parses the projections of find, such as {a: 1, "b.c": {$slice: 2}}. All fields together determine
+ * whether it is an inclusion or an exclusion.
  */
 import { isArray, isDocument, isNumeric, typeName } from "../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
@@ -11,7 +11,7 @@ import { fieldPath } from "./pipeline/field-path.ts";
 import type { FieldPath } from "./pipeline/field-path.ts";
 import { showField } from "./show-value.ts";
 
-/** A part of an array: the first or last ones, perhaps after some that are left out. */
+/** The arguments of $slice. Negative numbers count from the end of the array. */
 export interface Slice {
   readonly skip: number | undefined;
   readonly limit: number;
@@ -23,13 +23,13 @@ export type ProjectionPart =
       readonly kind: "expression";
       readonly path: FieldPath;
       readonly expression: BsonValue;
-      /** Why it is not the $slice of find, which has the same name. */
+      /** For a $slice expression, the reason why it is not valid as find's $slice operator. */
       readonly noSlice?: string | undefined;
     }
   | { readonly kind: "meta"; readonly path: FieldPath; readonly name: BsonValue }
   | { readonly kind: "slice"; readonly path: FieldPath; readonly slice: Slice }
   | { readonly kind: "element"; readonly path: FieldPath; readonly filter: BsonDocument }
-  /** Of the first array on the path, the element that the filter has matched. */
+  /** The positional operator, which keeps the matched element of the first array on the path. */
   | { readonly kind: "position"; readonly path: FieldPath };
 
 export interface ProjectionSpec {
@@ -48,7 +48,7 @@ const isPositional = /\.\$(?:\.|$)/;
 class ProjectionParser {
   readonly #parts: ProjectionPart[] = [];
   #type: ProjectionSpec["type"] | undefined;
-  /** Paths that are taken, and the beginnings of paths. */
+  /** The paths seen so far and their prefixes, which are used to detect collisions. */
   readonly #ends = new Set<string>();
   readonly #beginnings = new Set<string>();
 
@@ -76,7 +76,7 @@ class ProjectionParser {
     return { type: this.#type ?? this.#defaultType(), parts: this.#parts };
   }
 
-  /** When there are only _id and operators, these decide. */
+  /** Determines the type of a projection that contains only _id and operators. */
   #defaultType(): ProjectionSpec["type"] {
     const kinds = new Set(this.#parts.map(({ kind }) => kind));
     const id = this.#parts.find((part) => part.kind === "flag");
@@ -138,7 +138,7 @@ class ProjectionParser {
     this.#push({ kind: "position", path: [...parent, ...fieldPath(name.slice(0, -2))] });
   }
 
-  /** An operator, or fields of the document at the path. */
+  /** Parses a document value, which is either an operator or a nested projection. */
   #addDocument(path: FieldPath, value: BsonDocument): void {
     const [[operator, argument] = [undefined, null]] = value;
     if (operator === undefined) {
@@ -178,7 +178,7 @@ class ProjectionParser {
   }
 }
 
-/** MongoDB's text, with the space that it lacks. */
+/** MongoDB's message, verbatim, including its missing space. */
 const middleOfPath =
   "As of 4.4, it's illegal to specify positional operator in the middle of a path." +
   "Positional projection may only be used at the end, for example: a.b.$. " +
@@ -189,7 +189,10 @@ function positionWithElement(code: number): Error {
   return mqlError(code, "Cannot specify positional operator and $elemMatch.");
 }
 
-/** A text says why it is not valid: then it may be the $slice of expressions. */
+/**
+ * Parses find's $slice. If the argument is invalid, returns the reason, and the caller tries the
+ * $slice expression instead.
+ */
 function parseSlice(argument: BsonValue): Slice | string {
   if (isNumeric(argument)) return { skip: undefined, limit: wholePart(argument) };
   if (!isArray(argument)) {
@@ -211,7 +214,7 @@ function parseSlice(argument: BsonValue): Slice | string {
   return `Location31259: $slice limit must be positive, got ${wholePart(limit)}`;
 }
 
-/** As the nearest int32; NaN counts as 0. */
+/** Truncates a number and clamps it to the int32 range. NaN becomes 0. */
 function wholePart(value: Parameters<typeof toDouble>[0]): number {
   const whole = Math.trunc(toDouble(value)) || 0;
   return Math.min(0x7fffffff, Math.max(-0x80000000, whole));

@@ -1,7 +1,7 @@
 /** A projection that is ready to be applied to documents. */
 export interface Projection {
-  /** It evaluates expressions, so apply() may need pauses. */
+  /** Whether the projection evaluates expressions, in which case apply() may need to pause. */
   readonly hasExpressions: boolean;
-  /** Fields keep the order that they have in the document. */
+  /** Returns the projected document. Fields keep their original order. */
   apply(document: Buffer): Buffer;
 }

@@ -1,68 +1,98 @@
-/** What a query is compiled with besides its own text. */
+/**
+ * The environment in which a query is compiled: the time, collation, variables, indexes and memory
+ * limits.
+ */
 import type { BsonValue, Timestamp } from "../bson/types.ts";
 import type { Collation } from "./collation.ts";
 import type { SearchIndexes } from "./filter/search-indexes.ts";
 
 /** A temporary file of one sort. */
 export interface SpillFile {
-  /** Returns the position for read(). Throws DISK_FULL if the disk has no room to spare. */
+  /** Appends a block and returns its position for read(). Throws DISK_FULL if disk space is low. */
   append(block: Buffer): number;
   /** Throws CORRUPTION if the block is not what was written. */
   read(position: number, length: number): Buffer;
-  /** Also removes it. */
+  /** Closes and deletes the file. */
   close(): void;
 }
 
-/** Where a query puts what does not fit into its memory. */
+/** Lets a query spill data that does not fit in memory to temporary files. */
 export interface Spilling {
-  /** How much one sort or stage holds before it uses the disk. */
+  /** The memory that one sort or stage may use before it spills. */
   readonly afterBytes: number;
-  /** All queries together are near their limit: it is time for the disk, whatever a stage holds. */
+  /**
+   * Returns whether all queries together are near their memory limit, in which case stages should
+   * spill early.
+   */
   isMemoryScarce(): boolean;
   open(): SpillFile;
 }
 
-/** Memory that all queries share. */
+/** The memory budget that all queries share. */
 export interface SharedMemory {
-  /** How much of it one sort or stage may hold; absent: MongoDB's 100 MB. */
+  /** The memory limit of one sort or stage. The default is MongoDB's 100 MB. */
   readonly stageBytesMax?: number | undefined;
-  /** Absent: there is no disk; "refused": the client has set allowDiskUse to false. */
+  /**
+   * The spill settings. They are absent if there is no disk, and "refused" if the client set
+   * allowDiskUse to false.
+   */
   readonly spilling?: Spilling | "refused" | undefined;
-  /** Throws when all of them together would hold too much. */
+  /** Reserves memory. Throws if all queries together would exceed the budget. */
   hold(bytes: number): void;
   release(bytes: number): void;
-  /** `end` is called when there is not enough: it ends somebody who does not use what he holds. */
+  /**
+   * Registers a callback for when memory runs out. It should close an idle holder of memory, such
+   * as a cursor, and return whether it did.
+   */
   onFull?(end: () => boolean): void;
 }
 
 export interface QueryContext {
-  /** Unix ms: what $$NOW and $currentDate mean, the same for the whole query. */
+  /**
+   * The value of $$NOW and $currentDate in Unix milliseconds. It is constant for the whole query.
+   */
   readonly now: number;
-  /** What $$CLUSTER_TIME means; absent: there is none. */
+  /** The value of $$CLUSTER_TIME, if it is available. */
   readonly clusterTime?: Timestamp | undefined;
-  /** How strings are compared; absent: by their bytes. */
+  /** The collation for comparing strings. If omitted, strings are compared by their bytes. */
   readonly collation?: Collation | undefined;
-  /** Values of `let`, by name without "$$"; undefined: it is missing. */
+  /** The `let` variables, by name without "$$". An undefined value means missing. */
   readonly variables?: ReadonlyMap<string, BsonValue | undefined> | undefined;
-  /** Names of variables that exist, but whose values only evaluate() gets: `let` of $lookup. */
+  /**
+   * The names of variables whose values are supplied only at evaluation time, such as the `let`
+   * variables of $lookup.
+   */
   readonly laterVariables?: ReadonlySet<string> | undefined;
-  /** For $rand and $sample: at least 0 and less than 1. */
+  /** Returns a random number in [0, 1) for $rand and $sample. */
   readonly random?: (() => number) | undefined;
-  /** A validator or view is being defined: constant patterns are checked now, not at first use. */
+  /**
+   * Whether a validator or view is being defined. If so, constant regular expressions are checked
+   * immediately instead of on first use.
+   */
   readonly isDefinition?: boolean | undefined;
-  /** How long $where may sleep; absent: it is not allowed here. */
+  /** The total time that $where may sleep. If omitted, $where is not allowed. */
   readonly scriptMs?: number | undefined;
-  /** For $text and $near; absent: there is no collection. */
+  /**
+   * The collection's indexes for $text and $near. They are absent if the query has no collection.
+   */
   readonly searchIndexes?: SearchIndexes | undefined;
-  /** Those of another collection of the database, for $lookup and $unionWith. */
+  /**
+   * Returns the search indexes of another collection in the database, for $lookup and $unionWith.
+   */
   readonly searchIndexesOf?: ((collection: string) => SearchIndexes | undefined) | undefined;
-  /** The pipeline belongs to a stage, so the planner does not sort its documents. */
+  /** Whether this is a sub-pipeline, whose documents the planner does not sort. */
   readonly isInner?: boolean | undefined;
-  /** What sorted documents count against while they wait to be read; absent: nothing. */
+  /**
+   * The budget to which buffered documents are charged. If omitted, only the per-stage limit
+   * applies.
+   */
   readonly memory?: SharedMemory | undefined;
 }
 
-/** For the pipeline of a stage, which reads this collection, or none. */
+/**
+ * Returns the context for a sub-pipeline that reads `collection`, or no collection if it is
+ * undefined.
+ */
 export function innerContext(outer: QueryContext, collection: string | undefined): QueryContext {
   const searchIndexes = collection === undefined ? undefined : outer.searchIndexesOf?.(collection);
   return { ...outer, searchIndexes, isInner: true };

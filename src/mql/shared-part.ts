@@ -1,22 +1,22 @@
 /**
- * What one stage or sort holds of the memory that all queries share. It is told in large steps, and
- * must be given back with end(), also when nobody reads on.
+ * One stage's or sort's reservation in the memory budget that all queries share. The budget is
+ * updated in large increments. The owner must call end(), even if its consumer stops reading early.
  */
 import type { SharedMemory } from "./query-context.ts";
 
-/** Less is not worth telling. */
+/** The smallest change that is reported to the shared budget. */
 const STEP_BYTES = 1024 * 1024;
 
 export class SharedPart {
   readonly #memory: SharedMemory | undefined;
   #told = 0;
 
-  /** Without a memory nothing is counted. */
+  /** If `memory` is undefined, nothing is tracked. */
   constructor(memory: SharedMemory | undefined) {
     this.#memory = memory;
   }
 
-  /** It holds so many bytes now. Throws when that is too much for all queries together. */
+  /** Sets the current memory use. Throws if the shared budget is exceeded. */
   set(bytes: number): void {
     const more = bytes - this.#told;
     if (this.#memory === undefined || Math.abs(more) < STEP_BYTES) return;

@@ -38,7 +38,7 @@ test("showValue() shows values as MongoDB's messages do", () => {
   assert.equal(showField("a", "x"), 'a: "x"');
 });
 
-test("showValue() cuts what is long", () => {
+test("showValue() truncates long values", () => {
   assert.ok(showValue("x".repeat(10_000)).length < 300);
   assert.ok(showValue(Array.from({ length: 10_000 }, (_, at) => at)).endsWith("…"));
 });

@@ -1,4 +1,4 @@
-/** Values as MongoDB's error messages show them. */
+/** Formats values as they appear in MongoDB's error messages. */
 import { readDecimal } from "../bson/decimal.ts";
 import {
   Binary,
@@ -18,10 +18,10 @@ import {
 } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 
-/** Characters of a value that a message has room for. */
+/** The maximum number of characters of a value in a message. */
 const LENGTH_MAX = 200;
 
-/** A field with its value: `a: "x"`. */
+/** Formats a field with its value, as in `a: "x"`. */
 export function showField(name: string, value: BsonValue): string {
   return `${name}: ${showValue(value)}`;
 }
@@ -76,7 +76,10 @@ function showNumber(value: number): string {
 
 const DIGITS = 16;
 
-/** As C prints it with 16 digits: 1.5, 3.0, 1e-05. */
+/**
+ * Formats a double with up to 16 significant digits in the style of C's printf, such as 1.5, 3.0
+ * and 1e-05.
+ */
 function showDouble(value: number): string {
   const [digits = "", power = "0"] = Math.abs(value)
     .toExponential(DIGITS - 1)

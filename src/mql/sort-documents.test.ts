@@ -9,7 +9,7 @@ import { resultsOf } from "./steps.ts";
 
 const order = compileSort(new Map([["a", 1]]), { now: 0 });
 
-/** Numbers that look random, each several times. */
+/** Pseudo-random numbers with duplicates. */
 const numbers = Array.from({ length: 10_000 }, (_, at) => (at * 7_919) % 1_000);
 const documents = numbers.map((a, id) =>
   encodeDocument(
@@ -41,7 +41,7 @@ test("with a count, sortDocuments() holds the first documents only", () => {
   }
 });
 
-test("sortDocuments() gives others a turn, and passes theirs on", () => {
+test("sortDocuments() pauses, and forwards the pauses of its input", () => {
   const steps = [...sortDocuments([undefined, ...documents], order, {})];
   assert.equal(steps[0], undefined);
   assert.ok(steps.filter((step) => step === undefined).length > 30);

@@ -1,6 +1,6 @@
 /**
- * Sorting documents. If only the first ones are wanted, a heap has the best so far, with the worst
- * of them on top. If all are wanted, or the heap becomes large, an external sort takes over.
+ * Sorts documents. With a limit, a heap keeps the best documents so far, with the worst on top.
+ * Without a limit, or if the heap grows too large, an external sort is used.
  */
 import { Heap } from "../base/heap.ts";
 import type { BsonArray } from "../bson/types.ts";
@@ -18,18 +18,21 @@ import type { Steps, Working } from "./steps.ts";
 import { bytesOfValue } from "./value-memory.ts";
 
 export interface SortLimits {
-  /** Only the first so many are wanted. */
+  /** The number of leading documents to return. If omitted, all are returned. */
   readonly count?: number | undefined;
-  /** A cursor that nobody reads keeps what it has sorted: it counts here until it is closed. */
+  /**
+   * The budget to which the sorted documents are charged. An idle cursor keeps its share until it
+   * is closed.
+   */
   readonly memory?: SharedMemory | undefined;
 }
 
-/** An item of the heap, without its key and its document. */
+/** The memory overhead of a heap item, excluding its key and its document. */
 const ITEM_BYTES = 64;
 
 /**
- * All documents in this order; equal ones stay in theirs. They may come back as copies in BSON.
- * Throws QueryExceededMemoryLimitNoDiskUseAllowed if they need a disk and there is none.
+ * Sorts documents stably. The results may be encoded copies of the inputs. Throws
+ * QueryExceededMemoryLimitNoDiskUseAllowed if the sort must spill but cannot use the disk.
  */
 export function sortDocuments<T extends MqlDocument>(
   documents: Steps<T>,
@@ -90,7 +93,7 @@ function* sorted<K>(
 interface Item {
   readonly document: MqlDocument;
   readonly key: SortKey;
-  /** Its place in the input: equal documents stay in their order. */
+  /** The document's position in the input, which keeps the sort stable. */
   readonly place: number;
   readonly bytes: number;
 }
@@ -100,7 +103,7 @@ class First {
   readonly #countMax: number;
   readonly #bytesMax: number;
   readonly #part: SharedPart;
-  /** The worst one is on top. */
+  /** The best documents so far, with the one that sorts last on top. */
   readonly #items: Heap<Item>;
   #bytes = 0;
   #place = 0;
@@ -114,7 +117,7 @@ class First {
     this.#items = new Heap((a, b) => (order.compare(a.key, b.key) || a.place - b.place) > 0);
   }
 
-  /** False: it holds too much to go on. */
+  /** Offers a document to the heap. Returns false if the heap now exceeds its memory limit. */
   add(key: SortKey, document: MqlDocument): boolean {
     const items = this.#items;
     const isFull = items.size === this.#countMax;
@@ -128,7 +131,7 @@ class First {
     return this.#bytes <= this.#bytesMax;
   }
 
-  /** Empties the heap; the best item comes first. */
+  /** Empties the heap and returns its items in sort order. */
   *take(): Working<readonly Item[]> {
     const all: Item[] = [];
     for (let item = this.#items.pop(); item !== undefined; item = this.#items.pop()) {

@@ -18,7 +18,7 @@ function windows(window: string, sortValues: string): string {
   return values.map((_, at) => windowOf(at).join("-")).join(" ");
 }
 
-test("windowRule() has the documents around each one", () => {
+test("windowRule() computes the window of each document", () => {
   const cases = [
     [`{}`, `[1,2,3]`, "0-3 0-3 0-3"],
     [`{"documents":[-1,0]}`, `[1,2,3]`, "0-1 0-2 1-3"],
@@ -35,7 +35,7 @@ test("windowRule() has the documents around each one", () => {
   }
 });
 
-test("windowRule() refuses what is no window", () => {
+test("windowRule() rejects invalid windows", () => {
   const cases = [
     [`1`, 9],
     [`{"documents":[0,1],"range":[0,1]}`, 9],

@@ -1,4 +1,7 @@
-/** Which documents the window of one has, in $setWindowFields: by their count, or by a range. */
+/**
+ * Computes the window of each document in $setWindowFields, from bounds on document positions or on
+ * sort values.
+ */
 import { partitionPoint } from "../../base/partition-point.ts";
 import { add, isInteger, toWhole } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
@@ -16,7 +19,10 @@ import { variablesOf } from "./stage.ts";
 type SortValue = BsonValue | undefined;
 type Window = readonly [start: number, end: number];
 
-/** For the documents of a partition, whose sort values are in order. */
+/**
+ * Takes the ordered sort values of a partition, and returns a function that maps a document's index
+ * to its window.
+ */
 export type WindowRule = (
   sortValues: readonly SortValue[],
   count: number,
@@ -75,7 +81,7 @@ function boundsOf(
   return [lower, upper];
 }
 
-/** "current" is the distance 0. */
+/** Parses one bound. "current" is the same as an offset of 0. */
 function boundOf(
   given: BsonValue,
   { context }: WindowPlace,
@@ -158,7 +164,9 @@ function dateMover(unit: string, context: StageContext) {
   };
 }
 
-/** The first place of a value that is not below the bound; with 1, of one above it. */
+/**
+ * Returns the index of the first value >= `bound` if `least` is 0, or > `bound` if `least` is 1.
+ */
 function firstFrom(sortValues: readonly SortValue[], bound: BsonValue, least: 0 | 1): number {
   return partitionPoint(sortValues, (value) => Math.sign(compareValues(value, bound)) < least);
 }

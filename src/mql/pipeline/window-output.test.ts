@@ -11,7 +11,7 @@ const context = {
 };
 const place = { sortBy: [{ path: "t", isDescending: false }], context };
 
-/** The values of all documents, and how often an input was read. */
+/** Returns the result for each document, and the number of times an input was read. */
 function run(spec: string, numbers: readonly number[]) {
   const output = windowOutput("a", parseExtendedJson(spec), place);
   let reads = 0;
@@ -28,7 +28,7 @@ function run(spec: string, numbers: readonly number[]) {
   return { values: [...resultsOf(steps)], reads };
 }
 
-test("windowOutput() adds to what it has while a window grows", () => {
+test("windowOutput() accumulates incrementally while a window grows", () => {
   const numbers = Array.from({ length: 100 }, (_, at) => at);
   const growing = run(`{"$sum":"$v","window":{"documents":["unbounded","current"]}}`, numbers);
   assert.deepEqual(growing, { values: numbers.map((at) => (at * (at + 1)) / 2), reads: 100 });
@@ -36,11 +36,11 @@ test("windowOutput() adds to what it has while a window grows", () => {
   assert.deepEqual(sliding.values, [[0], [0, 1], [1, 2]]);
 });
 
-test("windowOutput() has the functions of whole partitions", () => {
+test("windowOutput() supports functions over whole partitions", () => {
   assert.deepEqual(run(`{"$shift":{"output":"$v","by":1}}`, [1, 2, 3]).values, [2, 3, null]);
 });
 
-test("$first and $last of a window look at one document", () => {
+test("$first and $last read one document of a window", () => {
   const spec = (name: string) => `{"${name}":{"$mod":[6,"$v"]},"window":{"documents":[-1,1]}}`;
   assert.deepEqual(run(spec("$last"), [0, 4, 5]), { values: [2, 1, 1], reads: 3 });
   assert.deepEqual(run(spec("$first"), [4, 5, 0]), { values: [2, 2, 1], reads: 3 });

@@ -1,4 +1,7 @@
-/** The functions of $setWindowFields: those of a whole partition, and accumulators over windows. */
+/**
+ * Compiles one output field of $setWindowFields, which is a window function or an accumulator over
+ * a window.
+ */
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileAccumulator } from "../expression/accumulators.ts";
@@ -14,14 +17,14 @@ import { accumulatedValues, endValues } from "./window-values.ts";
 import type { WindowAccumulator } from "./window-values.ts";
 
 export interface WindowOutput {
-  /** What it needs of each document. */
+  /** The expressions that must be evaluated for each document. */
   readonly inputs: readonly Expression[];
   readonly rule: WindowRule;
-  /** `partition` has the windows of the rule. One value for each of its documents. */
+  /** Yields one result for each document. The partition's windows must come from `rule`. */
   run(partition: Partition): Steps<BsonValue>;
 }
 
-/** Accumulators that are none of windows. */
+/** The accumulators that cannot be used as window functions. */
 const groupOnly: ReadonlySet<string> = new Set(["$accumulator", "$mergeObjects"]);
 
 export function windowOutput(name: string, spec: BsonValue, place: WindowPlace): WindowOutput {

@@ -18,7 +18,7 @@ function run(stages: readonly unknown[]) {
   return { results: plain(results), counts };
 }
 
-test("the documents of a large partition wait on disk", () => {
+test("the documents of a large partition are spilled to disk", () => {
   const output = { sum: { $sum: "$n", window: { documents: ["unbounded", "current"] } } };
   const { results, counts } = run([
     { $setWindowFields: { sortBy: { n: -1 }, output } },

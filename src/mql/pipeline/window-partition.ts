@@ -1,6 +1,6 @@
 /**
- * One partition of $setWindowFields. Its documents wait in a spool; memory holds only what the
- * functions need of them, as one column for each input.
+ * Buffers one partition of $setWindowFields. The documents go to a spool, which can spill to disk.
+ * Only the inputs of the window functions must stay in memory, as one column per input.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -17,15 +17,15 @@ import type { StageContext } from "./stage.ts";
 import type { WindowOutput } from "./window-output.ts";
 
 export interface WindowPlan {
-  /** The first field of the order. */
+  /** The expression for the first sortBy field. */
   readonly sortValue: Expression | undefined;
   readonly outputs: readonly WindowOutput[];
-  /** Puts values into a document, in the order of the outputs. */
+  /** Returns the document with the output fields set. `values` is in the order of `outputs`. */
   withValues(document: MqlDocument, values: readonly BsonValue[]): MqlDocument;
   readonly context: StageContext;
 }
 
-/** An error counts only if a window needs the value. */
+/** An evaluated input, or its error. The error is thrown only if a window needs the value. */
 type Cell = Value | Error;
 
 interface Column {
@@ -34,9 +34,9 @@ interface Column {
 }
 
 const STAGE = "$setWindowFields";
-/** Whether a document is tied with the one before it. */
+/** The memory per document for the flag that marks a tie with the previous document. */
 const TIE_BYTES = 12;
-/** With its stack trace. */
+/** The estimated memory use of an error, including its stack trace. */
 const ERROR_BYTES = 1_024;
 
 export class WindowPartition {
@@ -45,10 +45,10 @@ export class WindowPartition {
   readonly #held: HeldBytes;
   readonly #sortValues: Value[] = [];
   readonly #ties: boolean[] = [];
-  /** For each output, those of its inputs. */
+  /** The input columns of each output. */
   readonly #columns: readonly (readonly Column[])[];
 
-  /** To be ended with close(). */
+  /** The caller must call close() to release the partition's memory and file. */
   constructor(plan: WindowPlan) {
     const { context, outputs } = plan;
     this.#plan = plan;
@@ -92,7 +92,7 @@ export class WindowPartition {
     yield* this.#spool.add(document);
   }
 
-  /** The documents with their new fields, after the last add(). */
+  /** Yields the documents with their new fields. Call it after the last add(). */
   *results(): Steps<MqlDocument> {
     const runs = this.#plan.outputs.map((output, at) => this.#run(output, at)[Symbol.iterator]());
     for (const document of this.#spool.documents()) {

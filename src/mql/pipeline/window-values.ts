@@ -1,4 +1,4 @@
-/** The values of an accumulator for one window of $setWindowFields after the other. */
+/** Evaluates an accumulator over the consecutive windows of a $setWindowFields partition. */
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { AccumulatorRule } from "../expression/accumulator.ts";
@@ -10,13 +10,18 @@ import type { Sliding } from "./sliding-values.ts";
 
 export interface WindowAccumulator {
   readonly rule: AccumulatorRule;
-  /** For long windows; it returns undefined if the accumulator has no such form. */
+  /**
+   * Creates the incremental accumulator for long windows, or returns undefined if there is none.
+   */
   createSliding(): Sliding | undefined;
 }
 
-/** Shorter windows are read anew: that is as fast, and sums of doubles are more exact. */
+/**
+ * Windows up to this length are recomputed from scratch, which is just as fast and sums doubles
+ * more accurately.
+ */
 const LONG_WINDOW = 64;
-/** Adding a value to a window, or removing it. */
+/** The cost, in work units, of adding a value to a window or removing it. */
 const VALUE_WORK = 4;
 
 export function* accumulatedValues(
@@ -24,7 +29,7 @@ export function* accumulatedValues(
   { count, windowOf, inputAt }: Partition,
 ): Steps<BsonValue> {
   const moving = createSliding() && new MovingWindow(createSliding as () => Sliding, inputAt);
-  // As long as a window only grows, documents are added to this one.
+  // This accumulator is reused as long as the window only grows.
   let accumulator = rule.create();
   let from = 0;
   let to = 0;
@@ -57,7 +62,7 @@ export function* accumulatedValues(
   }
 }
 
-/** A window that moves, with what it holds. */
+/** A sliding window and its incremental accumulator. */
 class MovingWindow {
   readonly #create: () => Sliding;
   readonly #inputAt: Partition["inputAt"];
@@ -72,10 +77,14 @@ class MovingWindow {
     this.#content = create();
   }
 
-  /** Undefined: the window has to be read anew. */
+  /**
+   * Moves the window and returns its result, or undefined if the caller must recompute it from
+   * scratch.
+   */
   *moveTo(start: number, end: number): Working<BsonValue | undefined> {
     const isUsable = this.#start <= start && start < this.#end && this.#end <= end;
-    // Taking out doubles is not exact, so that after a while it begins anew, too.
+    // Removing doubles accumulates rounding errors, so the state is also rebuilt after a window's
+    // worth of removals.
     if (!isUsable || this.#removed > end - start) {
       this.#content = this.#create();
       this.#start = start;
@@ -98,7 +107,7 @@ class MovingWindow {
   }
 }
 
-/** $first and $last: the value of one document of each window. */
+/** Implements $first and $last, which read only one document of each window. */
 export function* endValues(
   which: "$first" | "$last",
   { count, windowOf, inputAt }: Partition,

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { isAnchored, lengthsOf, requiredText } from "./analyze.ts";
 import { parsePattern } from "./parse-pattern.ts";
 
-test("what is known of a pattern holds for all of its matches", () => {
+test("the analysis of a pattern holds for all of its matches", () => {
   const cases: readonly (readonly [string, boolean, readonly number[], string])[] = [
     ["^ab?cd", true, [3, 4], "cd"],
     ["(^a|^bb)c+", true, [2, Infinity], "c"],

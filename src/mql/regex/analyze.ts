@@ -1,10 +1,10 @@
-/** What can be known of a pattern before it runs, to spare the matchers work. */
+/** Statically analyzes parsed patterns, so that the matchers can skip work. */
 import { ASCII } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
 import { childrenOf, someNode } from "./syntax.ts";
 import type { LookNode, PatternNode } from "./syntax.ts";
 
-/** Whether a finite automaton can match it. */
+/** Returns whether a finite automaton can match the pattern. */
 export function isRegular(root: PatternNode): boolean {
   return !someNode(root, (node) => {
     if (node.kind === "repeat") return node.greed === "possessive";
@@ -12,7 +12,7 @@ export function isRegular(root: PatternNode): boolean {
   });
 }
 
-/** Whether it matches only at the start of a text. */
+/** Returns whether the pattern can match only at the start of the subject. */
 export function isAnchored(node: PatternNode): boolean {
   if (node.kind === "assert") return node.assertion === "textStart";
   if (node.kind === "choice") return node.parts.every(isAnchored);
@@ -24,7 +24,7 @@ export function isAnchored(node: PatternNode): boolean {
 type Lengths = readonly [min: number, max: number];
 const lengths = new WeakMap<PatternNode, Lengths>();
 
-/** Of its matches, in characters. */
+/** Returns the minimum and maximum length of a match, in characters. */
 export function lengthsOf(node: PatternNode): Lengths {
   const known = lengths.get(node) ?? measure(node);
   lengths.set(node, known);
@@ -45,7 +45,10 @@ function measure(node: PatternNode): Lengths {
   return [min * node.min || 0, max * node.max || 0];
 }
 
-/** For each byte: 1 if a match may begin with it. Undefined: a match may be empty. */
+/**
+ * Returns a table with 1 for each byte that can start a match. Returns undefined if a match can be
+ * empty or start with a backreference.
+ */
 export function firstBytes(node: PatternNode): Uint8Array | undefined {
   if (lengthsOf(node)[0] === 0) return undefined;
   const sets = new Set<CharSet | undefined>();
@@ -59,7 +62,9 @@ export function firstBytes(node: PatternNode): Uint8Array | undefined {
   return table;
 }
 
-/** Undefined stands for any character. */
+/**
+ * Collects the character sets that can start a match. An undefined entry stands for any character.
+ */
 function collectFirst(node: PatternNode, sets: Set<CharSet | undefined>): void {
   if (node.kind === "char") sets.add(node.set);
   if (node.kind === "reference") sets.add(undefined);
@@ -70,7 +75,7 @@ function collectFirst(node: PatternNode, sets: Set<CharSet | undefined>): void {
   }
 }
 
-/** The longest text that must be there for a match; perhaps "". */
+/** Returns the longest literal that a matching subject must contain, which may be "". */
 export function requiredText(node: PatternNode): string {
   if (node.kind === "char") return node.text ?? "";
   const isOptional = node.kind === "repeat" ? node.min === 0 : node.kind === "choice";
@@ -85,7 +90,7 @@ export function requiredText(node: PatternNode): string {
   return longest;
 }
 
-/** A single character, perhaps after a look-around, as in (?!spam). */
+/** A single character, optionally preceded by a lookaround (its guard), as in `(?!spam).`. */
 export interface GuardedChar {
   readonly set: CharSet;
   readonly guard?: LookNode;
@@ -98,12 +103,15 @@ export function guardedChar(node: PatternNode): GuardedChar | undefined {
   return isPure(guard) ? { set: char.set, guard } : undefined;
 }
 
-/** Whether its result depends on nothing but the position, and it records nothing. */
+/** Returns whether a node's result depends only on the position, and the node captures nothing. */
 export function isPure(node: PatternNode): boolean {
   return !someNode(node, ({ kind }) => kind === "group" || kind === "reference" || kind === "keep");
 }
 
-/** The characters of an unlimited repetition that it begins with, such as .* or (\w+). */
+/**
+ * If the pattern starts with an unbounded repetition such as .* or (\w+), returns the repeated
+ * character set.
+ */
 export function leadingRun(node: PatternNode): CharSet | undefined {
   if (node.kind === "repeat") {
     return node.body.kind === "char" && node.max === Infinity ? node.body.set : undefined;
@@ -112,7 +120,7 @@ export function leadingRun(node: PatternNode): CharSet | undefined {
   return first && leadingRun(first);
 }
 
-/** The same pattern without capturing groups, for a search that only says yes or no. */
+/** Removes the capture groups from a pattern, for searches that only test for a match. */
 export function withoutGroups(node: PatternNode): PatternNode {
   if (node.kind === "group") return withoutGroups(node.body);
   if ("parts" in node) return { ...node, parts: node.parts.map(withoutGroups) };

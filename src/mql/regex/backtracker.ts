@@ -1,16 +1,17 @@
 /**
- * Matches by backtracking, as PCRE does, within a number of steps and a size of the stack. The
- * stack has frames of three numbers:
+ * Matches by backtracking, as PCRE does, with limits on the number of steps and on the stack size.
+ * A run is a repetition of a single character, and its guard is an optional lookaround before each
+ * character. Each stack frame has three numbers:
  *
- *   instruction, position, -1        an alternative
+ *   instruction, position, -1        an alternative to try
  *   instruction, position, bound     a run that can give back characters down to the position
  *                                    `bound`, or, if it is lazy, take `bound` more
- *   ~register, value, -1             what a register held
+ *   ~register, value, -1             a register's previous value
  *
- * The matcher does not recurse: each look-around or atomic group in progress is a Body. So a search
- * can pause before any instruction, and within those that read many characters.
+ * The matcher does not recurse: each lookaround or atomic group in progress is a Body. A search can
+ * therefore pause before any instruction, and inside instructions that read many characters.
  *
- * Methods that return the next instruction, or FAILED, leave its position in #position.
+ * Methods that return the next instruction, or FAILED, leave the subject position in #position.
  */
 import { countWork } from "../../base/work-meter.ts";
 import type { Working } from "../steps.ts";
@@ -19,14 +20,14 @@ import { Op } from "./program.ts";
 import type { Instruction, Program } from "./program.ts";
 import type { Subject } from "./subject.ts";
 
-/** Steps for any text, and more for each of its bytes, up to a maximum. */
+/** The step limit is a base amount plus an amount per byte of the subject, up to STEPS_MAX. */
 const STEPS_BASE = 3_000_000;
 const STEPS_PER_BYTE = 12;
 const STEPS_MAX = 40_000_000;
 const FRAMES_MAX = 2_000_000;
-/** Passing so many bytes in a tight loop is one step. */
+/** Scanning this many bytes in a tight loop counts as one step. */
 const BYTES_PER_STEP = 4;
-/** A loop over the text passes at most so many bytes before the search may pause. */
+/** The maximum number of bytes that a tight loop scans between pause checks. */
 const SCAN_BYTES = 16_384;
 
 const FRAME = 3;
@@ -35,22 +36,33 @@ const PAUSED = -2;
 const NO_BOUND = 2 ** 30;
 const firstStack = new Int32Array(FRAME * 1024);
 
-/** How a run or back-reference is entered: anew, to continue, or with the result of its guard. */
+/**
+ * How a run or backreference is entered: from the start, to continue after a pause or retry, or
+ * with the result of its guard.
+ */
 const Entry = { fresh: 0, continued: 1, allowed: 2, forbidden: 3 } as const;
 
 /** The whole pattern, or a look-around or atomic group in progress. */
 class Body {
   readonly outer: Body | undefined;
-  /** Reused for each body directly within this one. */
+  /** The object that is reused for each directly nested body. */
   inner: Body | undefined;
-  /** The instruction that opened it, and the position and the height of the stack at that time. */
+  /**
+   * The instruction that opened this body, and the subject position and stack height at that time.
+   */
   pc = 0;
   from = 0;
   base = 0;
-  /** Where the current attempt began; in a look-behind, `length` characters before `from`. */
+  /**
+   * The position at which the current attempt began. In a lookbehind, it is `length` characters
+   * before `from`.
+   */
   at = 0;
   length = 0;
-  /** Its run in progress: characters that it must and may still take, and its shortest end. */
+  /**
+   * The state of the current run: how many more characters it must take, how many it may take, and
+   * its earliest end position.
+   */
   needed = 0;
   spare = 0;
   least = 0;
@@ -65,14 +77,19 @@ export class Backtracker {
   readonly #subject: Subject;
   readonly #registers: number[];
   readonly #stepsMax: number;
-  /** A search leaves nothing on the stack, so all share one until it is too small. */
+  /**
+   * A finished search leaves nothing on the stack, so all matchers share one stack until they
+   * outgrow it or pause.
+   */
   #stack = firstStack;
   #top = 0;
-  /** Of each (?=.*x), the positions for which the result is known. */
+  /**
+   * Caches the result of each (?=.*x) lookahead, with the range of positions for which it is valid.
+   */
   #sought: Map<number, { from: number; to: number; isFound: boolean }> | undefined;
   #body = new Body();
   #entry: number = Entry.fresh;
-  /** How far a back-reference in progress has read its group. */
+  /** The position in the captured group up to which the current backreference has been compared. */
   #repeated = 0;
   #position = 0;
   #pausedAt = 0;
@@ -85,7 +102,10 @@ export class Backtracker {
     this.#stepsMax = Math.min(STEPS_BASE + STEPS_PER_BYTE * length, STEPS_MAX);
   }
 
-  /** The registers of the first match from a position on. Throws if it takes too long. */
+  /**
+   * Returns the registers of the first match at or after `from`. Throws if the step limit is
+   * exceeded.
+   */
   *find(from: number): Working<readonly number[] | undefined> {
     const subject = this.#subject;
     const registers = this.#registers;
@@ -123,7 +143,10 @@ export class Backtracker {
     return undefined;
   }
 
-  /** The last position that a (?=.*x) at the start of the pattern rules out, like `at`. */
+  /**
+   * If a leading (?=.*x) rules out a match at `at`, returns the last position that it also rules
+   * out. Otherwise returns `at`.
+   */
   #lastExcluded(at: number): number {
     const { code } = this.#program;
     for (let pc = 0, look = code[0]; look?.op === Op.look; look = code[(pc = look.target)]) {
@@ -143,7 +166,10 @@ export class Backtracker {
     this.#spend((count / BYTES_PER_STEP) | 0);
   }
 
-  /** Where the code from `start` on ends its match, or FAILED, or PAUSED. */
+  /**
+   * Runs the program from instruction `start`. Returns the end position of the match, FAILED or
+   * PAUSED.
+   */
   #match(start: number, from: number): number {
     const subject = this.#subject;
     const { code } = this.#program;
@@ -177,7 +203,7 @@ export class Backtracker {
     }
   }
 
-  /** Returns the next instruction. */
+  /** Executes one instruction and returns the index of the next, or FAILED. */
   #execute(each: Instruction, pc: number, at: number): number {
     this.#position = at;
     switch (each.op) {
@@ -205,7 +231,7 @@ export class Backtracker {
     }
   }
 
-  /** Takes the newest alternative, and returns its instruction. */
+  /** Pops the most recent alternative and returns its instruction, or FAILED if there is none. */
   #backtrack(): number {
     let next = FAILED;
     while (next === FAILED) {
@@ -260,9 +286,12 @@ export class Backtracker {
     return this.#endRun(run, pc);
   }
 
-  /** Takes up to `count` ASCII characters that need no guard. False: there is none. */
+  /**
+   * Consumes up to `count` ASCII characters that need no guard check. Returns whether it consumed
+   * any.
+   */
   #takeAscii({ set }: Instruction, guard: Instruction | undefined, count: number): boolean {
-    // A guard that forbids something need only be asked where that may begin.
+    // A negative lookahead only has to be checked at bytes that can start its body.
     const asks = guard?.isNegative === true && guard.look === "ahead" ? guard.first : undefined;
     if (guard !== undefined && asks === undefined) return false;
     const { bytes, end } = this.#subject;
@@ -299,7 +328,10 @@ export class Backtracker {
     return target;
   }
 
-  /** Makes a run longer or shorter. */
+  /**
+   * Backtracks into a run: a lazy run takes another character, and a greedy run gives characters
+   * back.
+   */
   #retryRun(pc: number, bound: number): number {
     const { code } = this.#program;
     const run = code[pc] as Instruction;
@@ -376,7 +408,10 @@ export class Backtracker {
     return body.pc + 1;
   }
 
-  /** The body has no alternative left: tries it at its next position, if it has one. */
+  /**
+   * Retries a body that has run out of alternatives at its next start position, or fails it if
+   * there is none.
+   */
   #retryBody(): number {
     const subject = this.#subject;
     const { pc, at, length } = this.#body;
@@ -392,10 +427,10 @@ export class Backtracker {
     const { pc, from, at, base, outer } = this.#body;
     const { op, look } = this.#program.code[pc] as Instruction;
     this.#body = outer as Body;
-    // A guard or a (?=.*x) has no groups, so nothing of it has to be undone later.
+    // A guard or a (?=.*x) has no capture groups, so it leaves no registers to restore.
     if (look === "seek" || this.#isGuard(pc)) this.#top = base;
     else this.#dropAlternatives(base);
-    // One scan answers (?=.*x) for all positions up to the x, or up to the end of the line.
+    // One scan decides (?=.*x) for all positions up to the x, or up to the end of the line.
     if (look === "seek") (this.#sought ??= new Map()).set(pc, { from, to: at, isFound });
     if (op === Op.look) this.#position = from;
     return this.#after(pc, isFound);
@@ -415,7 +450,10 @@ export class Backtracker {
     return before?.op === Op.run && before.other === pc;
   }
 
-  /** Above `base`, keeps only the frames that restore registers. */
+  /**
+   * Removes the alternatives above `base` from the stack, but keeps the frames that restore
+   * registers.
+   */
   #dropAlternatives(base: number): void {
     const stack = this.#stack;
     let kept = base;
@@ -429,7 +467,7 @@ export class Backtracker {
     this.#top = kept;
   }
 
-  /** A back-reference. */
+  /** Matches a backreference. */
   #repeatGroup({ other: group, ignoresCase }: Instruction, pc: number): number {
     const subject = this.#subject;
     const end = this.#registers[2 * group + 1] as number;

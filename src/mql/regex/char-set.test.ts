@@ -12,14 +12,14 @@ test("inRanges() joins ranges that overlap or touch", () => {
   assert.deepEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9].filter(has), [1, 2, 3, 4, 5, 7, 8]);
 });
 
-test("casesOf() has all cases of a letter, whichever is asked for", () => {
+test("casesOf() returns all case variants of a letter, given any of them", () => {
   for (const letters of ["kK\u212a", "sSſ", "σςΣ", "ßẞ", "iI", "ı", "İ", "𐐀𐐨", "𞤀𞤢", "1"]) {
     const points = Array.from(letters, (letter) => letter.codePointAt(0) as number);
     for (const point of points) assert.deepEqual(new Set(casesOf(point)), new Set(points), letters);
   }
 });
 
-test("unicodeProperty() takes names and nothing else", () => {
+test("unicodeProperty() accepts only property names", () => {
   const names = ["L", "Ll", "Greek", "greek", "sc:Greek", "Xan", "Lu", "Han", "L}|.{1", "Nope"];
   const found = names.map((name) => unicodeProperty(name)?.(0x3b1));
   assert.deepEqual(found, [true, true, true, true, true, true, false, false, undefined, undefined]);

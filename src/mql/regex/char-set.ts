@@ -1,4 +1,6 @@
-/** Sets of code points: what one character of a pattern matches. */
+/**
+ * Implements sets of code points, which represent the literals and character classes of a pattern.
+ */
 
 export type Range = readonly [first: number, last: number];
 export type CharTest = (point: number) => boolean;
@@ -6,17 +8,17 @@ export type CharTest = (point: number) => boolean;
 export const ASCII = 0x80;
 export const LINE_FEED = 0x0a;
 const POINT_MAX = 0x10ffff;
-/** No code point above it has a case. */
+/** The highest code point that has case variants. */
 const CASED_MAX = 0x1e943;
-/** Answers for code points beyond ASCII are remembered in a table of this size. */
+/** The size of each set's cache of results for non-ASCII code points. */
 const KNOWN = 256;
 
 export class CharSet {
   readonly #test: CharTest;
   #ascii: Uint8Array | undefined;
-  /** Twice the code point, plus 1 if the set has it. */
+  /** The result cache. Each entry is twice the code point, plus 1 if the set contains it. */
   #known: Int32Array | undefined;
-  /** What a test of a code point beyond ASCII may cost, in steps. */
+  /** The worst-case cost, in steps, of testing a non-ASCII code point. */
   readonly cost: number;
 
   constructor(test: CharTest, cost = 1) {
@@ -24,7 +26,7 @@ export class CharSet {
     this.cost = cost;
   }
 
-  /** For each byte: 1 if it is an ASCII character of the set. */
+  /** A table indexed by byte, with 1 for each ASCII character in the set. */
   get ascii(): Uint8Array {
     if (this.#ascii !== undefined) return this.#ascii;
     const table = new Uint8Array(256);
@@ -63,7 +65,7 @@ export function inRanges(given: readonly Range[]): CharTest {
   };
 }
 
-/** From pairs of first and last characters. */
+/** Builds a test from a string of range endpoints, such as "09AF" for 0-9 and A-F. */
 function spans(pairs: string): CharTest {
   const at = (index: number): number => pairs.charCodeAt(index);
   return inRanges(Array.from({ length: pairs.length / 2 }, (_, n) => [at(2 * n), at(2 * n + 1)]));
@@ -93,7 +95,9 @@ const horizontal = spans(
 );
 const vertical = spans("\n\r\x85\x85\u2028\u2029");
 
-/** \d, \s, \w, \h or \v by its letter; `isUnicode` after (*UCP). */
+/**
+ * Returns the test for \d, \s, \w, \h or \v. `isUnicode` is true if the pattern starts with (*UCP).
+ */
 export function classEscape(letter: string, isUnicode: boolean): CharTest | undefined {
   if (letter === "h") return horizontal;
   if (letter === "v") return vertical;
@@ -113,8 +117,8 @@ const specialProperties: ReadonlyMap<string, RegExp> = new Map([
 const properties = new Map<string, CharTest>();
 
 /**
- * A category, script or property. JavaScript has the tables: it gets a checked name, and one
- * character at a time.
+ * Returns the test for a Unicode category, script or property. It uses the tables of JavaScript's
+ * RegExp, which only receives a validated name and single characters.
  */
 export function unicodeProperty(name: string): CharTest | undefined {
   const known = properties.get(name);
@@ -134,7 +138,7 @@ function propertyRegex(given: string): RegExp | undefined {
     try {
       return new RegExp(`\\p{${each}}`, "u");
     } catch {
-      // It may be a script, or be spelled with other capitals.
+      // Try the next form, because the name may be a script or be capitalized differently.
     }
   }
   return undefined;
@@ -145,7 +149,7 @@ const LONG_S = 0x17f;
 const DOTLESS_I = 0x131;
 let caseGroups: ReadonlyMap<number, readonly number[]> | undefined;
 
-/** The code point in all of its cases. */
+/** Returns all case variants of a code point, including itself. */
 export function casesOf(point: number): readonly number[] {
   if (point >= ASCII) return (caseGroups ??= findCaseGroups()).get(point) ?? [point];
   const small = point | 0x20;
@@ -158,7 +162,7 @@ function findCaseGroups(): ReadonlyMap<number, readonly number[]> {
   const groups = new Map<number, number[]>();
   const single = (text: string): string | undefined => ([...text].length === 1 ? text : undefined);
   for (let point = 0x41; point <= CASED_MAX; point++) {
-    // These blocks have no letters with a case, and are most of the range.
+    // Skip the blocks without cased letters, which make up most of the range.
     if (point === 0x2e00) point = 0xa640;
     else if (point === 0xac00) point = 0xfb00;
     else if (point === 0x11900) point = 0x16e40;

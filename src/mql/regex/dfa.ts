@@ -1,7 +1,8 @@
 /**
- * Whether a regular pattern occurs in a text, with one table look-up for each character. A state is
- * the set of instructions that wait for a character, and the kind of the previous character. States
- * are made when they are first reached; when there are too many, all are forgotten.
+ * A lazily built DFA that tests whether a regular pattern matches, with one table lookup per
+ * character. A state consists of the instructions that wait for a character and the kind of the
+ * previous character. States are created when they are first reached, and all are discarded when
+ * there are too many.
  */
 import { countWork } from "../../base/work-meter.ts";
 import type { Working } from "../steps.ts";
@@ -12,32 +13,43 @@ import type { Instruction, Program } from "./program.ts";
 import { holds, Side, sideOf } from "./subject.ts";
 import type { Subject } from "./subject.ts";
 
-/** Of the automata, for one text. Only patterns whose states do not fit into the table get near. */
+/**
+ * The step limit of the automaton matchers for one subject. The DFA only approaches it if a
+ * pattern's states do not fit in the table.
+ */
 export const AUTOMATON_STEPS_MAX = 200_000_000;
 
-/** Bytes between two pauses, and for a unit of work. */
+/** The number of bytes scanned between two pauses, and the number that counts as one work unit. */
 const SLICE_BYTES = 65_536;
 const BYTES_PER_WORK = 8;
 
 const STATES_MAX = 1024;
-/** Instructions in all states together. */
+/** The maximum total number of instructions in all states. */
 const MEMBERS_MAX = 200_000;
 
-/** A row has a column for each ASCII character, then for each class of other characters. */
+/**
+ * A row of the transition table has a column for each ASCII character, followed by one for each
+ * class of other characters.
+ */
 const ROW_BITS = 8;
 const END = 255;
 const LAST_LINE_FEED = 254;
-/** Of characters whose class has no column: their transitions are not kept. */
+/**
+ * The column for character classes that do not fit in the row. Their transitions are not cached.
+ */
 const NO_COLUMN = 253;
-/** Code points whose columns are remembered. */
+/** The size of the cache that maps code points to columns. */
 const COLUMNS_KNOWN = 0x8000;
 
-/** In the table; the numbers of states follow. */
+/** Special values in the transition table. State numbers begin at START. */
 const UNKNOWN = 0;
 const MATCHED = 1;
 const DEAD = 2;
 const START = 3;
-/** The states before it are those in which no match has begun, for each previous character. */
+/**
+ * The first state with a match in progress. The four states before it are idle, one for each kind
+ * of previous character.
+ */
 const BUSY = START + 4;
 
 interface State {
@@ -52,13 +64,13 @@ export class Dfa {
   #states: State[] = [];
   readonly #numbers = new Map<string, number>();
   #members = 0;
-  /** A code point times 256, plus its column. */
+  /** The column cache. Each entry is a code point times 256, plus its column. */
   #columns: Int32Array | undefined;
-  /** By the sets that their characters are in. */
+  /** The column of each character class, keyed by the list of sets that contain its characters. */
   readonly #classes = new Map<string, number>();
   readonly #visited: Uint32Array;
   #visit = 0;
-  /** Where #scan() has stopped. */
+  /** The position at which the last #scan() stopped. */
   #reached = 0;
 
   constructor(program: Program) {
@@ -89,7 +101,10 @@ export class Dfa {
     return (state >= START ? this.#next(subject, state, END) : state) === MATCHED;
   }
 
-  /** The state at `end`, unless the result is known or the slice is over earlier. */
+  /**
+   * Scans up to `end` and returns the resulting state. It stops early if the result is known or the
+   * time slice is over.
+   */
   #scan(subject: Subject, begun: number, part: { from: number; end: number }): number {
     const { bytes } = subject;
     let table = this.#table;
@@ -112,7 +127,8 @@ export class Dfa {
         if (next < START || subject.steps > subject.sliceEnd) end = at;
         table = this.#table;
         if (next < special && first !== undefined) {
-          // The last byte that cannot begin a match is read: it decides about the state.
+          // Skip bytes that cannot start a match, except the last one, which determines the next
+          // state.
           const from = at;
           while (at < end && first[bytes[at] as number] === 0) at++;
           if (at > from) at--;
@@ -144,7 +160,7 @@ export class Dfa {
     return column;
   }
 
-  /** Works out a transition, and keeps it. */
+  /** Computes a transition and caches it. */
   #add(subject: Subject, from: number, input: { column: number; point: number }): number {
     const { column, point } = input;
     const { code, word, isAnchored } = this.#program;
@@ -164,7 +180,10 @@ export class Dfa {
     return next;
   }
 
-  /** The instructions that take the next character; undefined: the pattern has matched. */
+  /**
+   * Follows empty transitions and returns the instructions that consume the next character, or
+   * undefined if the pattern has matched.
+   */
   #reach(subject: Subject, { waiting, before }: State, after: number): number[] | undefined {
     const { code } = this.#program;
     const visited = this.#visited;

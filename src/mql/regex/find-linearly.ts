@@ -14,7 +14,7 @@ interface Thread {
   readonly registers: readonly number[];
 }
 
-/** The registers of the first match from a position on. */
+/** Returns the registers of the first match at or after `from`. */
 export function* findLinearly(
   program: Program,
   subject: Subject,
@@ -37,7 +37,8 @@ export function* findLinearly(
       const { pc, registers } = thread;
       const each = code[pc] as Instruction;
       spend(subject, 1 + (registerCount >> 4));
-      // Which loops have made progress differs between threads, so these must not be merged.
+      // Threads must not be merged at a progress instruction, because they may differ in whether
+      // the loop has advanced.
       if (visitedAt[pc] === at && each.op !== Op.progress) continue;
       visitedAt[pc] = at;
       if (each.op === Op.accept) {
@@ -56,7 +57,10 @@ export function* findLinearly(
   }
 }
 
-/** After an instruction that takes no character; the preferred one is last. */
+/**
+ * Returns the threads that follow an instruction that consumes no character. The preferred thread
+ * is last.
+ */
 function successors(each: Instruction, { pc, registers }: Thread, at: number): readonly Thread[] {
   const { op, target, other, register } = each;
   const saved = registers[register] as number;

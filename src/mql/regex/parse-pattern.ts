@@ -21,19 +21,19 @@ const asciiWord = new CharSet(classEscape("w", false) as CharTest);
 const unicodeWord = new CharSet(classEscape("w", true) as CharTest);
 const vertical = new CharSet(classEscape("v", false) as CharTest);
 
-/** `options` are letters such as "i". Throws an mqlError. */
+/** Parses a pattern with option letters such as "i". Throws an mqlError if it is invalid. */
 export function parsePattern(pattern: string, options: string): ParsedPattern {
   return new PatternParser(pattern, options).parse();
 }
 
 class PatternParser {
   readonly #reader: PatternReader;
-  /** The options at this place. */
+  /** The options in effect at the current position. */
   #flags: string;
   #groupCount = 0;
   #depth = 0;
   readonly #names = new Map<string, number>();
-  /** Equal characters share their set. */
+  /** Caches literal nodes, so that equal characters share one CharSet. */
   readonly #literals = new Map<number, PatternNode>();
 
   constructor(pattern: string, options: string) {
@@ -80,7 +80,7 @@ class PatternParser {
     return parts.length === 1 ? (parts[0] as PatternNode) : { kind: "sequence", parts };
   }
 
-  /** Passes comments, and white space that does not count. */
+  /** Skips comments and, with the x option, whitespace. */
   #skip(): void {
     const reader = this.#reader;
     const ignored = this.#has("x")
@@ -116,7 +116,7 @@ class PatternParser {
     return { kind: "repeat", body, min: bounds[0], max: bounds[1], greed };
   }
 
-  /** Undefined: it only changes options. */
+  /** Parses one atom. Returns undefined for an option setting such as (?i). */
   #atom(): PatternNode | undefined {
     const reader = this.#reader;
     if (reader.isQuoted) return this.#literal(reader.point());
@@ -139,7 +139,8 @@ class PatternParser {
     if (known !== undefined) return known;
     const points = this.#has("i") ? casesOf(point) : [point];
     const set = new CharSet(inRanges(points.map((each) => [each, each])));
-    // U+FFFD also stands for invalid bytes.
+    // High code points are not used for literal searches, because U+FFFD also matches invalid
+    // bytes.
     const text = points.length === 1 && point < 0xd800 ? String.fromCodePoint(point) : undefined;
     const node = { kind: "char", set, text } as const;
     this.#literals.set(key, node);
@@ -160,7 +161,10 @@ class PatternParser {
     return { kind: "char", set: new CharSet(char) };
   }
 
-  /** \R is atomic; so that it needs no backtracking, a lone \r may also be followed by \n. */
+  /**
+   * Parses \R. PCRE makes it atomic, but here it may also match just the \r of \r\n, so that it
+   * needs no backtracking matcher.
+   */
   #lineBreak(): PatternNode {
     const pair = { kind: "sequence", parts: [this.#literal(13), this.#literal(10)] } as const;
     return { kind: "choice", parts: [pair, { kind: "char", set: vertical }] };
@@ -173,7 +177,7 @@ class PatternParser {
     if (plain !== undefined) {
       const number = Number(plain);
       if (number < 10 || number <= this.#groupCount || /^[89]/.test(plain)) return number;
-      // It is an octal character.
+      // The digits are an octal escape, not a backreference.
       reader.at = start;
       return undefined;
     }
@@ -187,7 +191,7 @@ class PatternParser {
     return named && (named[1] ?? named[2] ?? named[3]);
   }
 
-  /** After "(". */
+  /** Parses a group after its opening "(". */
   #group(): PatternNode | undefined {
     const reader = this.#reader;
     const [, behind, sign] = reader.match(/\?(<?)([=!])/y) ?? [];
@@ -234,7 +238,7 @@ class PatternParser {
     return { kind: "group", group, body: this.#body() };
   }
 
-  /** Up to and with ")". */
+  /** Parses the body of a group, including the closing ")". */
   #body(flags = this.#flags): PatternNode {
     if (++this.#depth > DEPTH_MAX) throw invalidPattern("parentheses are too deeply nested");
     const outer = this.#flags;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PatternReader } from "./pattern-reader.ts";
 
-test("bracketClass() has the characters that PCRE puts into it", () => {
+test("bracketClass() matches the same characters as PCRE", () => {
   const cases: readonly (readonly [rest: string, members: string])[] = [
     ["]a]", "]a"],
     ["a-]", "-a"],

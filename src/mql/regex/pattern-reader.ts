@@ -1,4 +1,4 @@
-/** The characters of a pattern: escapes and classes in brackets, as PCRE2 reads them. */
+/** Reads the characters, escapes and bracketed classes of a pattern as PCRE2 does. */
 import {
   CharSet,
   classEscape,
@@ -16,9 +16,9 @@ const BACKSPACE = 8;
 export class PatternReader {
   readonly text: string;
   at = 0;
-  /** After (*UCP): \d, \s, \w and \b know all scripts. */
+  /** Whether (*UCP) is in effect, which makes \d, \s, \w and \b use Unicode properties. */
   isUnicode = false;
-  /** Between \Q and \E. */
+  /** Whether the reader is between \Q and \E. */
   isQuoted = false;
 
   constructor(text: string) {
@@ -29,14 +29,14 @@ export class PatternReader {
     return this.at >= this.text.length;
   }
 
-  /** Moves behind `wanted` if that comes next. */
+  /** Consumes `wanted` if it comes next, and returns whether it did. */
   take(wanted: string): boolean {
     if (!this.text.startsWith(wanted, this.at)) return false;
     this.at += wanted.length;
     return true;
   }
 
-  /** The same for one of our own sticky expressions. */
+  /** Consumes and returns a match of the sticky regular expression `token`, if it matches here. */
   match(token: RegExp): RegExpExecArray | undefined {
     token.lastIndex = this.at;
     const found = token.exec(this.text) ?? undefined;
@@ -50,7 +50,7 @@ export class PatternReader {
     return point;
   }
 
-  /** Passes \Q and \E. */
+  /** Consumes any \Q and \E markers and updates `isQuoted`. */
   skipQuotes(): void {
     for (;;) {
       if (this.take("\\E")) this.isQuoted = false;
@@ -59,7 +59,9 @@ export class PatternReader {
     }
   }
 
-  /** After a backslash: a code point, or a class such as \d. */
+  /**
+   * Parses an escape after its backslash. Returns a code point, or the test for a class such as \d.
+   */
   escape(ignoresCase: boolean): number | CharTest {
     if (this.isAtEnd) throw invalidPattern("\\ at end of pattern");
     const code = this.#code();
@@ -79,7 +81,7 @@ export class PatternReader {
     throw invalidPattern(`unrecognized character follows \\: ${letter}`);
   }
 
-  /** After "[". */
+  /** Parses a character class after its opening "[". */
   bracketClass(ignoresCase: boolean): CharSet {
     const isNegated = this.take("^");
     const ranges: Range[] = [];
@@ -118,7 +120,7 @@ export class PatternReader {
     return negation === "" ? test : (point) => !test(point);
   }
 
-  /** A character by its number. */
+  /** Parses a control, hexadecimal or octal escape and returns its code point. */
   #code(): number | undefined {
     const control = this.match(/c([ -~])/y)?.[1];
     if (control !== undefined) return control.toUpperCase().charCodeAt(0) ^ 0x40;

@@ -1,9 +1,10 @@
 /**
- * A pattern as instructions. An instruction goes on with the next one unless it says otherwise.
- * Registers hold positions: 2n and 2n + 1 are the bounds of group n, the others are temporary.
+ * Compiles a parsed pattern to instructions. Execution continues with the next instruction unless
+ * stated otherwise. Registers hold positions: 2n and 2n + 1 are the bounds of group n, and the
+ * others are temporary.
  *
- * A program for an automaton has only the instructions up to `accept`. The body of a look-around or
- * an atomic group follows its instruction, and ends with an `accept` of its own.
+ * A program for an automaton uses only the opcodes up to `accept`. The body of a lookaround or an
+ * atomic group follows its instruction, and ends with its own `accept`.
  */
 import { firstBytes, guardedChar, isAnchored, isPure, leadingRun, lengthsOf } from "./analyze.ts";
 import { anyChar } from "./char-set.ts";
@@ -17,11 +18,14 @@ import type {
   RepeatNode,
 } from "./syntax.ts";
 
-/** Counted repetitions are written out, so a short pattern can be a long program. */
+/**
+ * The maximum length of a program. Counted repetitions are unrolled, so a short pattern can produce
+ * a long program.
+ */
 export const INSTRUCTIONS_MAX = 100_000;
 
 export const Op = {
-  /** One character of `set`. */
+  /** Matches one character of `set`. */
   char: 0,
   /** Tries `target`, then `other`. */
   split: 1,
@@ -30,23 +34,29 @@ export const Op = {
   save: 3,
   /** Ends group `other`, which began at the position in `register`. */
   close: 4,
-  /** Leaves a loop for `target` if the position is still that in `register`. */
+  /**
+   * Exits a loop to `target` if the position still equals `register`, which means that the
+   * iteration was empty.
+   */
   progress: 5,
   assert: 6,
   accept: 7,
-  /** `min` to `max` characters of `set`; `other` is a look-around before each, or -1. */
+  /**
+   * Matches `min` to `max` characters of `set`. `other` is the lookaround to check before each
+   * character, or -1.
+   */
   run: 8,
-  /** A look-around, then `target`. */
+  /** Checks a lookaround, then continues at `target`. */
   look: 9,
-  /** Its body without backtracking into it, then `target`. */
+  /** Matches an atomic group, then continues at `target`. */
   atomic: 10,
-  /** The text of group `other`. */
+  /** Matches the text captured by group `other`. */
   reference: 11,
-  /** Succeeds at the position in `register`: the end of a look-behind. */
+  /** Succeeds only at the position in `register`. It ends the body of a lookbehind. */
   reach: 12,
 } as const;
 
-/** One shape for all, which keeps the matchers' loops fast. */
+/** An instruction. All opcodes share one object shape, which keeps the matchers' loops fast. */
 export class Instruction {
   readonly op: number;
   target = 0;
@@ -57,7 +67,10 @@ export class Instruction {
   min = 0;
   max = 0;
   greed: Greed = "greedy";
-  /** `seek` is (?=.*x): its body is x, tried after each number of characters of `set`. */
+  /**
+   * The kind of lookaround. "seek" is (?=.*x): the body x is tried after any number of characters
+   * of `set`.
+   */
   look: "ahead" | "behind" | "seek" = "ahead";
   isNegative = false;
   ignoresCase = false;
@@ -75,11 +88,14 @@ export interface Program {
   readonly word: CharSet;
   readonly isAnchored: boolean;
   readonly first: Uint8Array | undefined;
-  /** If there is no match at the start of a run of these characters, there is none inside it. */
+  /**
+   * The character set of a leading repetition. If no match starts at the beginning of a run of
+   * these characters, none starts inside it.
+   */
   readonly run: CharSet | undefined;
 }
 
-/** Undefined: it would be too long. */
+/** Returns undefined if the program would be too long. */
 export function compileProgram(
   pattern: ParsedPattern,
   use: "automaton" | "backtracking",
@@ -99,9 +115,9 @@ class Compiler {
   registerCount: number;
   readonly #pattern: ParsedPattern;
   readonly #isAutomaton: boolean;
-  /** Also of those that need no instruction, as in (?:){9999}. */
+  /** The number of nodes compiled, including nodes that emit no instruction, as in (?:){9999}. */
   #nodes = 0;
-  /** Copies of a look-around share what is known of it. */
+  /** Caches the analysis of each lookaround for its unrolled copies. */
   readonly #looks = new Map<LookNode, readonly [Partial<Instruction>, PatternNode]>();
 
   constructor(pattern: ParsedPattern, isAutomaton: boolean) {
@@ -219,7 +235,9 @@ class Compiler {
   }
 }
 
-/** The fields of its instruction, and the body that follows that. */
+/**
+ * Returns the instruction fields for a lookaround, and the body to compile after the instruction.
+ */
 function describeLook(node: LookNode): readonly [Partial<Instruction>, PatternNode] {
   const { body, isBehind, isNegative } = node;
   if (isBehind) {

@@ -1,4 +1,7 @@
-/** The text that is searched: UTF-8 in a part of a buffer. Invalid bytes are single characters. */
+/**
+ * The subject of a regex search: UTF-8 text in a range of a buffer. Each invalid byte counts as one
+ * character.
+ */
 import { countWork } from "../../base/work-meter.ts";
 import { mqlError } from "../mql-error.ts";
 import { ASCII, LINE_FEED } from "./char-set.ts";
@@ -6,11 +9,11 @@ import type { CharSet } from "./char-set.ts";
 import type { Assertion } from "./syntax.ts";
 
 const REPLACEMENT = 0xfffd;
-/** A search pauses after so many steps: about a millisecond. */
+/** The number of steps between pauses, which take about a millisecond. */
 const SLICE_STEPS = 32_768;
 const STEPS_PER_WORK = 4;
 
-/** What is on one side of a position. */
+/** The kinds of neighbour that a position can have, as needed by assertions such as ^ and \b. */
 export const Side = { edge: 0, lineFeed: 1, word: 2, other: 3, lastLineFeed: 4 } as const;
 
 export function sideOf(point: number, word: CharSet): number {
@@ -39,9 +42,9 @@ export class Subject {
   readonly bytes: Buffer;
   readonly start: number;
   readonly end: number;
-  /** Bytes of the character that pointAt() has read. */
+  /** The byte length of the character that pointAt() last read. */
   width = 1;
-  /** The work of all searches in this text. */
+  /** The total number of steps of all searches in this subject. */
   steps = 0;
   /** The number of steps at which a search should pause. */
   sliceEnd = SLICE_STEPS;

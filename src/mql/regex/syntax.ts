@@ -1,4 +1,4 @@
-/** The tree of a parsed pattern, and the errors of patterns. */
+/** Defines the syntax tree of regular expressions and the error for invalid patterns. */
 import { mqlError } from "../mql-error.ts";
 import type { CharSet } from "./char-set.ts";
 
@@ -6,7 +6,7 @@ export type Assertion =
   | "textStart"
   | "lineStart"
   | "textEnd"
-  /** At the end, or before a line feed that ends the text. */
+  /** Matches at the end of the subject, or before a final line feed. */
   | "lastLineEnd"
   | "lineEnd"
   | "boundary"
@@ -31,13 +31,18 @@ export interface RepeatNode {
 
 export interface ReferenceNode {
   readonly kind: "reference";
-  /** A name is looked up when the whole pattern is known. */
+  /**
+   * The number or name of the group. Names are resolved after the whole pattern has been parsed.
+   */
   readonly group: number | string;
   readonly ignoresCase: boolean;
 }
 
 export type PatternNode =
-  /** `text` is the only character of the set, if it was written as such. */
+  /**
+   * One character of a set. `text` is that character if it was written as a literal without case
+   * variants.
+   */
   | { readonly kind: "char"; readonly set: CharSet; readonly text?: string | undefined }
   | { readonly kind: "sequence" | "choice"; readonly parts: readonly PatternNode[] }
   | { readonly kind: "group"; readonly body: PatternNode; readonly group: number }
@@ -54,7 +59,7 @@ export interface ParsedPattern {
   readonly groupCount: number;
   readonly names: ReadonlyMap<string, number>;
   readonly hasReferences: boolean;
-  /** The characters of words, for \b. */
+  /** The set of word characters, which \b uses. */
   readonly word: CharSet;
 }
 

@@ -1,4 +1,7 @@
-/** $bucketAuto: groups by ranges of a value that have about the same number of documents. */
+/**
+ * Implements $bucketAuto, which groups documents into value ranges that hold about the same number
+ * of documents.
+ */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { compareValues } from "../../../bson/compare.ts";
@@ -178,7 +181,10 @@ class Bucket {
   readonly values: GroupValues;
   readonly #rule: BucketRule;
   readonly #lower: BsonValue;
-  /** Documents that it takes whatever their values are, and the value of the last of them. */
+  /**
+   * The number of documents that the bucket still accepts regardless of their values, and the last
+   * value accepted in that way.
+   */
   #left: number;
   #last: BsonValue = null;
   #rounded: BsonNumber | undefined;
@@ -190,7 +196,10 @@ class Bucket {
     this.#left = size;
   }
 
-  /** Whether the next document belongs to it: by their number, or by its value. */
+  /**
+   * Returns whether the next document belongs to this bucket, either because the bucket is not full
+   * yet or because the value is within its range.
+   */
   takes(value: BsonValue): boolean {
     if (this.#left > 0) {
       this.#left--;
@@ -204,7 +213,7 @@ class Bucket {
     return compareValues(value, (this.#rounded ??= granularity.up(this.#last as BsonNumber))) < 0;
   }
 
-  /** `next` is the first value that it has not taken. */
+  /** Returns the bucket's upper boundary. `next` is the first value of the following bucket. */
   upper(next: BsonValue | undefined): BsonValue {
     const { granularity } = this.#rule;
     if (granularity === undefined) return next ?? this.#last;

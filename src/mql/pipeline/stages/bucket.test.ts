@@ -18,7 +18,7 @@ test("$bucket groups by ranges", () => {
   ]);
 });
 
-test("$bucket needs a default for what is in no range", () => {
+test("$bucket needs a default for values outside all ranges", () => {
   checkCases([
     [
       `[{"$bucket":{"groupBy":"$v","boundaries":[0,5]}}]`,
@@ -59,7 +59,7 @@ test("$bucket refuses wrong arguments", () => {
   ]);
 });
 
-test("$sortByCount begins with what there is most of", () => {
+test("$sortByCount returns the most frequent value first", () => {
   checkCases([
     [
       `[{"$sortByCount":"$v"}]`,

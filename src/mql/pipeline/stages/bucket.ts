@@ -1,4 +1,7 @@
-/** $bucket: groups by ranges of a value; and $sortByCount, groups by how many there are. */
+/**
+ * Implements $bucket, which groups documents by value ranges, and $sortByCount, which sorts groups
+ * by their size.
+ */
 import { partitionPoint } from "../../../base/partition-point.ts";
 import { compareValues } from "../../../bson/compare.ts";
 import { classOfType } from "../../../bson/ordered-key.ts";
@@ -76,7 +79,7 @@ export function checkGroupBy(groupBy: BsonValue, code: number, stage: string): v
   throw mqlError(code, `The ${stage} 'groupBy' ${text}, but found: ${showValue(groupBy)}.`);
 }
 
-/** The fields of `output`; without it, how many documents there are. */
+/** Validates the `output` option. The default output is a count of the documents. */
 export function outputOf(output: BsonValue | undefined, code: number, stage: string): BsonDocument {
   if (output === undefined) return new Map([["count", oneEach]]);
   if (isDocument(output)) return output;
@@ -154,11 +157,13 @@ function defaultOf(
 
 interface Ranges {
   readonly boundaries: BsonArray;
-  /** For values in no range; undefined: they are an error. */
+  /**
+   * The default bucket for values outside all ranges. If it is undefined, such values are an error.
+   */
   readonly other: BsonValue | undefined;
 }
 
-/** The lower boundary of the range that a value is in. */
+/** Returns an expression for the lower boundary of the range that contains a document's value. */
 function rangeOf(
   groupBy: Expression,
   { boundaries, other }: Ranges,

@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../../../../test/support/pipeline-cases.ts";
 
-test("$count counts documents, and gives none for none", () => {
+test("$count counts documents, and returns nothing for empty input", () => {
   checkCases([
     [`[{"$count":"n"}]`, `[{"a":1},{"a":2}]`, `[{"n":2}]`],
     [`[{"$match":{"a":5}},{"$count":"n"}]`, `[{"a":1},{"a":2}]`, `[]`],

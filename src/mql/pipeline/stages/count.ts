@@ -1,4 +1,7 @@
-/** $count: how many documents there are, as one document; none if there are none. */
+/**
+ * Implements $count, which outputs one document with the number of inputs, or nothing if the input
+ * is empty.
+ */
 import type { BsonValue } from "../../../bson/types.ts";
 import { isInt32 } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";

@@ -1,4 +1,4 @@
-/** $densify: new documents where the values of a field have gaps. */
+/** Implements $densify, which generates documents to fill gaps in the values of a field. */
 import { getOrCreate } from "../../../base/maps.ts";
 import { add } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
@@ -23,7 +23,6 @@ import { StageOptions } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { documentArgument, isTurnAfter } from "../stage.ts";
 
-/** Numbers or dates. */
 type Value = BsonNumber | BsonDate;
 type Bounds = "full" | "partition" | { readonly lower: Value; readonly upper: Value };
 
@@ -33,7 +32,7 @@ interface Densifying {
   readonly bounds: Bounds;
   readonly isTime: boolean;
   readonly order: SortOrder;
-  /** The value that follows one. */
+  /** Returns `value` plus one step. */
   next(value: Value): Value;
 }
 
@@ -126,17 +125,20 @@ function boundsOf(given: BsonValue, step: BsonValue, isTime: boolean): Bounds {
   return { lower, upper };
 }
 
-/** Documents that one stage makes at most. */
+/** The maximum number of documents that one stage may generate. */
 const GENERATED_MAX = 500_000;
 
 interface Partition {
-  /** Its fields, for new documents. */
+  /** The partition's field values, which are copied into generated documents. */
   readonly fields: BsonDocument;
-  /** The next value that is wanted; there may be other ones between. */
+  /** The next value of the step sequence. Input documents may have values between the steps. */
   next: Value;
 }
 
-/** The documents come in the order of the field, within partitions unless the bounds are "full". */
+/**
+ * Executes $densify. The input must be sorted by partition and field, or only by the field if the
+ * bounds are "full".
+ */
 class Densifier {
   readonly #rule: Densifying;
   readonly #partitions = new Map<string, Partition>();
@@ -178,7 +180,7 @@ class Densifier {
     throw mqlError(6053600, text);
   }
 
-  /** What is missing before a document. */
+  /** Generates the missing documents that precede an input document. */
   *#before(document: MqlDocument, value: Value): Steps<MqlDocument> {
     const { bounds, partitions } = this.#rule;
     this.#lowest ??= value;
@@ -228,7 +230,7 @@ class Densifier {
   }
 }
 
-/** The fields of the partition must leave room for the new value. */
+/** Throws if a partition field conflicts with the path of the generated value. */
 function checkPlace(fields: BsonDocument, path: FieldPath): void {
   let inner: BsonValue | undefined = fields;
   for (const name of path) {

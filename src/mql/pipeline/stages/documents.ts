@@ -1,4 +1,4 @@
-/** $documents: a pipeline that begins with documents of its own. */
+/** Implements $documents, which starts a pipeline with documents computed by an expression. */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";

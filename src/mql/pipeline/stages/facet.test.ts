@@ -29,7 +29,7 @@ test("$facet gives the same documents to several pipelines", () => {
   ]);
 });
 
-test("$facet ends early when its pipelines want no more", () => {
+test("$facet stops reading when all its pipelines have finished", () => {
   const stages = parseExtendedJson(`[{"$facet":{"a":[{"$limit":3}],"b":[{"$limit":200}]}}]`);
   let read = 0;
   const documents = {

@@ -1,4 +1,7 @@
-/** $facet: several pipelines on the same documents; one document with the results of all. */
+/**
+ * Implements $facet, which runs several pipelines on the same input and combines their results into
+ * one document.
+ */
 import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
@@ -62,7 +65,7 @@ export function compileFacet(argument: BsonValue, context: StageContext): Stage 
   };
 }
 
-/** So many documents are given to one pipeline before the next one has them. */
+/** The limits of an input batch, which is fed to one pipeline after another. */
 const BATCH_DOCUMENTS = 128;
 const BATCH_BYTES = 4 * 1024 * 1024;
 
@@ -104,8 +107,8 @@ function* facetted(
 }
 
 /**
- * A pipeline that gets its documents bit by bit: when it has used them up, it gives others a turn,
- * and so comes back to us.
+ * Runs a pipeline whose input arrives in batches. When a batch is used up, the input yields a
+ * pause, which returns control to $facet.
  */
 class FacetRun {
   readonly #steps: Iterator<MqlDocument | undefined>;
@@ -121,12 +124,12 @@ class FacetRun {
     this.#steps = pipeline.runOn(this.#input(), sources)[Symbol.iterator]();
   }
 
-  /** Ends its stages, which may hold something. */
+  /** Closes the pipeline's stages, so that they release their memory and files. */
   close(): void {
     this.#steps.return?.();
   }
 
-  /** It wants no more documents. */
+  /** Whether the pipeline has finished and needs no more input. */
   get isDone(): boolean {
     return this.#isDone;
   }
@@ -157,7 +160,7 @@ class FacetRun {
     return this.#results;
   }
 
-  /** Collects results and passes pauses on, until the pipeline has ended or it is enough. */
+  /** Collects results and forwards pauses until the pipeline ends or `isEnough` returns true. */
   *#run(isEnough: () => boolean): Working<void> {
     while (!this.#isDone && !isEnough()) {
       const { done, value } = this.#steps.next();

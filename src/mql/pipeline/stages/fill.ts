@@ -1,4 +1,7 @@
-/** $fill: values in place of null and missing ones: $setWindowFields and $addFields do the work. */
+/**
+ * Implements $fill, which replaces null and missing values, by translating it to $setWindowFields
+ * and $addFields.
+ */
 import { isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -86,7 +89,8 @@ function windowSpec(options: StageOptions, output: BsonDocument): BsonDocument {
     spec.set("partitionBy", partitionBy);
   }
   if (fields !== undefined) {
-    // An array keeps missing fields apart, and takes names with dots.
+    // The partition key uses an array, which preserves the positions of missing fields and works
+    // for dotted names.
     const values = fields.map((field) => new Map([["$ifNull", [`$${field}`, null]]]));
     spec.set("partitionBy", new Map([["values", values]]));
   }

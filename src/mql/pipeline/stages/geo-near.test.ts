@@ -3,7 +3,7 @@ import { checkCases } from "../../../../test/support/pipeline-cases.ts";
 
 const documents = `[{"_id":1,"at":[3,4]},{"_id":2,"at":[1,0]},{"_id":3},{"_id":4,"at":[0,10]}]`;
 
-test("$geoNear begins with what is nearest", () => {
+test("$geoNear returns the nearest documents first", () => {
   checkCases([
     [
       `[{"$geoNear":{"near":[0,0],"distanceField":"d.x","key":"at","maxDistance":6}}]`,

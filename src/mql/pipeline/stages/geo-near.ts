@@ -1,7 +1,8 @@
 /**
- * $geoNear: the documents in the order of their distance from a place. It begins the pipeline with
- * a $near query. In an inner pipeline it sorts the documents itself, and its place may be a
- * variable. Without a `key` or known indexes, as on a view, the first field with places is used.
+ * Implements $geoNear, which returns documents in order of their distance from a point. Normally it
+ * starts the pipeline with a $near query. In a sub-pipeline it sorts the documents itself, and the
+ * point may be a variable. Without a `key` or known indexes, as on a view, it uses the first field
+ * that contains locations.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
@@ -36,13 +37,13 @@ import { documentArgument, TURN_DOCUMENTS, variablesOf } from "../stage.ts";
 import type { Stage, StageContext } from "../stage.ts";
 
 interface Near {
-  /** The same as the conditions of $near. */
+  /** The equivalent $near condition. */
   readonly conditions: BsonDocument;
   readonly nearest: (document: MqlDocument) => NearestPlace | undefined;
   readonly multiplier: number;
   readonly key: string | undefined;
   readonly distanceField: FieldPath;
-  /** Where the place goes that was the nearest. */
+  /** The output field for the nearest location (the `includeLocs` option). */
   readonly placeField: FieldPath | undefined;
   readonly memory: SharedMemory | undefined;
 }
@@ -70,7 +71,10 @@ export function compileGeoNear(
   return { start: { kind: "documents", filter }, stage: { fields: undefined, run } };
 }
 
-/** Whether its place or a limit is known only when it runs, from the `let` of $lookup. */
+/**
+ * Returns whether the point or a distance limit depends on `let` variables of $lookup, which are
+ * known only at run time.
+ */
 function usesVariables(options: BsonDocument, context: StageContext): boolean {
   if (!context.laterVariables?.size) return false;
   return ["near", "minDistance", "maxDistance"].some((name) => {
@@ -155,7 +159,10 @@ function nearOf(options: BsonDocument, context: StageContext): Near {
   };
 }
 
-/** As $near has it: from a point of GeoJSON in metres, else in the unit of the coordinates. */
+/**
+ * Builds the equivalent $near or $nearSphere condition. Distances are in metres only for a GeoJSON
+ * point.
+ */
 function conditionsOf(
   near: BsonValue,
   isSpherical: boolean,
@@ -169,7 +176,9 @@ function conditionsOf(
   return new Map([[isSpherical ? "$nearSphere" : "$near", near], ...limits]);
 }
 
-/** The field of the only geo index; undefined: the indexes are not known. */
+/**
+ * Returns the field of the collection's only geo index, or undefined if the indexes are not known.
+ */
 function onlyGeoField(indexes: SearchIndexes | undefined): string | undefined {
   const geo = indexes?.geo;
   if (geo === undefined) return undefined;
@@ -211,7 +220,8 @@ function* withDistances(
     }
     const distance = doubleOf(own.distance * multiplier);
     const place = own.place instanceof Encoded ? yield* readInSteps(own.place.raw) : own.place;
-    // Adding a large place to BSON would encode it without a pause.
+    // The document is decoded first, because adding a large location to BSON would encode it
+    // without pausing.
     const isLarge = placeField !== undefined && isLargeValue(place);
     const target = isLarge ? yield* valuesInSteps(document) : document;
     variables.set("meta.geoNearDistance", distance).set("meta.geoNearPoint", place);
@@ -220,7 +230,7 @@ function* withDistances(
   }
 }
 
-/** Documents without a place within the limits are left out. */
+/** Sorts documents by distance, dropping those without a location within the limits. */
 function inOrder(documents: Steps<MqlDocument>, near: Near): Steps<MqlDocument> {
   const order: SortOrder = {
     fields: [],

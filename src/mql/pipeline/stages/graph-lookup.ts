@@ -1,4 +1,7 @@
-/** $graphLookup: all documents of a collection that can be reached from each, step by step. */
+/**
+ * Implements $graphLookup, which recursively finds the documents of a collection that are reachable
+ * from each input document.
+ */
 import { countWork } from "../../../base/work-meter.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
@@ -127,19 +130,22 @@ function* reached(
   }
 }
 
-/** Values of one query: planning it cannot pause. */
+/** The maximum number of values in one query. It is limited because query planning cannot pause. */
 const QUERY_VALUES_MAX = 4_096;
 const VALUE_WORK = 16;
-/** An entry of a map, with the header of its key. */
+/** The estimated memory use of a map entry, including the header of its key string. */
 const ENTRY_BYTES = 64;
 
-/** One search, breadth first: a query for many values of a depth at once. */
+/**
+ * A breadth-first search from one input document. Each query looks up many values of the same
+ * depth.
+ */
 class Search {
   readonly #graph: Graph;
   readonly #sources: PipelineSources;
   readonly #held: HeldBytes;
   readonly #found = new LargeMap<MqlDocument>();
-  /** Values that were looked for: what they lead to is known. */
+  /** The values that were already queued, so that none is looked up twice. */
   readonly #asked = new LargeMap<true>();
 
   constructor(graph: Graph, sources: PipelineSources, held: HeldBytes) {
@@ -174,7 +180,10 @@ class Search {
     }
   }
 
-  /** Adds what the values lead to, and the new values of those documents to `next`. */
+  /**
+   * Finds the documents that match `values`, and adds their unseen connectFromField values to
+   * `next`.
+   */
   *#step(values: readonly BsonValue[], depth: number, next: BsonValue[]): Working<void> {
     const { from, connectFrom, depthField, restriction, context } = this.#graph;
     countWork(VALUE_WORK * values.length);
@@ -198,7 +207,10 @@ class Search {
     }
   }
 
-  /** Documents without the field that is connected to are never reached, also not by null. */
+  /**
+   * Builds the filter for one query. Documents that lack the connectToField never match, even for a
+   * null value.
+   */
   #filter(values: readonly BsonValue[]): FilterNode {
     const { connectTo: path, restriction, context } = this.#graph;
     const filters: FilterNode[] = [{ kind: "in", path, values, regexes: [] }];

@@ -1,4 +1,4 @@
-/** $group: one document for all that have the same key. */
+/** Compiles $group, which outputs one document for each distinct key. */
 import { isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
@@ -20,7 +20,7 @@ export function compileGroup(argument: BsonValue, context: StageContext): Stage 
   return groupStage({ id: compileExpression(id, context), field: plainField(id) }, others, context);
 }
 
-/** The key of a group; `field` is its name if it is a field at the top. */
+/** The expression for the group key. `field` is set if the key is a plain top-level field. */
 interface GroupId {
   readonly id: Expression;
   readonly field?: string | undefined;

@@ -14,7 +14,7 @@ test("$limit and $skip take a part of the documents", () => {
   ]);
 });
 
-test("$limit and $skip refuse what is no count", () => {
+test("$limit and $skip reject invalid counts", () => {
   checkCases([
     [`[{"$limit":0}]`, "[]", "15958 the limit must be positive"],
     [

@@ -1,4 +1,4 @@
-/** $limit and $skip: a part of the documents. */
+/** Implements $limit and $skip. */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { isNumeric } from "../../../bson/types.ts";
@@ -41,7 +41,9 @@ function countArgument(argument: BsonValue, stage: string, code: number): number
   return count;
 }
 
-/** Ends as soon as it has them: what is before it is not asked for one more. */
+/**
+ * Yields the first `count` documents, and stops without requesting another document from the input.
+ */
 export function* limited(documents: Steps<MqlDocument>, count: number): Steps<MqlDocument> {
   let left = count;
   for (const document of documents) {

@@ -1,4 +1,7 @@
-/** $lookup: an array of the documents of another collection that belong to each. */
+/**
+ * Compiles $lookup, which adds an array of matching documents from another collection to each input
+ * document.
+ */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mentions } from "../../expression/mentions.ts";
@@ -54,7 +57,8 @@ function lookupOf(
     const inner = context.compileInner(stages, "$lookup", variables.context);
     return new InnerPipeline(inner, variables.context);
   };
-  // With fields to join by, documents of the pipeline's own are joined before its other stages.
+  // If the sub-pipeline starts with $documents, the field join applies to that stage's output,
+  // before the remaining stages.
   const hasSource = join !== undefined && pipeline !== undefined && startsWithDocuments(pipeline);
   const source = hasSource ? compile(pipeline.slice(0, 1)) : undefined;
   return {

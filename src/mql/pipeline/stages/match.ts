@@ -1,4 +1,4 @@
-/** $match: only the documents that a filter matches. */
+/** Implements $match, which keeps the documents that match a filter. */
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
@@ -17,7 +17,8 @@ export function compileMatch(argument: BsonValue, context: StageContext): Stage 
   if (!isDocument(argument)) {
     throw mqlError(15959, "the match filter must be an expression in an object");
   }
-  // That there is no index for $near is not what is wrong with it here.
+  // Geo indexes are omitted, so that $near fails as not allowed here instead of failing for a
+  // missing index.
   const searchIndexes = { text: context.searchIndexes?.text };
   const filter = compileFilter(argument, { ...context, searchIndexes });
   if (hasNear(filter.node)) throw nearNotAllowed();
@@ -27,7 +28,10 @@ export function compileMatch(argument: BsonValue, context: StageContext): Stage 
   };
 }
 
-/** Documents that do not match take time too: then others have a turn. */
+/**
+ * Yields the matching documents. Rejected documents also count as work, so a selective filter still
+ * pauses.
+ */
 export function* matching<D extends MqlDocument>(documents: Steps<D>, filter: Filter): Steps<D> {
   const { matches } = filter;
   for (const document of documents) {

@@ -1,4 +1,4 @@
-/** $out and $merge: the engine writes the documents into a collection; here they are checked. */
+/** Validates $out and $merge. The engine performs the actual writes. */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { invalidChoice, mqlError } from "../../mql-error.ts";
@@ -44,7 +44,7 @@ const whenMatchedModes = ["replace", "keepExisting", "merge", "fail"];
 const whenNotMatchedModes = ["insert", "discard", "fail"];
 const options = ["into", "on", "let", "whenMatched", "whenNotMatched"];
 
-/** Which modes go together, as "whenMatched/whenNotMatched". */
+/** The supported combinations of modes, written as "whenMatched/whenNotMatched". */
 const supportedModes: ReadonlySet<string> = new Set([
   ...["replace", "merge", "keepExisting", "pipeline", "fail"].map((mode) => `${mode}/insert`),
   ...["replace", "merge", "pipeline"].map((mode) => `${mode}/discard`),
@@ -52,8 +52,8 @@ const supportedModes: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The argument that it returns has all options: `on` as an array, and `let` only with a pipeline as
- * `whenMatched`.
+ * Validates $merge and fills in its defaults. In the result, `on` is always an array, and `let` is
+ * present only if `whenMatched` is a pipeline.
  */
 export function compileMerge(argument: BsonValue, context: StageContext): PipelineEnd {
   if (typeof argument !== "string" && !isDocument(argument)) {
@@ -83,7 +83,7 @@ export function compileMerge(argument: BsonValue, context: StageContext): Pipeli
   const variables = letOf(given.get("let"), mode, context);
   if (variables !== undefined) {
     rest.set("let", variables.spec);
-    // Finds what is wrong with the pipeline before anything is written.
+    // Compiling the pipeline now reports its errors before anything is written.
     if (isArray(whenMatched)) context.compileInner(whenMatched, "$merge", variables.context);
   }
   return { stage: "$merge", into, argument: rest };
@@ -127,7 +127,7 @@ const updateStages = new Set([
   "$unset",
 ]);
 
-/** Only stages that change a document for itself can say what a merged one becomes. */
+/** Throws unless the `whenMatched` pipeline has only stages that transform a single document. */
 function checkUpdate(stages: BsonArray): void {
   for (const stage of stages) {
     const [name = ""] = isDocument(stage) ? stage.keys() : [];
@@ -164,7 +164,9 @@ function onFields(on: BsonValue): BsonArray {
   return fields;
 }
 
-/** With a pipeline, `$$new` is the document that is merged. */
+/**
+ * Returns the variables of a `whenMatched` pipeline. They include `$$new`, the incoming document.
+ */
 function letOf(
   given: BsonValue | undefined,
   mode: string,

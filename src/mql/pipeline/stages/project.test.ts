@@ -36,7 +36,7 @@ test("$project computes fields, new ones at the end", () => {
   ]);
 });
 
-test("$project refuses what contradicts itself", () => {
+test("$project rejects conflicting specifications", () => {
   const invalid = "Invalid $project :: caused by ::";
   checkCases([
     [`[{"$project":1}]`, "[]", "15969 $project specification must be an object"],

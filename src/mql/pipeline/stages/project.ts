@@ -1,4 +1,4 @@
-/** $project: includes fields or excludes them, and computes new ones; and $unset. */
+/** Implements $project, which includes, excludes and computes fields, and $unset. */
 import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
@@ -62,7 +62,10 @@ class ProjectParser {
   readonly #context: StageContext;
   readonly #root = newNode();
   #kind: "inclusion" | "exclusion" | undefined;
-  /** What is said about _id at the top: true and false are allowed in both kinds. */
+  /**
+   * The flag given for the top-level _id. Both values are allowed in inclusion and exclusion
+   * projections.
+   */
   #id: boolean | undefined;
   #namesId = false;
 
@@ -156,7 +159,7 @@ export interface Place {
   readonly name: string;
 }
 
-/** Where something new belongs. Throws if there is something already. */
+/** Returns the position for a new path in the tree. Throws if it collides with an existing path. */
 export function placeIn(root: ProjectionNode, path: FieldPath, text: string): Place {
   const name = path.at(-1) as string;
   const parent = path.length === 1 ? root : childAt(root, path.slice(0, -1), text);
@@ -166,7 +169,7 @@ export function placeIn(root: ProjectionNode, path: FieldPath, text: string): Pl
   return { parent, name };
 }
 
-/** The node at a path, made if it is not there. */
+/** Returns the node at a path, creating it if necessary. */
 function childAt(root: ProjectionNode, path: FieldPath, text: string): ProjectionNode {
   let node = root;
   path.forEach((name, at) => {

@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../../../../test/support/pipeline-cases.ts";
 
-test("$redact decides about each document in a document", () => {
+test("$redact evaluates its expression for each subdocument", () => {
   const condition = `{"$cond":[{"$eq":["$l",5]},"$$PRUNE","$$DESCEND"]}`;
   checkCases([
     [

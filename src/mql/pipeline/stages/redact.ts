@@ -1,4 +1,6 @@
-/** $redact: keeps or removes documents, and the documents in them, by an expression. */
+/**
+ * Implements $redact, which keeps or removes documents and subdocuments according to an expression.
+ */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
@@ -20,7 +22,7 @@ const decisions: ReadonlyMap<string, BsonValue> = new Map([
 
 export function compileRedact(argument: BsonValue, context: StageContext): Stage {
   const variables = new Map([...(context.variables ?? []), ...decisions]);
-  // $$ROOT is the whole document, also where only a part of it is looked at.
+  // $$ROOT stays the top-level document, even while the expression is evaluated on a subdocument.
   const laterVariables = new Set([...(context.laterVariables ?? []), "ROOT"]);
   const expression = compileExpression(argument, { ...context, variables, laterVariables });
   return {

@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkCases } from "../../../../test/support/pipeline-cases.ts";
 
-test("$replaceRoot and $replaceWith put a computed document in place of each", () => {
+test("$replaceRoot and $replaceWith replace each document with a computed one", () => {
   checkCases([
     [`[{"$replaceRoot":{"newRoot":"$a"}}]`, `[{"_id":1,"a":{"b":2}}]`, `[{"b":2}]`],
     [

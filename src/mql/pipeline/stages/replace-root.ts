@@ -1,4 +1,7 @@
-/** $replaceRoot and $replaceWith: a document that is computed from each. */
+/**
+ * Implements $replaceRoot and $replaceWith, which replace each document with the result of an
+ * expression.
+ */
 import { isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";

@@ -1,4 +1,4 @@
-/** $sample: some of the documents, at random. */
+/** Implements $sample, which selects documents at random. */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -12,7 +12,8 @@ export function compileSample(argument: BsonValue, context: StageContext): Stage
   const size = sampleSize(argument);
   const { random } = context;
   if (random === undefined) throw mqlError("IllegalOperation", "$sample is not allowed here");
-  // The first ones in a random order: each has the same chance, and a large sample can spill.
+  // Sorting by a random key gives each document the same chance, and lets a large sample spill to
+  // disk.
   const order: SortOrder = {
     fields: [],
     keyOf: () => [random()],

@@ -9,7 +9,7 @@ function windows(output: string, more = `"partitionBy":"$k","sortBy":{"t":1},`):
   return `[{"$setWindowFields":{${more}"output":${output}}},{"$project":{"k":0,"t":0,"v":0}}]`;
 }
 
-test("$setWindowFields has windows of documents", () => {
+test("$setWindowFields supports document windows", () => {
   checkCases([
     [
       windows(
@@ -45,7 +45,7 @@ test("$setWindowFields has windows of documents", () => {
   ]);
 });
 
-test("$setWindowFields has windows of values and of time", () => {
+test("$setWindowFields supports range and time windows", () => {
   const date = (day: number) => `{"$date":"2024-01-${day}T00:00:00Z"}`;
   checkCases([
     [

@@ -1,4 +1,4 @@
-/** $setWindowFields: fields that are computed from the documents around each one. */
+/** Implements $setWindowFields, which computes fields from a window of neighbouring documents. */
 import { keyU32, readKeyU32 } from "../../../base/key.ts";
 import { compareValues } from "../../../bson/compare.ts";
 import { isArray } from "../../../bson/types.ts";
@@ -86,17 +86,20 @@ function additionOf(output: BsonDocument): WindowStage["withValues"] {
   };
 }
 
-/** Documents are sorted by their partition, and then by sortBy. */
+/** Builds and compares the keys that sort documents by partition and then by sortBy. */
 interface Keys<K> {
   readonly order: KeyOrder<K>;
   keyOf(partition: BsonValue, document: MqlDocument): K;
   isSamePartition(a: K, b: K): boolean;
 }
 
-/** Bytes at the end of a key: the length of the part that the partition has in it. */
+/** The size of the key suffix that stores the length of the key's partition prefix. */
 const LENGTH_BYTES = 4;
 
-/** Undefined: bytes cannot have this order. */
+/**
+ * Returns keys that compare as byte strings, or undefined if the collation or sort order does not
+ * allow that.
+ */
 function byteKeys({ order, context }: WindowStage): Keys<string> | undefined {
   if (context.collation !== undefined || (order && !order.bytesOf)) return undefined;
   return {

@@ -1,4 +1,4 @@
-/** $sort, and how many of its documents the stages behind it want. */
+/** Implements $sort, which keeps only the top documents if a $limit follows. */
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
@@ -31,7 +31,10 @@ export function sortArgument(argument: BsonValue): BsonDocument {
   return argument;
 }
 
-/** Stages that make one document of each and do not look at others. */
+/**
+ * The stages that turn each input document into exactly one output, independently of other
+ * documents.
+ */
 const oneToOne: ReadonlySet<string> = new Set([
   "$project",
   "$addFields",
@@ -41,7 +44,9 @@ const oneToOne: ReadonlySet<string> = new Set([
   "$replaceWith",
 ]);
 
-/** With a $limit behind it, $sort need not keep all documents. */
+/**
+ * Returns the number of sorted documents that a later $limit needs, or undefined if all are needed.
+ */
 function wantedCount(following: Parameters<StageCompiler>[2] = []): number | undefined {
   let skipped = 0;
   for (const { name, argument } of following) {

@@ -1,4 +1,6 @@
-/** Stages that begin a pipeline with something else than documents: the engine provides it. */
+/**
+ * Validates initial stages such as $changeStream and $collStats, whose output the engine provides.
+ */
 import { isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -7,7 +9,7 @@ import type { PipelineStart } from "../pipeline.ts";
 interface Rule {
   readonly code: number;
   readonly text: string;
-  /** All options it has; undefined: the engine knows them. */
+  /** The allowed option names. If omitted, the options are not checked here. */
   readonly options?: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** $unionWith: the documents, and behind them those of another collection. */
+/** Implements $unionWith, which appends the documents of another collection to the input. */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
@@ -11,7 +11,7 @@ import type { CollectionName, PipelineSources } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
 
 interface Union {
-  /** Undefined: the pipeline has documents of its own. */
+  /** The other collection, or undefined if the sub-pipeline produces its own documents. */
   readonly from: CollectionName | undefined;
   readonly pipeline: InnerPipeline;
 }

@@ -1,4 +1,4 @@
-/** $unwind: a document for each element of an array. */
+/** Implements $unwind, which outputs one document for each element of an array. */
 import { countWork } from "../../../base/work-meter.ts";
 import { Elements } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
@@ -15,9 +15,9 @@ import { isTurnAfter } from "../stage.ts";
 
 interface Unwinding {
   readonly path: FieldPath;
-  /** Where the index of the element goes. */
+  /** The output field for the element's index (the `includeArrayIndex` option). */
   readonly indexPath: FieldPath | undefined;
-  /** Keeps documents with nothing to unwind. */
+  /** Whether to keep documents whose array is missing, null or empty. */
   readonly keepsEmpty: boolean;
 }
 
@@ -88,7 +88,8 @@ function* unwound(documents: Steps<MqlDocument>, unwinding: Unwinding): Steps<Mq
   for (const given of documents) {
     if (given === undefined || isTurnAfter(given)) yield undefined;
     if (given === undefined) continue;
-    // Each result would be a copy of all the bytes, or would have to pass the whole array.
+    // A large document is decoded once. Otherwise each result would have to copy all its bytes or
+    // scan the whole array.
     const isLarge = !hasValues(given) && given.length > LARGE_BYTES && !isPlain(unwinding);
     for (const each of unwoundOne(isLarge ? yield* valuesInSteps(given) : given, unwinding)) {
       yield each;
@@ -135,7 +136,7 @@ function* unwoundValues(
   }
 }
 
-/** The elements are copied as they lie, without decoding anything. */
+/** Unwinds a top-level array by copying bytes, without decoding anything. */
 function* unwoundBytes(bytes: Buffer, array: Elements): Iterable<MqlDocument> {
   const { nameAt, at, end } = array;
   const elements = new Elements(bytes, at);

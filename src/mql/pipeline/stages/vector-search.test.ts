@@ -24,7 +24,7 @@ test("$vectorSearch names the option that is wrong", () => {
   for (const [changes, message] of cases) assert.throws(() => compile(changes), message);
 });
 
-test("$vectorSearch accepts or refuses any value of any option", () => {
+test("$vectorSearch accepts or cleanly rejects any value of any option", () => {
   const names = fc.constantFrom(...Object.keys(valid), "numCandidates", "exact", "filter");
   const values = fc.jsonValue({ maxDepth: 2 }).map((each) => JSON.parse(JSON.stringify(each)));
   fc.assert(

@@ -1,6 +1,7 @@
 /**
- * $vectorSearch: the documents whose vectors are most similar to a given one, best first. The
- * engine does the search, which is always exact; so `numCandidates` and `exact` are only checked.
+ * Compiles $vectorSearch, which returns the documents with the most similar vectors, best first.
+ * The engine's search is always exact, so `numCandidates` and `exact` are validated but have no
+ * effect.
  */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { Binary, documentOf, doubleOf, isDocument, isNumeric } from "../../../bson/types.ts";
@@ -15,7 +16,7 @@ import type { PipelineStart } from "../pipeline.ts";
 import { documentArgument } from "../stage.ts";
 import type { Stage, StageContext } from "../stage.ts";
 
-/** Results of one search, and Atlas' limit for `numCandidates`. */
+/** The maximum number of results of one search. It is also Atlas's limit for `numCandidates`. */
 export const VECTOR_RESULTS_MAX = 10_000;
 
 const known = "index path queryVector limit numCandidates exact filter explainOptions".split(" ");
@@ -47,7 +48,7 @@ export function compileVectorSearch(
   };
 }
 
-/** What the engine passes to the stage for each result. */
+/** Wraps a search result and its score in the form that the engine passes to the stage. */
 export function scoredDocument(score: number, document: Buffer): BsonDocument {
   return documentOf({ score: doubleOf(score), bytes: new Binary(0, document) });
 }
