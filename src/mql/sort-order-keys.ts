@@ -1,9 +1,9 @@
 /**
- * What a document is sorted by, read from its bytes. It is the first of the keys that an index on
- * the same paths would have for the document: one for each element of an array on the way.
+ * Reads the sort key of an encoded document. An index on the same paths would have one key per
+ * array element, and the sort key is the first of these keys.
  *
- * So the fields of an element stay together: sorted by "a.x" and "a.y", the array
- * [{x: 1, y: 5}, {x: 2, y: 0}] counts as (1, 5) and not as (1, 0).
+ * Fields of the same element therefore stay together: sorted by "a.x" and "a.y", the array [{x: 1,
+ * y: 5}, {x: 2, y: 0}] has the key (1, 5) and not (1, 0).
  */
 import { must } from "../base/assert.ts";
 import { countWork } from "../base/work-meter.ts";
@@ -18,10 +18,13 @@ import { isTurnDue } from "./pauses.ts";
 import { keyInSteps } from "./pipeline/group-key.ts";
 import type { Working } from "./steps.ts";
 
-/** Following one path into an element of an array, and making its key. */
+/** The cost, in work units, of following one path into an array element and building its key. */
 const ELEMENT_WORK = 6;
 
-/** The names in a path, and what they are as indexes of arrays: -1 if they are none. */
+/**
+ * The components of a path, as names and as array indexes. The index is -1 for a non-numeric
+ * component.
+ */
 export interface SortPath {
   readonly names: readonly Buffer[];
   readonly indexes: readonly number[];
@@ -35,39 +38,39 @@ export function sortPath(path: string): SortPath {
   };
 }
 
-/** How a value is kept in a key; undefined: it is missing. */
+/** Converts a value to a part of a sort key. The argument is undefined for a missing value. */
 export type KeepValue = (value: RawValue | undefined) => unknown;
 
 const emptyArrayKey = orderedKey(undefinedValue);
 
-/** As a text whose order is that of values. */
+/** Converts a value to an order-preserving string. */
 export const keepKey: KeepValue = (value) => {
   if (value === undefined) return missingKey;
   return value === emptyArray ? emptyArrayKey : orderedKeyOf(value);
 };
 
-/** As keepKey(), for a large value. */
+/** Works like keepKey(), but pauses in a large value. */
 export function* keepLargeKey(value: RawValue): Working<string> {
   return yield* keyInSteps(yield* readInSteps(value));
 }
 
-/** Decoded, to be compared by a collation. */
+/** Decodes a value, so that it can be compared under a collation. */
 export const keepValue: KeepValue = (value): BsonValue => {
   return value === undefined ? null : readValue(value);
 };
 
-/** An empty array at the end of a path is before null. */
+/** The placeholder for an empty array at the end of a path, which sorts before null. */
 const emptyArray: RawValue = { bytes: Buffer.alloc(0), type: bsonTypes.undefined, at: 0, end: 0 };
 
-/** How far a path was followed. */
+/** The position that has been reached while following a path. */
 interface Reached {
   readonly path: SortPath;
   readonly value: RawValue | undefined;
-  /** Names that led to the value. */
+  /** The number of path components consumed so far. */
   readonly step: number;
-  /** It is what the document is sorted by, even if it is an array. */
+  /** Whether `value` is the final sort value, even if it is an array. */
   readonly isEnd: boolean;
-  /** A large value in the form that it has in a key. */
+  /** The precomputed key part of a large value. */
   readonly kept?: unknown;
 }
 
@@ -78,12 +81,12 @@ export interface SortKeyReader {
   compare(a: readonly unknown[], b: readonly unknown[]): number;
 }
 
-/** The first key of a document; throws if two paths lead into different arrays. */
+/** Returns the sort key of a document. Throws if two paths lead into different arrays. */
 export function firstKey(bytes: Buffer, reader: SortKeyReader): readonly unknown[] {
   return firstOf(placesIn(bytes, reader), reader);
 }
 
-/** As firstKey(), for a large document. */
+/** Works like firstKey(), but pauses in a large document. */
 export function firstKeyInSteps(bytes: Buffer, reader: SortKeyReader): Working<readonly unknown[]> {
   return firstInSteps(placesIn(bytes, reader), reader);
 }
@@ -93,7 +96,10 @@ function placesIn(bytes: Buffer, { paths }: SortKeyReader): readonly Reached[] {
   return paths.map((path) => follow({ path, value: start, step: 0, isEnd: false }));
 }
 
-/** The value of a field at the top, if there is no array: then it is the only one. */
+/**
+ * The fast path for a top-level field that is not an array. Returns undefined if firstKey() is
+ * needed.
+ */
 export function plainKey(bytes: Buffer, { names }: SortPath, keep: KeepValue): unknown {
   if (names.length > 1) return undefined;
   const found = findElement(bytes, 0, names[0] as Buffer);
@@ -155,7 +161,10 @@ function keptAt({ value, kept }: Reached, reader: SortKeyReader): unknown {
   return kept ?? reader.keep(value);
 }
 
-/** The array at which paths have stopped; throws if there are several. */
+/**
+ * Returns the array at which the paths have stopped, if any. Throws if they stopped at different
+ * arrays.
+ */
 function arrayIn(places: readonly Reached[]): RawValue | undefined {
   const array = places.find(isArray)?.value;
   if (array && places.some((place) => isArray(place) && place.value?.at !== array.at)) {
@@ -168,17 +177,20 @@ function isArray({ value, isEnd }: Reached): boolean {
   return !isEnd && value?.type === bsonTypes.array;
 }
 
-/** Where a path that stopped at an array goes on in one of its elements. */
+/** Continues a path that stopped at an array into one of the array's elements. */
 function inElement(place: Reached, element: RawValue): Reached {
   if (!isArray(place)) return place;
   const { path, step } = place;
   if (step === path.names.length) return { ...place, value: element, isEnd: true };
-  // Arrays in arrays are not gone through.
+  // Directly nested arrays are not traversed.
   const value = element.type === bsonTypes.document ? element : undefined;
   return follow({ ...place, value });
 }
 
-/** Goes on through documents, and to the elements whose index is in the path. */
+/**
+ * Follows a path through documents and numeric array indexes, until it ends or reaches an array
+ * without an index.
+ */
 function follow({ path, value: start, step: from }: Reached): Reached {
   let value = start;
   let step = from;

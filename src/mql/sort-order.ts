@@ -1,24 +1,32 @@
-/** The order that a sort asks for. */
+/** The interface of a compiled sort specification. */
 import type { BsonValue } from "../bson/types.ts";
 import type { MqlDocument } from "./mql-document.ts";
 
 export interface SortField {
-  /** "$meta.textScore" and the like for what is no field: no index has such a path. */
+  /**
+   * The dotted path. A $meta sort uses a pseudo-path such as "$meta.textScore", which no index can
+   * match.
+   */
   readonly path: string;
   readonly isDescending: boolean;
 }
 
-/** What documents are sorted by: only SortOrder knows what its values mean. */
+/**
+ * The sort key of a document. Its values are opaque to everything but the SortOrder that built it.
+ */
 export type SortKey = readonly (BsonValue | undefined)[];
 
 export interface SortOrder {
   readonly fields: readonly SortField[];
   /**
-   * An array has its smallest element for an ascending field, its largest for a descending one.
-   * It can be interrupted; see pauses.ts.
+   * Returns a document's sort key. An array contributes its smallest element to an ascending field,
+   * and its largest to a descending field. The call can be interrupted; see pauses.ts.
    */
   readonly keyOf: (document: MqlDocument) => SortKey;
   compare(a: SortKey, b: SortKey): number;
-  /** A key as bytes that have its order; absent: a collation or $meta decides the order. */
+  /**
+   * Encodes a key as an order-preserving byte string. It is absent if the order involves a
+   * collation or $meta.
+   */
   readonly bytesOf?: ((key: SortKey) => string) | undefined;
 }

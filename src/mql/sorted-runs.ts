@@ -9,7 +9,7 @@ import type { Working } from "./steps.ts";
 
 type Compare<T> = (a: T, b: T) => Order;
 
-/** What toSorted() returns. A short sort does not yield. */
+/** Works like toSorted(), but pauses. A short sort does not yield. */
 export function* sortedInSteps<T>(items: readonly T[], compare: Compare<T>): Working<T[]> {
   const sort = new MergeSort(items, compare);
   let ends = yield* sort.findRuns();
@@ -28,7 +28,10 @@ class MergeSort<T> {
     this.#compare = compare;
   }
 
-  /** Returns where the runs end. Strictly descending runs are reversed. */
+  /**
+   * Finds the sorted runs and returns their end indexes. Strictly descending runs are reversed in
+   * place.
+   */
   *findRuns(): Working<readonly number[]> {
     const { items } = this;
     const ends: number[] = [];
@@ -46,7 +49,7 @@ class MergeSort<T> {
     return ends;
   }
 
-  /** Returns where the merged runs end. */
+  /** Merges adjacent pairs of runs and returns the end indexes of the merged runs. */
   *mergePairs(ends: readonly number[]): Working<readonly number[]> {
     const from = this.items;
     const into = this.#spare ?? from.slice();

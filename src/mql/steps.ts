@@ -1,21 +1,21 @@
 /**
- * Work on many documents, in steps: a step is a result, or undefined, which means that time has
- * passed and others may have a turn. So the same code runs in one go inside of a transaction, and
- * over many turns of the event loop elsewhere.
+ * Defines the iterators through which queries pause. Each step is either a result or undefined,
+ * which marks a point where the consumer may yield to the event loop. The same code can therefore
+ * run synchronously inside a transaction, and across many ticks elsewhere.
  *
- * What reads steps and makes others of them must pass each undefined on.
+ * Code that transforms steps must forward every undefined.
  */
 export type Steps<T> = Iterable<T | undefined>;
 
-/** Pauses that end with one result. */
+/** A computation that yields only pauses and then returns one result. */
 export type Working<T> = Generator<undefined, T, undefined>;
 
-/** All results, without giving others a turn. */
+/** Yields the results and ignores the pauses. */
 export function* resultsOf<T>(steps: Steps<T>): Iterable<T> {
   for (const step of steps) if (step !== undefined) yield step;
 }
 
-/** Without the first `skip` results, and at most `limit` of the others. */
+/** Skips the first `skip` results, then yields at most `limit` results. */
 export function* sliced<T>(steps: Steps<T>, skip: number, limit: number | undefined): Steps<T> {
   let skipped = 0;
   let count = 0;

@@ -2,7 +2,7 @@
 
 const FIRST_UNITS = 1_024;
 
-/** The UTF-16 code units of texts, one after the other. */
+/** Returns the UTF-16 code units of the concatenated strings. */
 export function codesOf(texts: readonly string[]): readonly number[] {
   const text = texts.join("");
   return Array.from({ length: text.length }, (_, at) => text.charCodeAt(at));

@@ -1,29 +1,32 @@
-/** How much of the JavaScript heap decoded values take. The figures are those of V8 on 64 bits. */
+/** Estimates the heap memory of decoded values. The constants are for 64-bit V8. */
 import { countWork } from "../base/work-meter.ts";
 import { Binary, isArray, isDocument, ObjectId } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 
-/** The reference to a value, with the spare room of a growing array. */
+/** The size of a reference to a value, including its share of a growing array's spare capacity. */
 const SLOT_BYTES = 12;
 const STRING_BYTES = 24;
 const BOXED_BYTES = 32;
 const OBJECT_ID_BYTES = 72;
 const ARRAY_BYTES = 64;
 const MAP_BYTES = 100;
-/** An entry of a Map, and the header of its name. */
+/** The size of a Map entry and the header of its key string. */
 const FIELD_BYTES = 44;
-/** A Buffer object, without its bytes. */
+/** The size of a Buffer object, excluding its contents. */
 const BUFFER_BYTES = 112;
 
-/** Values that are looked at for one estimate. */
+/** The number of values that are sampled for one estimate. */
 const SAMPLES = 512;
 
-/** Measures all parts of the value. */
+/** Returns the memory use of a value, visiting all of its parts. */
 export function bytesOfValue(value: BsonValue | undefined): number {
   return estimatedBytes(value, Number.POSITIVE_INFINITY);
 }
 
-/** Exact for small values; of a large one only a sample is measured, so it never takes long. */
+/**
+ * Estimates the memory use of a value in bounded time. Small values are measured fully, and large
+ * values are sampled.
+ */
 export function estimatedBytes(value: BsonValue | undefined, samples = SAMPLES): number {
   if (typeof value === "string") return SLOT_BYTES + STRING_BYTES + value.length;
   if (typeof value === "number") return SLOT_BYTES + ((value | 0) === value ? 0 : 16);
@@ -47,7 +50,10 @@ function elementBytes(array: BsonArray, samples: number): number {
   return Math.round((bytes * array.length) / count);
 }
 
-/** Fields differ more than elements do, so more of them are measured. */
+/**
+ * Documents are sampled more densely than arrays, because fields vary more in size than elements
+ * do.
+ */
 function fieldBytes(document: BsonDocument, samples: number): number {
   const count = Math.min(document.size, Math.ceil(samples));
   if (count === 0) return 0;

@@ -1,4 +1,7 @@
-/** The values at a path of a document, as distinct lists them: those of arrays one by one. */
+/**
+ * Collects the values at a path as the distinct command does, with arrays expanded into their
+ * elements.
+ */
 import { countWork } from "../base/work-meter.ts";
 import { Elements, findElement, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
@@ -8,14 +11,14 @@ import { isLargeRaw, readInSteps } from "./large-values.ts";
 import { isTurnDue } from "./pauses.ts";
 import type { Steps, Working } from "./steps.ts";
 
-/** Following a path into one element of an array. */
+/** The cost, in work units, of following a path into one array element. */
 const ELEMENT_WORK = 4;
 
 export function valuesAt(document: Buffer, path: string): readonly BsonValue[] {
   return wholeValuesAt(document, path).flatMap((value) => (isArray(value) ? value : [value]));
 }
 
-/** The same, with the arrays as they are. */
+/** Works like valuesAt(), but does not expand arrays at the end of the path. */
 export function wholeValuesAt(document: Buffer, path: string): readonly BsonValue[] {
   const names = path.split(".").map((name) => Buffer.from(name, "utf8"));
   const values: BsonValue[] = [];
@@ -23,7 +26,7 @@ export function wholeValuesAt(document: Buffer, path: string): readonly BsonValu
   return values;
 }
 
-/** As valuesAt(), for a large document. */
+/** Works like valuesAt(), but pauses in a large document. */
 export function* valuesAtInSteps(document: Buffer, path: string): Steps<BsonValue> {
   const names = path.split(".").map((name) => Buffer.from(name, "utf8"));
   const values: BsonValue[] = [];

@@ -1,4 +1,6 @@
-/** Vectors as documents and queries have them: arrays of numbers, or BSON's packed form. */
+/**
+ * Reads the vectors in documents and queries, which are arrays of numbers or BSON binary vectors.
+ */
 import { Binary, Decimal128, Double, isArray, isNumeric } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 
@@ -6,7 +8,7 @@ const PACKED_SUBTYPE = 9;
 const FLOAT32_KIND = 0x27;
 const INT8_KIND = 0x03;
 
-/** Undefined: the value is no vector. */
+/** Returns undefined if the value is not a vector. */
 export function vectorOfValue(value: BsonValue | undefined): Float32Array | undefined {
   if (value instanceof Binary) return packedVector(value);
   const numbers = isArray(value) ? value.map(numberOf) : [undefined];
@@ -18,14 +20,16 @@ export function numberOf(value: BsonValue): number | undefined {
   return value instanceof Double ? value.value : Number(value);
 }
 
-/** The type of the elements, a byte of padding, and the elements. */
+/**
+ * Decodes a binary vector, which consists of an element type byte, a padding byte and the elements.
+ */
 function packedVector({ subtype, bytes }: Binary): Float32Array | undefined {
   if (subtype !== PACKED_SUBTYPE || bytes[1] !== 0) return undefined;
   if (bytes[0] === INT8_KIND) return Float32Array.from(Int8Array.from(bytes.subarray(2)));
   return bytes[0] === FLOAT32_KIND ? floatsIn(bytes.subarray(2)) : undefined;
 }
 
-/** Numbers of 32 bits, little-endian; undefined: these are not whole ones. */
+/** Decodes little-endian 32-bit floats. Returns undefined if the length is not a multiple of 4. */
 export function floatsIn(bytes: Uint8Array): Float32Array | undefined {
   if (bytes.length % 4 !== 0) return undefined;
   const floats = new Float32Array(bytes.length / 4);

@@ -1,11 +1,14 @@
-/** Numbers of any type as whole numbers of 64 bits. */
+/** Converts BSON numbers of any type to 64-bit integers. */
 import { isInt64 } from "../base/bigints.ts";
 import { toWhole } from "../bson/arithmetic.ts";
 import { readDecimal } from "../bson/decimal.ts";
 import { Decimal128, Double, isNumeric } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 
-/** A number without its fraction; undefined: it is none, or not one of 64 bits. */
+/**
+ * Truncates a number to an integer. Returns undefined if the value is not a finite number or does
+ * not fit in 64 bits.
+ */
 export function wholeNumber(value: BsonValue | undefined): bigint | undefined {
   if (typeof value === "bigint") return value;
   const whole = truncated(value);

@@ -1,8 +1,8 @@
 /**
- * A stable merge sort of documents by their keys, for any number of them. A few thousand are sorted
- * at a time and written as a run (run-store.ts); the runs are merged as the result is read. If they
- * are too many to be read side by side, passes merge them into longer runs first. Documents that
- * fit into one run are never encoded.
+ * A stable external merge sort of documents. A few thousand documents are sorted at a time and
+ * written as a run (run-store.ts), and the runs are merged as the result is read. If there are too
+ * many runs to read at once, extra passes first merge them into longer runs. An input that fits in
+ * one run is never encoded.
  */
 import { Heap } from "../../base/heap.ts";
 import { countWork } from "../../base/work-meter.ts";
@@ -19,12 +19,15 @@ import type { KeyOrder } from "./key-order.ts";
 import { RunReader, RunStore, RunWriter } from "./run-store.ts";
 import type { Run } from "./run-store.ts";
 
-/** A run is short, so that its objects die young and cost the garbage collector nothing. */
+/**
+ * The limits of a run. Runs are short, so that their objects die young and are cheap to
+ * garbage-collect.
+ */
 const RUN_ENTRIES = 4_096;
 const RUN_BYTES_MAX = 4 * 1024 * 1024;
-/** An entry, without its key and its document. */
+/** The memory overhead of an entry, excluding its key and its document. */
 const ENTRY_BYTES = 48;
-/** Comparisons for one entry in a run. */
+/** The cost, in work units, of the comparisons for one entry of a run. */
 const ENTRY_WORK = 12;
 
 export interface Entry<K> {
@@ -34,7 +37,7 @@ export interface Entry<K> {
 
 interface Head<K> {
   readonly reader: RunReader;
-  /** Of equal keys, that of the earlier run comes first. */
+  /** The index of the run. For equal keys, the earlier run comes first. */
   readonly place: number;
   key: K;
 }
@@ -43,17 +46,20 @@ export class ExternalSort<K> {
   readonly #stage: string;
   readonly #order: KeyOrder<K>;
   readonly #memory: SharedMemory | undefined;
-  /** For the open entries, and later for the blocks that are being merged. */
+  /** The memory reservation for the buffered entries, and later for the blocks being merged. */
   readonly #part: SharedPart;
   readonly #budget: number;
-  /** The second one is filled from the first during a pass. */
+  /**
+   * The stores of the runs. During a merge pass, a second store receives the merged runs of the
+   * first.
+   */
   #stores: RunStore[] = [];
   #runs: Run[] = [];
   #open: Entry<K>[] = [];
   #openBytes = 0;
   #count = 0;
 
-  /** To be ended with close(). `stage` is for errors. */
+  /** The caller must call close() when done. `stage` names the stage in error messages. */
   constructor(stage: string, order: KeyOrder<K>, memory: SharedMemory | undefined) {
     this.#stage = stage;
     this.#order = order;
@@ -66,7 +72,7 @@ export class ExternalSort<K> {
     return this.#count;
   }
 
-  /** True: flush() must run before the next one is added. */
+  /** Buffers an entry. Returns true if the caller must run flush() before adding another. */
   add(key: K, document: MqlDocument): boolean {
     this.#count++;
     this.#open.push({ key, document });
@@ -76,7 +82,7 @@ export class ExternalSort<K> {
     return this.#open.length === RUN_ENTRIES || this.#openBytes > bytesMax;
   }
 
-  /** Writes the open entries as a run. */
+  /** Sorts the buffered entries and writes them as a run. */
   *flush(): Working<void> {
     const store = (this.#stores[0] ??= new RunStore(this.#stage, this.#memory));
     const writer = new RunWriter(store);
@@ -99,7 +105,7 @@ export class ExternalSort<K> {
     return sortedInSteps(open, (a, b) => compare(a.key, b.key));
   }
 
-  /** All entries, after the last add(). */
+  /** Yields all entries in order. Call it after the last add(). */
   *sorted(): Steps<Entry<K>> {
     if (this.#runs.length === 0) {
       for (const entry of yield* this.#takeOpen()) {
@@ -113,7 +119,10 @@ export class ExternalSort<K> {
     yield* this.#merged(this.#runs);
   }
 
-  /** Behind the last run that can be read together with those from this one on. */
+  /**
+   * Returns the exclusive end of the range of runs, starting at `from`, that can be merged within
+   * the memory budget.
+   */
   #mergeEnd(from: number): number {
     const runs = this.#runs;
     // Without a disk all blocks are in memory anyway.
@@ -172,7 +181,7 @@ export class ExternalSort<K> {
     }
   }
 
-  /** Frees its memory and removes its files. */
+  /** Releases the sort's memory and deletes its files. */
   close(): void {
     this.#part.end();
     for (const store of this.#stores.splice(0)) store.close();

@@ -1,4 +1,4 @@
-/** The keys of an external sort: their order, and their form in a run. */
+/** Defines how the keys of an external sort are compared and how they are serialized in a run. */
 import { readArray } from "../../bson/read.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { written } from "../../bson/write.ts";
@@ -9,17 +9,17 @@ import { bytesOfValue } from "../value-memory.ts";
 
 export interface KeyOrder<K> {
   compare(a: K, b: K): number;
-  /** A string in which each character is a byte. */
+  /** Serializes a key to a string with one byte per character. */
   encode(key: K): string;
   decode(text: string): K;
-  /** The same with pauses; undefined: the key is small. */
+  /** Versions of encode() and decode() that pause. They return undefined for a small key. */
   encodeLarge?(key: K): Working<string> | undefined;
   decodeLarge?(text: string): Working<K> | undefined;
-  /** Its memory. */
+  /** Estimates the memory use of a key. */
   bytesOf(key: K): number;
 }
 
-/** Keys as ordered-key.ts makes them. */
+/** The order of the byte-string keys that ordered-key.ts builds. */
 export const byteOrder: KeyOrder<string> = {
   compare: (a, b) => (a < b ? -1 : a === b ? 0 : 1),
   encode: (key) => key,
@@ -27,7 +27,10 @@ export const byteOrder: KeyOrder<string> = {
   bytesOf: bytesOfValue,
 };
 
-/** Keys of several values, for orders that bytes cannot express, such as that of a collation. */
+/**
+ * Returns a KeyOrder for arrays of values. It is used for orders that bytes cannot express, such as
+ * a collation.
+ */
 export function valueOrder<K extends SortKey>(compare: (a: K, b: K) => number): KeyOrder<K> {
   return {
     compare,

@@ -4,7 +4,7 @@ import { encoded } from "../../../test/support/documents-fixture.ts";
 import { tinyMemory } from "../../../test/support/tiny-memory.ts";
 import { RunReader, RunStore, RunWriter } from "./run-store.ts";
 
-test("a run returns its records, whatever their size and wherever they are", () => {
+test("a run returns records of any size, from memory and from disk", () => {
   const lengths = [0, 10, 32_740, 32_760, 100_000, 5, 20_000, 20_000, 1];
   const records = lengths.map((length, at) => {
     return ["\0\xff".repeat(at), encoded({ text: "x".repeat(length) })] as const;

@@ -1,7 +1,7 @@
 /**
- * Runs: sequences of records that are written once and read once. Records are packed into blocks,
- * which take a fraction of the memory of objects. Blocks stay in memory up to a budget, and further
- * ones go to a temporary file.
+ * Stores runs, which are sequences of records that are written once and read once. Records are
+ * packed into blocks, which use far less memory than objects. Blocks stay in memory up to a budget,
+ * and the rest go to a temporary file.
  *
  *   record   length of the key u32, key, document in BSON
  */
@@ -12,16 +12,16 @@ import { exceededMemory, spillingOf, stageBytesMax } from "../pipeline/held-byte
 import type { SharedMemory, SpillFile } from "../query-context.ts";
 import { SharedPart } from "../shared-part.ts";
 
-/** A record that is larger has a block of its own. */
+/** The size of a block. A larger record gets a block of its own. */
 const BLOCK_BYTES = 32 * 1024;
 
-/** Its bytes, or its place in the file. */
+/** A block's bytes in memory, or its location in the temporary file. */
 type Block = Buffer | { readonly position: number; readonly length: number };
 
 export interface Run {
-  /** Those that were read are undefined. */
+  /** The blocks of the run. Each is replaced by undefined once it has been read. */
   readonly blocks: (Block | undefined)[];
-  /** Its largest block: the memory that a reader needs. */
+  /** The size of the largest block, which is the memory that a reader needs. */
   readonly readerBytes: number;
 }
 
@@ -31,10 +31,10 @@ export class RunStore {
   readonly #part: SharedPart;
   #file: SpillFile | undefined;
   #bytes = 0;
-  /** Why the disk takes no more. */
+  /** The DISK_FULL error that stopped spilling, if there was one. */
   #diskFull: Error | undefined;
 
-  /** To be ended with close(). */
+  /** The caller must call close() to release the memory and the file. */
   constructor(stage: string, memory: SharedMemory | undefined) {
     this.#stage = stage;
     this.#memory = memory;
@@ -46,13 +46,16 @@ export class RunStore {
     const spilled = this.#spilled(block);
     if (spilled !== undefined) return spilled;
     this.#hold(block.length);
-    // Its buffer may be much larger, or that of a writer.
+    // The block is copied, because its buffer may be much larger or be reused by the writer.
     const own = Buffer.allocUnsafeSlow(block.length);
     block.copy(own);
     return own;
   }
 
-  /** Whichever limit is reached, the error names what kept the block from the disk. */
+  /**
+   * Reserves memory for a block. If a limit is exceeded, the error explains why the block could not
+   * be spilled.
+   */
   #hold(bytes: number): void {
     const bytesMax = stageBytesMax(this.#memory);
     const isRefused = this.#memory?.spilling === "refused";
@@ -66,11 +69,11 @@ export class RunStore {
     }
   }
 
-  /** Undefined: the block is to stay in memory. */
+  /** Writes a block to disk if necessary. Returns undefined if the block should stay in memory. */
   #spilled(block: Buffer): Block | undefined {
     const spilling = spillingOf(this.#memory);
     if (spilling === undefined || this.#diskFull !== undefined) return undefined;
-    // The other half is for the records that are being sorted or merged.
+    // The other half of the budget is for the records that are being sorted or merged.
     const hasRoom = this.#bytes + block.length <= spilling.afterBytes / 2;
     if (hasRoom && !spilling.isMemoryScarce()) return undefined;
     try {
@@ -84,7 +87,7 @@ export class RunStore {
     }
   }
 
-  /** The bytes of a block, which is not needed again. */
+  /** Returns the bytes of a block and releases its memory. Each block may be taken only once. */
   take(block: Block): Buffer {
     countBytes(block.length);
     if (!Buffer.isBuffer(block)) {
@@ -112,7 +115,7 @@ export class RunWriter {
     this.#store = store;
   }
 
-  /** Each character of the key is a byte. */
+  /** Appends a record. Each character of `key` is one byte. */
   add(key: string, document: Buffer): void {
     const size = 4 + key.length + document.length;
     if (this.#at + size > BLOCK_BYTES) this.#endBlock();
@@ -140,7 +143,7 @@ export class RunWriter {
 const nothing = Buffer.alloc(0);
 
 export class RunReader {
-  /** Of the record that next() has found. */
+  /** The key of the current record. */
   key = "";
   readonly #store: RunStore;
   readonly #blocks: Run["blocks"];
@@ -154,7 +157,10 @@ export class RunReader {
     this.#blocks = blocks;
   }
 
-  /** A copy: a document that is kept must not keep its whole block alive. */
+  /**
+   * Returns the current document. A small document is copied, so that it does not keep its whole
+   * block alive.
+   */
   document(): Buffer {
     const length = this.#end - this.#at;
     if (2 * length > this.#bytes.length) return this.#bytes.subarray(this.#at, this.#end);
@@ -163,7 +169,7 @@ export class RunReader {
     return document;
   }
 
-  /** False: the run has ended. */
+  /** Advances to the next record. Returns false at the end of the run. */
   next(): boolean {
     if (this.#end === this.#bytes.length) {
       const block = this.#blocks[this.#nextBlock];

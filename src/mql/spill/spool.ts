@@ -1,4 +1,7 @@
-/** Documents that wait to be read once more, in their order. Many of them wait on disk. */
+/**
+ * Buffers documents to be read back once in the same order, and spills them to disk if there are
+ * many.
+ */
 import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { bytesOfDocument } from "../pipeline/held-bytes.ts";
@@ -6,7 +9,7 @@ import type { SharedMemory } from "../query-context.ts";
 import type { Working } from "../steps.ts";
 import { RunReader, RunStore, RunWriter } from "./run-store.ts";
 
-/** The first documents stay as they are, up to so much memory. */
+/** The first documents are kept as they are, without packing, until they use this much memory. */
 const FIRST_BYTES = 256 * 1024;
 
 export class Spool {
@@ -15,7 +18,7 @@ export class Spool {
   #firstBytes = 0;
   #writer: RunWriter | undefined;
 
-  /** To be ended with close(). `stage` is for errors. */
+  /** The caller must call close() when done. `stage` names the stage in error messages. */
   constructor(stage: string, memory: SharedMemory | undefined) {
     this.#store = new RunStore(stage, memory);
   }
@@ -30,7 +33,7 @@ export class Spool {
     (this.#writer ??= new RunWriter(this.#store)).add("", bytes);
   }
 
-  /** All documents, after the last add(). */
+  /** Yields all documents in order. Call it after the last add(). */
   *documents(): Iterable<MqlDocument> {
     yield* this.#first;
     if (this.#writer === undefined) return;

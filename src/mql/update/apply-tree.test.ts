@@ -77,7 +77,7 @@ test('"$[name]" is the elements that an array filter matches', () => {
   );
 });
 
-test("$rename moves a field to the end, or to where the new one is", () => {
+test("$rename moves a field to the end, or to the position of an existing target", () => {
   const inArray = "field cannot be an array element,";
   checkUpdates([
     ['{"_id":1,"a":1,"c":2}', '{"$rename":{"a":"b"}}', '{"_id":1,"c":2,"b":1}'],
@@ -112,7 +112,7 @@ test("$rename moves a field to the end, or to where the new one is", () => {
   ]);
 });
 
-test("the _id does not change, nor get more fields", () => {
+test("an update cannot change _id or add fields to it", () => {
   const refusal = (path: string): string =>
     `66 Performing an update on the path '${path}' would modify the immutable field '_id'`;
   checkUpdates([
@@ -128,7 +128,7 @@ test("the _id does not change, nor get more fields", () => {
   ]);
 });
 
-test('names that begin with "$" cannot be given at the top, but further down', () => {
+test('names that begin with "$" are allowed only in nested fields', () => {
   checkUpdates([
     ['{"a":{}}', '{"$set":{"a.$x":1}}', '{"a":{"$x":1}}'],
     [
@@ -142,7 +142,7 @@ test('names that begin with "$" cannot be given at the top, but further down', (
   ]);
 });
 
-test("documents are neither nested too deeply nor too large", () => {
+test("updates cannot make a document too deep or too large", () => {
   const nested = (levels: number): string => '{"a":'.repeat(levels) + "1" + "}".repeat(levels);
   const path = (parts: number): string => Array.from({ length: parts }, () => "a").join(".");
   checkUpdates([

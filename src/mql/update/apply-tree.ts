@@ -1,6 +1,6 @@
 /**
- * Applies the tree of an update to a document. Paths are followed as far as they are there; what is
- * missing is made by those operators that make fields.
+ * Applies an update tree to a document. Paths are followed as far as they exist, and operators such
+ * as $set create the missing parts.
  */
 import { assert } from "../../base/assert.ts";
 import type { RawValue } from "../../bson/read.ts";
@@ -19,9 +19,12 @@ import { mergeChildren, mergeNodes } from "./update-tree.ts";
 import type { Action, Child, ElementsNode, FieldsNode, UpdateNode } from "./update-tree.ts";
 
 export interface ApplyOptions {
-  /** The document is one that an upsert inserts. */
+  /** Whether the document is being inserted by an upsert. */
   readonly isInsert: boolean;
-  /** Which element "$" means; undefined: the filter matched none. */
+  /**
+   * Returns the array index for the positional operator "$", or undefined if the filter matched no
+   * element.
+   */
   readonly position: () => number | undefined;
 }
 
@@ -33,15 +36,15 @@ export function applyTree(
   new TreeWalk(document, options).start(tree);
 }
 
-/** An entry whose value is there. */
+/** An entry that has not been removed. */
 type Present = Entry & { readonly part: RawValue | PatchedDocument };
 
-/** What is at a path. */
+/** The result of looking up a path. */
 type Spot =
   | { readonly kind: "present"; readonly parent: PatchedDocument; readonly entry: Present }
-  /** Nothing, but it could be made. */
+  /** The field is missing but can be created. */
   | { readonly kind: "missing"; readonly parent: PatchedDocument; readonly name: string }
-  /** Nothing, as a value without such a field is in the way. */
+  /** The field cannot be created, because the path leads through a value that cannot contain it. */
   | { readonly kind: "blocked"; readonly name: string; readonly by: () => string };
 
 const idName = fieldName("_id");
@@ -82,7 +85,7 @@ class TreeWalk implements Place {
     }
   }
 
-  /** "$" is the element that the filter matched. */
+  /** Returns a node's children with "$" resolved to the index that the filter matched. */
   #withPositional({ children, positional }: FieldsNode): readonly Child[] {
     const position = this.#options.position();
     if (position === undefined || positional === undefined) {
@@ -108,14 +111,14 @@ class TreeWalk implements Place {
     }
   }
 
-  /** Makes a document for the fields in it, if there will be any. */
+  /** Creates a missing subdocument, but only if the update adds a field to it. */
   #make(node: FieldsNode, { parent, name }: Spot & { readonly kind: "missing" }): void {
     const made = PatchedDocument.empty();
     this.#children(node, (inner) => spotIn(made, inner, () => ""));
     if (made.isChanged) parent.add(name, made);
   }
 
-  /** "$[]" and "$[name]": the elements of an array that the array filters match. */
+  /** Applies "$[]" and "$[name]" to the array elements that their filters match. */
   #elements(node: ElementsNode, spot: Spot): void {
     if (spot.kind !== "present") {
       const message = `The path '${this.path}' must exist in the document in order to apply array updates.`;
@@ -149,7 +152,7 @@ class TreeWalk implements Place {
     else if (matched > 1 && first !== undefined) array.tellWhole(first);
   }
 
-  /** What is done with an element: what all filters that match it ask for. */
+  /** Returns the update for an element, merged from all array filters that match it. */
   #matching({ children }: ElementsNode, element: RawValue): UpdateNode | undefined {
     let node: UpdateNode | undefined;
     for (const { test, node: child } of children) {
@@ -261,7 +264,10 @@ class TreeWalk implements Place {
     throw mqlError("BadValue", message);
   }
 
-  /** Goes down a path as far as it is there; `array` is the last one on the way. */
+  /**
+   * Follows a path as far as it exists. In the result, `array` names the last array that the path
+   * passed through.
+   */
   #follow(names: readonly FieldName[]): {
     readonly parent: PatchedDocument;
     readonly entry?: Present | undefined;

@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkRefusals, checkUpdates } from "../../../test/support/apply-update.ts";
 
-test("an array filter is about elements of any type, and may have several conditions", () => {
+test("an array filter applies to elements of any type, and may have several conditions", () => {
   const update = '{"$set":{"a.$[i]":0}}';
   const document = '{"a":[1,"x",[7],{"b":1,"c":2},{"b":1}]}';
   const cases = {
@@ -15,7 +15,7 @@ test("an array filter is about elements of any type, and may have several condit
   }
 });
 
-test("array filters have one name each, and are used", () => {
+test("each array filter must have one identifier and must be used", () => {
   const set = '{"$set":{"a.$[i]":1}}';
   const cause = "Error parsing array filter :: caused by ::";
   checkRefusals({ [set]: "2 No array filter found for identifier 'i' in path 'a.$[i]'" });

@@ -1,4 +1,7 @@
-/** The arrayFilters of an update: conditions on elements, named by "$[name]" in paths. */
+/**
+ * Parses the arrayFilters of an update: conditions on array elements, which paths refer to as
+ * "$[name]".
+ */
 import { isDocument, typeName } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { written } from "../../bson/write.ts";
@@ -53,7 +56,10 @@ function parseArrayFilter(
   throw mqlError("FailedToParse", message);
 }
 
-/** The one field at the top that a filter is about; undefined: it is about none. */
+/**
+ * Returns the identifier of an array filter, which is its only top-level field, or undefined if it
+ * has none.
+ */
 function fieldOf(node: FilterNode): string | undefined {
   const names = new Set(fieldsOf(node));
   const [name, other] = names;

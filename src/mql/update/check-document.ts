@@ -1,4 +1,4 @@
-/** What a document must be to be stored, besides its size. */
+/** Validates the nesting depth, field names and _id of a document before it is stored. */
 import { DEPTH_MAX, Elements, int32At } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, isDocument, typeName } from "../../bson/types.ts";
@@ -22,7 +22,7 @@ export function checkNesting({ bytes, type, at, end }: RawValue, depth: number):
 
 const references = new Set(["$ref", "$id", "$db"]);
 
-/** Throws for names of fields at the top that an update must not give: but a reference may be. */
+/** Throws if a top-level field name starts with "$", unless it belongs to a well-formed DBRef. */
 export function checkTopNames(names: readonly string[]): void {
   for (const [at, name] of names.entries()) {
     if (!name.startsWith("$")) continue;
@@ -45,7 +45,7 @@ function refusedName(name: string, path = name): Error {
   return mqlError("DollarPrefixedFieldName", message);
 }
 
-/** Throws for an _id that a document must not have. */
+/** Throws if a value is not allowed as an _id. */
 export function checkId(id: BsonValue): void {
   const type = typeName(id);
   if (type === "array" || type === "regex" || type === "undefined") {

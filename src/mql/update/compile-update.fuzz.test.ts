@@ -69,7 +69,7 @@ const updates = fc.array(steps, { minLength: 1, maxLength: 3 }).map((all) => {
 
 const context = { now: 0, filter: compileFilter(new Map(), { now: 0 }) };
 
-/** Undefined: it is refused, or nothing changes. */
+/** Returns undefined if the update is rejected or changes nothing. */
 function changedBy(
   update: BsonDocument | BsonDocument[],
   document: Buffer,
@@ -82,7 +82,7 @@ function changedBy(
   }
 }
 
-test("updates change what they name, and their description tells all of it", () => {
+test("updates change only the named fields, and their description reports every change", () => {
   let changes = 0;
   fc.assert(
     fc.property(documents, updates, (before, update) => {
@@ -111,7 +111,7 @@ test("updates change what they name, and their description tells all of it", () 
   assert.ok(changes > 1_000, `only ${changes} updates changed something`);
 });
 
-test("the description of a pipeline tells all that it did", () => {
+test("the description of a pipeline update reports every change", () => {
   fc.assert(
     fc.property(documents, documents, fc.boolean(), (before, wanted, isPadded) => {
       const padding: BsonDocument = new Map([["text", isPadded ? "x".repeat(300) : ""]]);
@@ -126,7 +126,7 @@ test("the description of a pipeline tells all that it did", () => {
   );
 });
 
-/** All elements as bytes, without fields of these names. */
+/** Returns the bytes of all elements except the named fields. */
 function elementsBut(left: ReadonlySet<string>, document: Buffer): readonly string[] {
   const all: string[] = [];
   const elements = new Elements(document);
@@ -137,7 +137,7 @@ function elementsBut(left: ReadonlySet<string>, document: Buffer): readonly stri
   return all;
 }
 
-/** What a reader of the change stream makes of a document. */
+/** Applies a description to a document, as a change stream consumer would. */
 function described(document: BsonDocument, description: UpdateDescription): BsonDocument {
   const { updatedFields, removedFields, truncatedArrays } = description;
   let result: BsonValue = document;
@@ -174,7 +174,7 @@ function changedAt(
   return fields;
 }
 
-/** Fields that a pipeline moved are told as new ones: their order does not count. */
+/** Fields that a pipeline moved are reported as new, so field order is ignored. */
 function sorted(value: BsonValue): BsonValue {
   if (isArray(value)) return value.map(sorted);
   if (!isDocument(value)) return value;

@@ -29,7 +29,7 @@ test("a replacement keeps the _id at the beginning", () => {
   ]);
 });
 
-test("a pipeline makes the new document of the old one", () => {
+test("a pipeline computes the new document from the old one", () => {
   const variables = new Map([["factor", new Double(2)]]);
   checkUpdates(
     [

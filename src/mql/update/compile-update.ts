@@ -1,6 +1,6 @@
 /**
- * Updates of documents: operators ({ $set: … }), a replacement, or a pipeline. They work on the
- * bytes: what does not change is copied.
+ * Compiles the three kinds of updates: operators ({ $set: … }), replacements and pipelines. They
+ * work on encoded documents and copy the unchanged bytes.
  */
 import { isArray } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
@@ -18,7 +18,7 @@ export function compileUpdate(update: BsonDocument | BsonArray, context: UpdateC
   return isReplacement(update) ? replacement(update, context) : operatorUpdate(update, context);
 }
 
-/** Whether the update is a whole document, also an empty one. */
+/** Returns whether an update is a replacement document, which may be empty. */
 export function isReplacement(update: BsonDocument | BsonArray): update is BsonDocument {
   if (isArray(update)) return false;
   const [first = ""] = update.keys();

@@ -11,7 +11,7 @@ function checkDescriptions(cases: readonly UpdateCase[]): void {
   }
 }
 
-test("operators tell the paths that they changed, and whole values that they made", () => {
+test("operators report the paths that they changed, and created values in full", () => {
   checkDescriptions([
     [
       '{"a":1,"b":{"c":1,"d":2}}',
@@ -24,7 +24,7 @@ test("operators tell the paths that they changed, and whole values that they mad
   ]);
 });
 
-test("arrays tell elements that were added or set, and else all of their elements", () => {
+test("added or set array elements are reported singly, and other changes as the whole array", () => {
   checkDescriptions([
     ['{"a":[1]}', '{"$push":{"a":{"$each":[2,3]}}}', '{"a.1":2,"a.2":3}'],
     ['{"a":[]}', '{"$push":{"a":1}}', '{"a":[1]}'],

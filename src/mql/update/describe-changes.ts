@@ -1,4 +1,6 @@
-/** What changes streams tell of an update: the fields that it changed, by dotted path. */
+/**
+ * Builds the change stream description of an operator update: the changed fields, by dotted path.
+ */
 import { readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { DescribedPath } from "./described-path.ts";

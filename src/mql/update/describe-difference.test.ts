@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { describeUpdate } from "../../../test/support/apply-update.ts";
 
-test("pipelines tell the difference, unless it is larger than the document", () => {
+test("pipelines report the difference, unless it is larger than the document", () => {
   const long = "x".repeat(200);
   const document = `{"_id":1,"long":"${long}","a":[1,2,3],"b":{"c":1,"long":"${long}"}}`;
   const cases = {

@@ -1,9 +1,9 @@
 /**
- * What a pipeline did to a document, as change streams tell it: found by comparing both, field by
- * field. A description that would be larger than the document itself is none: then the document
- * counts as replaced, and so does a value in it.
+ * Builds the change stream description of a pipeline update by comparing the old and new document
+ * field by field. If the diff of a document or nested value is not smaller than its new form, it is
+ * reported as replaced instead.
  *
- * Sizes are those of MongoDB's log entries, so that the same updates are described.
+ * Sizes are computed as for MongoDB's oplog entries, so that the same updates get a description.
  */
 import { Elements, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
@@ -14,18 +14,21 @@ import type { PathParts } from "./described-path.ts";
 import { areIdentical } from "./modifier.ts";
 import type { UpdateDescription } from "./update.ts";
 
-/** What an entry has besides the difference. */
+/** The size of an oplog entry's envelope around the diff. */
 const ENTRY_BYTES = 15;
 const DOCUMENT_BYTES = 5;
-/** A type, a name of one letter with its end, and a document. */
+/**
+ * The overhead of a diff section: a type byte, a one-letter name with its terminator, and an empty
+ * document.
+ */
 const SECTION_BYTES = 3 + DOCUMENT_BYTES;
-/** A type, and the end of the name. */
+/** The overhead of a field: its type byte and the terminator of its name. */
 const FIELD_BYTES = 2;
-/** A mark that it is about an array; the new size of one. */
+/** The size of the marker of an array diff, and of the field for an array's new length. */
 const ARRAY_BYTES = 4;
 const RESIZE_BYTES = 7;
 
-/** Undefined: the document was replaced. */
+/** Returns undefined if the update should be reported as a replacement. */
 export function describeDifference(before: Buffer, after: Buffer): UpdateDescription | undefined {
   const difference = new Difference({ size: ENTRY_BYTES });
   const end = { type: bsonTypes.document, at: 0 };
@@ -61,10 +64,10 @@ class Difference {
   readonly inserted = new Map<string, RawValue>();
   readonly removed = new Set<string>();
   readonly children = new Map<string, Difference>();
-  /** Of an array that became shorter. */
+  /** The new length of an array that was truncated. */
   newSize: number | undefined;
   readonly isArray: boolean;
-  /** Bytes of all but what is removed. */
+  /** The size of the diff in bytes, excluding removals and truncation. */
   #size: number;
 
   constructor({ isArray = false, size = 0 } = {}) {
@@ -92,7 +95,10 @@ class Difference {
   }
 }
 
-/** False: the difference is not smaller than what is there afterwards. */
+/**
+ * Records the differences between two documents. Returns whether the diff is smaller than the new
+ * document.
+ */
 function compareDocuments(before: RawValue, after: RawValue, difference: Difference): boolean {
   const old = new Elements(before.bytes, before.at);
   const current = elementsAt(after);
@@ -104,7 +110,7 @@ function compareDocuments(before: RawValue, after: RawValue, difference: Differe
       compareFields(name, { before: old, after: current }, difference);
       hasCurrent = current.next();
     } else {
-      // Removed, or somewhere behind: then it is inserted there.
+      // The field was removed or moved. A moved field is turned into an insertion below.
       difference.removed.add(name);
     }
     hasOld = old.next();

@@ -1,19 +1,22 @@
-/** Paths in the description of an update, and what they mean where their text does not tell. */
+/**
+ * Builds the dotted paths of an update description, and disambiguates paths whose field names
+ * contain dots or look like array indexes.
+ */
 
-/** Names of fields, and places in arrays as numbers. */
+/** The components of a path: strings for field names and numbers for array indexes. */
 export type PathParts = readonly (string | number)[];
 
 const arrayPlace = /^(?:0|[1-9]\d*)$/;
 
 export class DescribedPath {
-  /** With dots between the parts. */
+  /** The path in dotted notation. */
   readonly text: string;
   readonly #parent: DescribedPath | undefined;
   readonly #last: string | number;
-  /** A name in it has a dot, or looks like a place in an array. */
+  /** Whether a field name in the path contains a dot or looks like an array index. */
   readonly #isAmbiguous: boolean;
 
-  /** Without a parent it is a field of the document itself. */
+  /** `parent` is undefined for a top-level field. */
   constructor(parent: DescribedPath | undefined, name: string, isInArray: boolean) {
     this.#parent = parent;
     this.#last = isInArray ? Number(name) : name;
@@ -23,7 +26,9 @@ export class DescribedPath {
     this.#isAmbiguous = isMisleading || name.includes(".");
   }
 
-  /** Its text; if that is ambiguous, its parts are added to `ambiguous`. */
+  /**
+   * Returns the dotted path. If it is ambiguous, its components are also recorded in `ambiguous`.
+   */
   tell(ambiguous: Map<string, PathParts>): string {
     if (this.#isAmbiguous) ambiguous.set(this.text, this.#parts());
     return this.text;

@@ -1,8 +1,8 @@
-/** A part of a dotted path, ready to be looked for. */
+/** One component of a dotted path, prepared for lookups in documents and arrays. */
 export interface FieldName {
   readonly text: string;
   readonly utf8: Buffer;
-  /** The element that it means in an array; undefined: none. */
+  /** The component as an array index, or undefined if it is not numeric. */
   readonly index: number | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Documents are stored with their _id at the beginning, and it never changes. */
+/** Ensures that _id is the first field of a stored document and that updates do not change it. */
 import { areEqual } from "../../bson/compare.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import type { Elements } from "../../bson/read.ts";
@@ -12,7 +12,7 @@ import { checkSize } from "./patched-document.ts";
 
 const idName = Buffer.from("_id");
 
-/** The document with its _id at the beginning; with a new one if it has none. */
+/** Returns the document with _id as its first field, generating an _id if it has none. */
 export function withIdFirst(document: Buffer, newId: () => BsonValue): Buffer {
   const id = findElement(document, 0, idName);
   if (id === undefined) {
@@ -29,7 +29,7 @@ export function withIdFirst(document: Buffer, newId: () => BsonValue): Buffer {
   return checked(joined(id, document));
 }
 
-/** The fields of `after` with the _id of `before`. Throws if `after` has another one. */
+/** Returns `after` with the _id of `before`. Throws if `after` has a different _id. */
 export function withIdOf(before: Buffer, after: Buffer): Buffer {
   const id = findElement(before, 0, idName);
   const other = findElement(after, 0, idName);
@@ -49,7 +49,7 @@ export function withIdOf(before: Buffer, after: Buffer): Buffer {
   return checked(joined(id, after));
 }
 
-/** The _id, then all other fields of the document. */
+/** Encodes `id` followed by all other fields of the document. */
 function joined(id: Elements, document: Buffer): Buffer {
   const other = findElement(document, 0, idName);
   return written((writer) => {

@@ -1,46 +1,49 @@
-/** What an update does to one field, wherever the field is. */
+/**
+ * The interface of a modifier: the effect of an update operator on one field, independent of the
+ * field's path.
+ */
 import type { RawValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { written } from "../../bson/write.ts";
 import type { UpdateContext } from "./update-context.ts";
 
-/** Where a field is, for error messages. */
+/** Identifies a field in error messages. */
 export interface Place {
   readonly name: string;
-  /** Dotted. */
+  /** The field's dotted path. */
   readonly path: string;
-  /** The document by its _id, such as `_id: 5`. */
+  /** The document's formatted _id, such as `_id: 5`. */
   readonly id: string;
 }
 
-/** What becomes of a value: another one, elements more at the end of an array, or none. */
+/** The change to a value: a replacement, elements appended to an array, or removal. */
 export type Change = RawValue | Appended | "removed";
 
 export interface Appended {
   readonly appended: readonly RawValue[];
-  /** Change streams show the whole array, not only what it got. */
+  /** Whether change streams report the whole array instead of only the new elements. */
   readonly isToldWhole: boolean;
 }
 
 export interface Modifier {
-  /** Undefined: the value stays. */
+  /** Returns the change to an existing value, or undefined if it stays the same. */
   change(value: RawValue, place: Place): Change | undefined;
-  /** The value of a field that is missing; absent: it stays missing. */
+  /** Returns the value for a missing field. If omitted, a missing field stays missing. */
   readonly create?: (() => RawValue) | undefined;
-  /** It does nothing where the path leads into a value without fields; others throw. */
+  /** Whether the modifier does nothing, instead of throwing, if its path leads through a scalar. */
   readonly ignoresBlockedPath?: boolean;
-  /** It is for documents only that an upsert inserts. */
+  /** Whether the modifier applies only when an upsert inserts a document. */
   readonly isForInsert?: boolean;
 }
 
-/** Makes a modifier of an operator's argument for a field. */
+/** Builds a modifier from an operator's argument for one field. */
 export type ParseModifier = (
   argument: BsonValue,
   field: string,
   context: UpdateContext,
 ) => Modifier;
 
-/** An array of values that are in BSON already. */
+/** Builds an encoded array from encoded values. */
 export function arrayOf(values: readonly RawValue[]): RawValue {
   const bytes = written((writer) => {
     writer.beginArray("");
@@ -52,7 +55,10 @@ export function arrayOf(values: readonly RawValue[]): RawValue {
   return { bytes, type: bytes[4] as number, at: 6, end: bytes.length - 1 };
 }
 
-/** Whether they are the same to the byte: 5 and 5.0 are not. */
+/**
+ * Returns whether two values have the same type and bytes. For example, 5 and 5.0 are not
+ * identical.
+ */
 export function areIdentical(a: RawValue, b: RawValue): boolean {
   if (a.type !== b.type || a.end - a.at !== b.end - b.at) return false;
   return a.bytes.compare(b.bytes, b.at, b.end, a.at, a.end) === 0;

@@ -9,7 +9,7 @@ import type { UpdateContext } from "./update-context.ts";
 import type { Update } from "./update.ts";
 import { documentFromFilter } from "./upsert-fields.ts";
 
-/** An update of operators, such as { $set: { a: 1 }, $inc: { "b.c": 2 } }. */
+/** Compiles an update such as { $set: { a: 1 }, $inc: { "b.c": 2 } }. */
 export function operatorUpdate(update: BsonDocument, context: UpdateContext): Update {
   const { filter } = context;
   const tree = parseOperators(update, context);

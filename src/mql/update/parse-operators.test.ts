@@ -25,7 +25,7 @@ test("a path is changed by one operator only", () => {
   });
 });
 
-test('paths have names in all parts, and one "$" at most', () => {
+test('paths must have no empty component and at most one "$"', () => {
   checkRefusals({
     '{"$set":{"":1}}': "56 An empty update path is not valid.",
     '{"$set":{"a..b":1}}':
@@ -41,7 +41,7 @@ test('paths have names in all parts, and one "$" at most', () => {
   });
 });
 
-test("$rename needs two fields that have nothing to do with each other", () => {
+test("$rename needs two paths that do not overlap", () => {
   checkRefusals({
     '{"$rename":{"a":1}}': "2 The 'to' field for $rename must be a string: a: 1",
     '{"$rename":{"a":"a"}}': '2 The source and target field for $rename must differ: a: "a"',

@@ -1,4 +1,4 @@
-/** Updates such as { $set: { a: 1 }, $inc: { "b.c": 2 } }, parsed into a tree. */
+/** Parses updates such as { $set: { a: 1 }, $inc: { "b.c": 2 } } into a tree. */
 import { isDocument, typeName } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";

@@ -27,7 +27,7 @@ test("a document is written with its changes, in the order of its fields", () =>
   assert.equal(printExtendedJson(document.encode()), '{"b":2,"c":"new","d":4,"e":5}');
 });
 
-test("what was looked into and did not change is no change", () => {
+test("opening a nested value without changing it is not a change", () => {
   const document = patched('{"a":{"b":{"c":1}}}');
   const inner = document.open(entryOf(document, "a"));
   const innermost = inner.open(entryOf(inner, "b"));
@@ -38,7 +38,7 @@ test("what was looked into and did not change is no change", () => {
   assert.equal(printExtendedJson(document.encode()), '{"a":{"b":{"c":1,"d":2}}}');
 });
 
-test("elements beyond the end of an array leave null between them", () => {
+test("adding beyond the end of an array pads it with null", () => {
   const document = patched('{"a":[1]}');
   const array = document.open(entryOf(document, "a"));
   array.add("3", encodeValue(3));

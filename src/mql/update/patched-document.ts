@@ -1,10 +1,10 @@
 /**
- * A document or array with changes. Only what changes is held; all other bytes are copied from the
- * document as it was, in runs.
+ * An encoded document or array with pending changes. Only the changes are stored. On encoding, the
+ * unchanged byte ranges are copied from the original.
  *
- *   source   the elements as they were
- *   patches  elements of the source that are replaced, removed, or looked into
- *   added    new fields in their order; new elements by their index, with null between them
+ *   source   the original elements
+ *   patches  elements of the source that were replaced, removed or opened
+ *   added    new fields in order, or new array elements by index, with gaps filled by null
  */
 import { Elements, int32At } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
@@ -14,28 +14,31 @@ import type { BsonWriter } from "../../bson/write.ts";
 import { mqlError } from "../mql-error.ts";
 import type { FieldName } from "./field-name.ts";
 
-/** Largest document that is stored, in bytes. */
+/** The maximum size of a stored document, in bytes. */
 export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Elements that are added at once beyond the end of an array, at most. */
+/** The maximum number of nulls added as padding when an index beyond the end of an array is set. */
 const PADDING_MAX = 1_500_000;
 
-/** So many times a document is searched from its beginning; then it gets an index. */
+/** After this many linear searches, a document builds an index of its fields. */
 const SEARCHES_MAX = 16;
 
 export const nullValue = encodeValue(null);
 const emptyDocument = encodeDocument(new Map());
 
-/** An element: undefined means that it is removed. */
+/** The value of an element, or undefined if it was removed. */
 export type Part = RawValue | PatchedDocument | undefined;
 
 export interface Entry {
   readonly name: string;
-  /** From its type to its end in the source; both are 0 for what is added. */
+  /**
+   * The element's byte range in the source, starting at its type byte. Both offsets are 0 for an
+   * added element.
+   */
   readonly start: number;
   readonly end: number;
   readonly part: Part;
-  /** Change streams show the whole value, not only what changes in it. */
+  /** Whether change streams report the whole value instead of the changes inside it. */
   readonly isToldWhole: boolean;
 }
 
@@ -48,12 +51,18 @@ export class PatchedDocument {
   readonly isArray: boolean;
   readonly #bytes: Buffer;
   readonly #at: number;
-  /** By where they start. Made when there is one, as most documents have few or none. */
+  /**
+   * The patched elements by start offset. The map is created lazily, because most documents have
+   * few patches or none.
+   */
   #patches: Map<number, MutableEntry> | undefined;
   #added: Map<string, MutableEntry> | undefined;
   #parent: PatchedDocument | undefined;
   #isChanged = false;
-  /** Elements of an array in the source, when they were counted; and with those added. */
+  /**
+   * The length of the source array once it has been counted, and the length including added
+   * elements.
+   */
   #sourceLength: number | undefined;
   #addedLength = 0;
   #searches = 0;
@@ -92,7 +101,7 @@ export class PatchedDocument {
     return this.#sourceLength;
   }
 
-  /** A field, or an element of an array by its index. */
+  /** Finds a field by name, or an array element by index. */
   find(name: FieldName): Entry | undefined {
     if (this.isArray && name.index === undefined) return undefined;
     const key = this.isArray ? String(name.index) : name.text;
@@ -116,7 +125,7 @@ export class PatchedDocument {
     if (this.#starts !== undefined) {
       const start = this.#starts.get(key);
       if (start === undefined) return undefined;
-      // What next() reads begins 4 bytes after where a document begins.
+      // Elements skips a 4-byte length prefix, so it is positioned 4 bytes before the element.
       const found = new Elements(this.#bytes, start - 4);
       found.next();
       return found;
@@ -140,7 +149,7 @@ export class PatchedDocument {
     return starts;
   }
 
-  /** The elements as they were before all changes. */
+  /** Yields the original elements, ignoring all changes. */
   *entries(): Iterable<Entry & { readonly part: RawValue }> {
     const elements = new Elements(this.#bytes, this.#at);
     for (let index = 0; elements.next(); index++) {
@@ -154,13 +163,13 @@ export class PatchedDocument {
     }
   }
 
-  /** Gives a field that find() found another value; undefined removes it. */
+  /** Replaces the value of an entry returned by find(). An undefined value removes it. */
   replace(entry: Entry, part: Part): void {
     this.#patch(entry).part = part;
     this.#markChanged();
   }
 
-  /** A document or array in it, so that it can be changed. */
+  /** Opens a nested document or array for changes. */
   open(entry: Entry & { readonly part: RawValue | PatchedDocument }): PatchedDocument {
     if (entry.part instanceof PatchedDocument) return entry.part;
     const opened = new PatchedDocument(entry.part);
@@ -179,7 +188,10 @@ export class PatchedDocument {
     return entry;
   }
 
-  /** Adds a field at the end, or an element at an index, with null for those before it. */
+  /**
+   * Adds a field at the end of a document, or an array element at an index. Gaps in an array are
+   * filled with null.
+   */
   add(name: string, part: RawValue | PatchedDocument): void {
     if (part instanceof PatchedDocument) part.#parent = this;
     if (this.isArray) this.#lengthen(Number(name));
@@ -208,7 +220,7 @@ export class PatchedDocument {
     if (parent !== undefined) parent.#markChanged();
   }
 
-  /** Elements of the source that change, in the order in which an update came to them. */
+  /** The changed elements of the source, in the order in which the update visited them. */
   get patches(): readonly Entry[] {
     return this.#patches === undefined ? none : [...this.#patches.values()].filter(isEffective);
   }
@@ -217,7 +229,9 @@ export class PatchedDocument {
     return this.#added === undefined ? none : [...this.#added.values()].filter(isThere);
   }
 
-  /** The whole document in BSON. Throws BSONObjectTooLarge. */
+  /**
+   * Encodes the document with its changes. Throws BSONObjectTooLarge if it exceeds the size limit.
+   */
   encode(): Buffer {
     const bytes = written((writer) => this.write(writer));
     checkSize(bytes.length);
@@ -275,7 +289,7 @@ function writePart(writer: BsonWriter, name: string, part: RawValue | PatchedDoc
   checkSize(writer.length);
 }
 
-/** A changed document or array as a value. */
+/** Encodes a patched document or array as a RawValue. */
 export function encodedPart(part: PatchedDocument): RawValue {
   const bytes = written((writer) => writePart(writer, "", part));
   return { bytes, type: bytes[4] as number, at: 6, end: bytes.length - 1 };

@@ -13,7 +13,10 @@ import type { UpdateContext } from "./update-context.ts";
 import type { Update } from "./update.ts";
 import { documentFromFilter } from "./upsert-fields.ts";
 
-/** Stages that make one document of one, without others. */
+/**
+ * The stages allowed in an update. Each transforms a single document without reading other
+ * documents.
+ */
 const allowedStages = new Set([
   "$addFields",
   "$set",
@@ -29,7 +32,7 @@ const noSources: PipelineSources = {
   },
 };
 
-/** An update that is a pipeline, such as [{ $set: { sum: { $add: ["$a", "$b"] } } }]. */
+/** Compiles an update such as [{ $set: { sum: { $add: ["$a", "$b"] } } }]. */
 export function pipelineUpdate(stages: BsonArray, context: UpdateContext): Update {
   if (context.arrayFilters !== undefined && context.arrayFilters.length > 0) {
     const message = "arrayFilters may not be specified for pipeline-style updates";

@@ -10,7 +10,7 @@ import type { UpdateContext } from "./update-context.ts";
 import type { Update } from "./update.ts";
 import { idFromFilter } from "./upsert-fields.ts";
 
-/** An update that gives a document other fields; its _id stays. */
+/** Compiles an update that replaces all fields of a document except its _id. */
 export function replacement(fields: BsonDocument, context: UpdateContext): Update {
   if (context.arrayFilters !== undefined && context.arrayFilters.length > 0) {
     const message = "arrayFilters may not be specified for replacement-style updates";
@@ -20,7 +20,7 @@ export function replacement(fields: BsonDocument, context: UpdateContext): Updat
   checkNesting({ bytes: wanted, type: bsonTypes.document, at: 0, end: wanted.length }, 0);
   return {
     apply: (document) => {
-      // An upsert may insert such names, an update may not.
+      // Names that start with "$" are checked only here, because an upsert may insert them.
       checkTopNames([...fields.keys()]);
       const replaced = withIdOf(document, wanted);
       return replaced.equals(document) ? undefined : { document: replaced, description: undefined };
@@ -33,7 +33,7 @@ export function replacement(fields: BsonDocument, context: UpdateContext): Updat
   };
 }
 
-/** An empty timestamp at the top stands for the current one. */
+/** Replaces each top-level Timestamp(0, 0) with the current timestamp. */
 function withTimes(fields: BsonDocument, context: UpdateContext): BsonDocument {
   const timed = new Map<string, BsonValue>();
   for (const [name, value] of fields) {

@@ -9,7 +9,7 @@ function treeOf(paths: readonly string[]): UpdateNode {
   return tree.finish();
 }
 
-/** The paths of a tree in their order. */
+/** Returns the paths of a tree in traversal order. */
 function pathsOf(node: UpdateNode): string[] {
   if (node.kind === "leaf") return [""];
   const inner = (name: string, child: UpdateNode): string[] => {
@@ -27,7 +27,7 @@ test("compareNames() orders numbers by value, and all else as text", () => {
   assert.deepEqual(names.sort(compareNames), ["9", "10", "B", "a", "b", "z", "é"]);
 });
 
-test("paths with a common beginning share their nodes", () => {
+test("paths with a common prefix share their nodes", () => {
   const paths = ["b.y", "a", "b.x", "c.$[].d", "c.$[i].a", "b.$"];
   assert.deepEqual(pathsOf(treeOf(paths)), ["a", "b.x", "b.y", "b.$", "c.$[].d", "c.$[i].a"]);
 });

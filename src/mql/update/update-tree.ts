@@ -1,6 +1,6 @@
 /**
- * The paths of an update as a tree, so that those with a common beginning are walked once, and in
- * MongoDB's order: by name, numbers by their value.
+ * Arranges the paths of an update as a tree, so that common prefixes are walked only once. Children
+ * are in MongoDB's order: by name, with numeric names ordered by value.
  *
  *   { $set: { "a.x": 1, "b.$[i].c": 2 } }   fields: a → fields: x → leaf
  *                                                    b → elements: i → fields: c → leaf
@@ -16,7 +16,7 @@ import type { Modifier } from "./modifier.ts";
 
 export type ElementTest = (element: RawValue) => boolean;
 
-/** By the names of "$[name]". */
+/** The compiled array filters, keyed by the identifier in "$[name]". */
 export type ArrayFilters = ReadonlyMap<string, ElementTest>;
 
 export type UpdateNode = FieldsNode | ElementsNode | LeafNode;
@@ -28,13 +28,13 @@ export interface LeafNode {
 
 export type Action =
   | { readonly kind: "modify"; readonly modifier: Modifier }
-  /** $rename, at the new path. */
+  /** The action at the target path of $rename. */
   | {
       readonly kind: "move";
       readonly from: readonly FieldName[];
       readonly to: readonly FieldName[];
     }
-  /** The old path of $rename: no other operator may use it. */
+  /** A marker at the source path of $rename, which keeps other operators from using that path. */
   | { readonly kind: "moved" };
 
 export interface Child {
@@ -44,7 +44,10 @@ export interface Child {
 
 export interface FieldsNode {
   readonly kind: "fields";
-  /** In the order of compareNames(). "$" is apart: what it means depends on the document. */
+  /**
+   * The children, sorted by compareNames(). "$" is stored separately, because its index depends on
+   * the document.
+   */
   readonly children: readonly Child[];
   readonly positional: UpdateNode | undefined;
 }
@@ -53,13 +56,13 @@ export interface ElementsNode {
   readonly kind: "elements";
   readonly children: readonly {
     readonly identifier: string;
-    /** Undefined: all elements, "$[]". */
+    /** The array filter, or undefined for "$[]", which matches all elements. */
     readonly test: ElementTest | undefined;
     readonly node: UpdateNode;
   }[];
 }
 
-/** Numbers are compared by their value, all else by its bytes. */
+/** Compares two numeric names by value, and any other names by their bytes. */
 export function compareNames(a: string, b: string): number {
   const areNumbers = number.test(a) && number.test(b);
   return (areNumbers ? a.length - b.length : 0) || compareUtf8(a, b);
@@ -68,7 +71,7 @@ export function compareNames(a: string, b: string): number {
 const number = /^(?:0|[1-9]\d*)$/;
 const identifier = /^\$\[(.*)\]$/s;
 
-/** A part of the tree while paths are added to it. */
+/** A mutable node that is used while the tree is being built. */
 interface Draft {
   readonly kind: "fields" | "elements";
   readonly children: Map<string, Draft | LeafNode>;
@@ -89,7 +92,10 @@ export class UpdateTree {
     return this.#unused;
   }
 
-  /** `parts` are those of splitPath(). Throws an mqlError if another operator changes the path. */
+  /**
+   * Adds an action at a path. `parts` is the result of splitPath(). Throws an mqlError if the path
+   * conflicts with another path.
+   */
   add(path: string, parts: readonly string[], action: Action): void {
     const keys = parts.map((part, at) => this.#keyOf(part, { path, at }));
     let draft = this.#root;
@@ -155,7 +161,7 @@ function conflict(path: string, at: string): Error {
   return mqlError("ConflictingUpdateOperators", message);
 }
 
-/** The parts of a path that can be updated. */
+/** Validates an update path and splits it into its components. */
 export function splitPath(path: string): readonly string[] {
   if (path === "") throw mqlError("EmptyFieldName", "An empty update path is not valid.");
   const parts = path.split(".");
@@ -179,7 +185,7 @@ export function splitPath(path: string): readonly string[] {
   return parts;
 }
 
-/** One node that does what both do, as "$" and "0" may mean the same element. */
+/** Merges two nodes that apply to the same element, as "$" and "0" can. Throws if they conflict. */
 export function mergeNodes(a: UpdateNode, b: UpdateNode, path: string): UpdateNode {
   if (a.kind === "fields" && b.kind === "fields") {
     const positional =

@@ -2,27 +2,33 @@
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { PathParts } from "./described-path.ts";
 
-/** What an update did to a document, as change streams tell it. */
+/** The changes that an update made to a document, as change streams report them. */
 export interface UpdateDescription {
-  /** By dotted path. */
+  /** The new values, keyed by dotted path. */
   readonly updatedFields: BsonDocument;
   readonly removedFields: readonly string[];
   readonly truncatedArrays: readonly { readonly field: string; readonly newSize: number }[];
-  /** The parts of those paths above that can be read in several ways; absent: there are none. */
+  /**
+   * The components of each reported path whose dotted form is ambiguous. It is omitted if there are
+   * no such paths.
+   */
   readonly ambiguousPaths?: ReadonlyMap<string, PathParts>;
 }
 
 export interface ChangedDocument {
   readonly document: Buffer;
-  /** Undefined: the document was replaced. */
+  /** The description of the changes, or undefined if the document was replaced. */
   readonly description: UpdateDescription | undefined;
 }
 
 export interface Update {
-  /** It is a pipeline, so apply() may need pauses. */
+  /** Whether the update is a pipeline, in which case apply() may need to pause. */
   readonly hasExpressions?: boolean;
-  /** The document as it is after the update; undefined: nothing changes. */
+  /** Returns the updated document, or undefined if nothing changes. */
   readonly apply: (document: Buffer) => ChangedDocument | undefined;
-  /** The document that an upsert inserts. `newId` makes an _id if neither filter nor update do. */
+  /**
+   * Returns the document that an upsert inserts. `newId` generates an _id if neither the filter nor
+   * the update provides one.
+   */
   insert(newId: () => BsonValue): Buffer;
 }

@@ -7,7 +7,7 @@ import { checkUpsertFilter } from "./upsert-fields.ts";
 
 const zeros = `{"$oid":"${"0".repeat(24)}"}`;
 
-test("an upsert begins with what the filter says", () => {
+test("an upsert starts with the filter's equality fields", () => {
   const cases = [
     [
       '{"_id":7,"a":1,"b.c":2,"d":{"$gt":3},"e":{"$in":[5]}}',
@@ -34,7 +34,7 @@ test("an upsert begins with what the filter says", () => {
   for (const [filter, update, answer] of cases) assert.equal(upsert(filter, update), answer);
 });
 
-test("an upsert refuses a filter that says two things, and an _id that cannot be", () => {
+test("an upsert rejects conflicting equalities and an invalid _id", () => {
   const cases = [
     [
       '{"a":1,"$and":[{"a":1}]}',

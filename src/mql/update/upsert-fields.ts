@@ -1,4 +1,6 @@
-/** What an upsert knows from its filter: the fields that must be equal to a value. */
+/**
+ * Derives the initial fields of an upserted document from the equality conditions of its filter.
+ */
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
@@ -9,7 +11,7 @@ import { PatchedDocument } from "./patched-document.ts";
 import { splitPath, UpdateTree } from "./update-tree.ts";
 import { compareUtf8 } from "../../bson/compare.ts";
 
-/** The document that an update is applied to when an upsert inserts one. */
+/** Returns the initial document to which the update is applied when an upsert inserts. */
 export function documentFromFilter(filter: FilterNode): Buffer {
   const document = PatchedDocument.empty();
   for (const [path, value] of equalitiesOf(filter)) {
@@ -20,7 +22,7 @@ export function documentFromFilter(filter: FilterNode): Buffer {
   return document.encode();
 }
 
-/** Throws for a filter that says nothing about the document to be inserted. */
+/** Throws if the filter contains $expr, which is not allowed in an upsert. */
 export function checkUpsertFilter(filter: FilterNode): void {
   if ("filters" in filter) filter.filters.forEach(checkUpsertFilter);
   else if ("filter" in filter) checkUpsertFilter(filter.filter);
@@ -30,7 +32,10 @@ export function checkUpsertFilter(filter: FilterNode): void {
   }
 }
 
-/** The _id that the filter asks for, for a replacement; it must ask for all of it. */
+/**
+ * Returns the _id that the filter specifies, for a replacement upsert. Throws if the filter
+ * specifies a subfield of _id.
+ */
 export function idFromFilter(filter: FilterNode): BsonValue | undefined {
   const equalities = equalitiesOf(filter, (path) => path === "_id" || path.startsWith("_id."));
   for (const path of equalities.keys()) {
@@ -41,7 +46,7 @@ export function idFromFilter(filter: FilterNode): BsonValue | undefined {
   return equalities.get("_id");
 }
 
-/** In the order of their paths. */
+/** Returns the equality conditions of a filter, sorted by path. */
 function equalitiesOf(
   filter: FilterNode,
   isWanted: (path: string) => boolean = () => true,
@@ -68,7 +73,7 @@ function equalitiesOf(
   return equalities;
 }
 
-/** The only value that a field may have; undefined: there may be others. */
+/** Returns the single value that a condition allows, or undefined if it is not an equality. */
 function equalityOf(node: FilterNode): BsonValue | undefined {
   if (node.kind === "compare") return node.operator === "eq" ? node.value : undefined;
   if (node.kind !== "in" || node.regexes.length > 0) return undefined;

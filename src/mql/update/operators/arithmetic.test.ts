@@ -17,7 +17,7 @@ test("$inc and $mul keep the types of numbers", () => {
   ]);
 });
 
-test("$inc and $mul refuse what is no number, and what does not fit", () => {
+test("$inc and $mul reject non-numeric values and overflows", () => {
   checkUpdates([
     [
       '{"_id":1,"a":{"b":"x"}}',
@@ -42,7 +42,7 @@ test("$inc and $mul refuse what is no number, and what does not fit", () => {
   ]);
 });
 
-test("$bit calculates with the bits of whole numbers", () => {
+test("$bit applies bitwise operations to integers", () => {
   checkUpdates([
     ['{"a":13}', '{"$bit":{"a":{"and":10}}}', '{"a":8}'],
     ['{"a":3,"b":1}', '{"$bit":{"a":{"or":5},"b":{"xor":5},"c":{"or":7}}}', '{"a":7,"b":4,"c":7}'],

@@ -1,4 +1,4 @@
-/** $inc, $mul and $bit. The result has the wider type of the two numbers. */
+/** Implements $inc, $mul and $bit. The result has the wider type of the two numbers. */
 import { addExactly, isInteger, multiplyExactly } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { readValue } from "../../../bson/read.ts";
@@ -29,7 +29,8 @@ function parseCalculation({ operator, verb, calculate }: Calculation): ParseModi
       const message = `Cannot ${verb} with non-numeric argument: {${showField(field, argument)}}`;
       throw mqlError("TypeMismatch", message);
     }
-    // A missing number is 0: the sum is the argument, the product 0 of its type.
+    // A missing field counts as 0, so $inc stores the argument, and $mul stores a zero of the
+    // argument's type.
     const first = encodeValue(operator === "$inc" ? argument : (calculate(argument, 0) ?? 0));
     return {
       change: (value, place) => {

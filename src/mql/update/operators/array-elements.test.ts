@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { checkUpdates } from "../../../../test/support/apply-update.ts";
 
-test("$addToSet adds what is not there yet", () => {
+test("$addToSet adds only values that are not present", () => {
   checkUpdates([
     ['{"a":[1,"x"]}', '{"$addToSet":{"a":2}}', '{"a":[1,"x",2]}'],
     ['{"a":[1,"x"]}', '{"$addToSet":{"a":1.0}}', "same"],
@@ -31,7 +31,7 @@ test("$addToSet adds what is not there yet", () => {
   ]);
 });
 
-test("$pop takes the last or the first element", () => {
+test("$pop removes the last or the first element", () => {
   checkUpdates([
     ['{"a":[1,2,3]}', '{"$pop":{"a":1}}', '{"a":[1,2]}'],
     ['{"a":[1,2,3]}', '{"$pop":{"a":-1}}', '{"a":[2,3]}'],
@@ -74,7 +74,7 @@ test("$pull takes values, conditions, and filters on documents", () => {
   ]);
 });
 
-test("$pullAll takes all equal elements", () => {
+test("$pullAll removes all equal elements", () => {
   checkUpdates([
     ['{"a":[1,2,null,2,3,{"x":1}]}', '{"$pullAll":{"a":[2,3,null,{"x":1}]}}', '{"a":[1]}'],
     ["{}", '{"$pullAll":{"a":1}}', "2 $pullAll requires an array argument but was given a int"],

@@ -1,4 +1,4 @@
-/** $addToSet, $pop, $pull and $pullAll. */
+/** Implements $addToSet, $pop, $pull and $pullAll. */
 import { Elements } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import {
@@ -97,7 +97,7 @@ function parsePopEnd(argument: BsonValue, field: string): number {
 
 type ElementTest = (element: RawValue) => boolean;
 
-/** Takes the elements out for which the test holds. */
+/** Returns a modifier that removes the array elements that pass `test`. */
 function removing(test: ElementTest): Modifier {
   return {
     change: (value) => {
@@ -120,7 +120,10 @@ export const parsePullAll: ParseModifier = (argument, _field, { collation }) => 
   return removing(({ bytes, type, at }) => test(bytes, type, at));
 };
 
-/** A value is taken as it is; a document is a filter on elements, or conditions on values. */
+/**
+ * Parses $pull. A plain value matches by equality. A document is either a set of conditions on each
+ * element or a filter on elements that are documents.
+ */
 export const parsePull: ParseModifier = (argument, _field, context) => {
   if (argument instanceof BsonRegex) return removing(valueTest(argument, context));
   if (!isDocument(argument)) {
@@ -132,7 +135,10 @@ export const parsePull: ParseModifier = (argument, _field, context) => {
   return removing((isCondition ? valueTest : documentTest)(argument, context));
 };
 
-/** Operators that are about a value; with all others a document is a filter. */
+/**
+ * The operators that test a value directly. A $pull argument that starts with any other name is a
+ * document filter.
+ */
 const conditions = new Set(
   (
     "$eq $ne $gt $gte $lt $lte $in $nin $all $size $exists $elemMatch $mod $type $regex $options " +

@@ -5,7 +5,9 @@ import { parseAddToSet, parsePop, parsePull, parsePullAll } from "./array-elemen
 import { parsePush } from "./push.ts";
 import { parseCurrentDate, parseExtreme, parseSet, parseSetOnInsert, parseUnset } from "./set.ts";
 
-/** All operators of updates but $rename, which is about two fields. */
+/**
+ * All update operators except $rename, which is handled separately because it involves two fields.
+ */
 export const operators: ReadonlyMap<string, ParseModifier> = new Map([
   ["$addToSet", parseAddToSet],
   ["$bit", parseBit],

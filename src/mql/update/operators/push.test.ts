@@ -16,7 +16,7 @@ test("$push adds elements at the end", () => {
   ]);
 });
 
-test("$push places, then sorts, then cuts", () => {
+test("$push inserts, then sorts, then slices", () => {
   checkUpdates([
     ['{"a":[1,2,3]}', '{"$push":{"a":{"$each":[8,9],"$position":0}}}', '{"a":[8,9,1,2,3]}'],
     ['{"a":[1,2,3]}', '{"$push":{"a":{"$each":[8,9],"$position":-1}}}', '{"a":[1,2,8,9,3]}'],

@@ -1,4 +1,4 @@
-/** $push: elements are put into an array, then it is sorted, then it is cut, in this order. */
+/** Implements $push, which inserts elements into an array, then sorts it, and then slices it. */
 import { compareValues } from "../../../bson/compare.ts";
 import type { CompareText } from "../../../bson/compare.ts";
 import { findElement, readValue } from "../../../bson/read.ts";
@@ -22,10 +22,12 @@ import type { Change, ParseModifier } from "../modifier.ts";
 
 interface Push {
   readonly values: readonly RawValue[];
-  /** Before which element; negative: from the end; undefined: at the end. */
+  /**
+   * The insertion index. A negative index counts from the end. If omitted, the values are appended.
+   */
   readonly position?: number | undefined;
   readonly sort?: ((values: readonly RawValue[]) => RawValue[]) | undefined;
-  /** How many elements are kept; negative: the last ones. */
+  /** The number of elements to keep. A negative number keeps the last elements. */
   readonly slice?: number | undefined;
 }
 
@@ -66,7 +68,7 @@ function pushInto(array: RawValue, push: Push): Change | undefined {
 }
 
 function pushed(before: readonly RawValue[], { values, position, sort, slice }: Push): RawValue[] {
-  // A negative position is one from the end, as slice() has it.
+  // A negative position counts from the end, as in slice().
   const placed =
     position === undefined
       ? [...before, ...values]
@@ -116,7 +118,7 @@ function parseInteger(
 }
 
 interface SortPart {
-  /** Empty: the element itself. */
+  /** The path within each element. An empty path sorts by the element itself. */
   readonly path: readonly Buffer[];
   readonly sign: number;
 }
@@ -172,7 +174,7 @@ function parseSortFields(sort: BsonDocument): readonly SortPart[] {
   });
 }
 
-/** What an element is sorted by; a missing value counts as null. */
+/** Returns an element's sort value. A missing value sorts like null. */
 function valueAt(element: RawValue, path: readonly Buffer[]): BsonValue | undefined {
   let value = element;
   for (const name of path) {

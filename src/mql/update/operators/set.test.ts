@@ -2,7 +2,7 @@ import { test } from "node:test";
 import { checkUpdates } from "../../../../test/support/apply-update.ts";
 import { Timestamp } from "../../../bson/types.ts";
 
-test("$set keeps the place of a field, and adds new ones in the order of their names", () => {
+test("$set keeps the position of a field, and adds new fields in name order", () => {
   checkUpdates([
     ['{"_id":1,"z":1,"a":2}', '{"$set":{"z":5}}', '{"_id":1,"z":5,"a":2}'],
     ['{"_id":1}', '{"$set":{"c":1,"a":2,"10":3,"9":4}}', '{"_id":1,"9":4,"10":3,"a":2,"c":1}'],
@@ -14,7 +14,7 @@ test("$set keeps the place of a field, and adds new ones in the order of their n
   ]);
 });
 
-test("$set goes down paths, and makes what is missing", () => {
+test("$set follows paths and creates missing parents", () => {
   checkUpdates([
     ['{"a":{"b":1,"c":2}}', '{"$set":{"a.b":5}}', '{"a":{"b":5,"c":2}}'],
     ['{"a":{}}', '{"$set":{"a.y.z":1,"a.x":2,"a.y.b":3}}', '{"a":{"x":2,"y":{"b":3,"z":1}}}'],

@@ -1,4 +1,4 @@
-/** $set, $setOnInsert, $unset, $min, $max and $currentDate. */
+/** Implements $set, $setOnInsert, $unset, $min, $max and $currentDate. */
 import { compareValues } from "../../../bson/compare.ts";
 import { readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
@@ -10,7 +10,7 @@ import type { QueryContext } from "../../query-context.ts";
 import { areIdentical } from "../modifier.ts";
 import type { Modifier, ParseModifier } from "../modifier.ts";
 
-/** A field gets this value. */
+/** Returns a modifier that sets a field to `wanted`. */
 export function setTo(wanted: RawValue): Modifier {
   return {
     change: (value) => (areIdentical(value, wanted) ? undefined : wanted),
@@ -28,7 +28,7 @@ const unset: Modifier = { change: () => "removed", ignoresBlockedPath: true };
 
 export const parseUnset: ParseModifier = () => unset;
 
-/** $min (a sign of -1) and $max (1). */
+/** Returns the parser for $min if `sign` is -1, or for $max if it is 1. */
 export function parseExtreme(sign: -1 | 1): ParseModifier {
   return (argument, _field, { collation }) => {
     const wanted = encodeValue(argument);
@@ -48,7 +48,7 @@ export const parseCurrentDate: ParseModifier = (argument, _field, context) => {
   return { change: () => now, create: () => now };
 };
 
-/** The time of the cluster, or what the clock makes of it. */
+/** Returns the cluster time, or a timestamp derived from the clock if there is no cluster time. */
 export function currentTimestamp({ clusterTime, now }: QueryContext): Timestamp {
   return clusterTime ?? new Timestamp(Math.floor(now / 1000), 1);
 }
