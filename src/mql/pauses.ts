@@ -137,7 +137,7 @@ export function isInterruptible(): boolean {
   return state.stopAt !== NEVER || state.frame !== undefined;
 }
 
-/** Whether the running call needs expressions that were compiled with inFrame(). */
+/** Returns whether the call runs inside resumed(), where operators must use inFrame(). */
 export function isResumed(): boolean {
   return state.frame !== undefined;
 }

@@ -23,7 +23,7 @@ export type ProjectionPart =
       readonly kind: "expression";
       readonly path: FieldPath;
       readonly expression: BsonValue;
-      /** For a $slice expression, the reason why it is not valid as find's $slice operator. */
+      /** The reason why a $slice expression is not valid as the $slice operator of find. */
       readonly noSlice?: string | undefined;
     }
   | { readonly kind: "meta"; readonly path: FieldPath; readonly name: BsonValue }
