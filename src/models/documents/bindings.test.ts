@@ -20,7 +20,7 @@ const bindings: readonly Binding[] = [
   { namespaceId: 7, name: "a", ...plain, update },
 ];
 
-test("bindings are read as they were put", async () => {
+test("stored bindings are read back unchanged", async () => {
   const { shard } = await openTestShard();
   await shard.execute((tx) => {
     for (const binding of bindings) putBinding(tx, binding);

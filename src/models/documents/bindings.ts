@@ -1,6 +1,6 @@
 /**
- * Bindings of topics to buckets: each due event writes a document. The key of their rows (rows.ts)
- * has the namespace of the topic, and the value these fields, in BSON:
+ * Stores bindings of topics to buckets. With a binding, each due event writes a document. The row
+ * key (see rows.ts) contains the topic's namespace, and the value has these fields in BSON:
  *
  *   topic or pattern, namespace (id) and bucket, filter, update, upsert and multi, user
  */
@@ -15,7 +15,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { bindingKind, rangeOf } from "./rows.ts";
 
-/** What an event does with the documents that a filter finds. */
+/** The update that each event applies to the documents that match a filter. */
 export interface BoundUpdate {
   readonly filter: BsonDocument;
   readonly update: BsonDocument | BsonArray;
@@ -24,21 +24,21 @@ export interface BoundUpdate {
 }
 
 export interface Binding {
-  /** That of the topics. */
+  /** The id of the namespace that contains the topics. */
   readonly namespaceId: number;
   readonly name: string;
   readonly topic: string;
-  /** `topic` is a glob pattern. */
+  /** Whether `topic` is a glob pattern. */
   readonly isPattern: boolean;
-  /** Where the documents go. */
+  /** The bucket that the documents are written to. */
   readonly target: { readonly namespaceId: number; readonly bucket: string };
-  /** Undefined: the payload is inserted. */
+  /** The update to apply. If undefined, the event's payload is inserted as a document. */
   readonly update: BoundUpdate | undefined;
-  /** The user in whose name it runs, binary; undefined: it runs as the server. */
+  /** The user that the binding runs as, as a binary string. If undefined, it runs as the server. */
   readonly user: string | undefined;
 }
 
-/** In the order of their names; of one namespace or of all. */
+/** Returns the bindings of one namespace or of all namespaces, sorted by name within each. */
 export function bindingsIn(view: ReadView, namespaceId?: number): readonly Binding[] {
   const head = namespaceId === undefined ? bindingKind : bindingKind + keyU32(namespaceId);
   const { start, end } = rangeOf(head);
@@ -59,7 +59,7 @@ export function putBinding(tx: Transaction, binding: Binding): void {
   tx.put(bindingKey(binding.namespaceId, binding.name), encodeBinding(binding));
 }
 
-/** All of it but its place. */
+/** Encodes a binding, except for its namespace id and name, which are in the row key. */
 export function encodeBinding(binding: Binding): Buffer {
   const { topic, isPattern, target, update, user } = binding;
   const fields: readonly (readonly [string, BsonValue | undefined])[] = [
@@ -76,7 +76,7 @@ export function encodeBinding(binding: Binding): Buffer {
   return encodeDocument(new Map(given));
 }
 
-/** False: there was none. */
+/** Deletes a binding. Returns false if it did not exist. */
 export function deleteBinding(tx: Transaction, namespaceId: number, name: string): boolean {
   const row = bindingKey(namespaceId, name);
   const isThere = tx.get(row) !== undefined;

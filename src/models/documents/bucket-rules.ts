@@ -1,6 +1,6 @@
 /**
- * What the definition of a bucket asks of its documents, ready to be applied: keys of its indexes,
- * partial filters, the validator. Made once for each definition.
+ * Compiles the parts of a bucket definition that apply to each document: index keys, partial
+ * filters and the validator. The result is cached per definition.
  */
 import type { Key } from "../../base/key.ts";
 import type { Collation } from "../../mql/collation.ts";
@@ -29,7 +29,7 @@ export class IndexRules {
   readonly index: Index;
   readonly finder: KeyFinder;
   readonly collation: Collation | undefined;
-  /** Of a text or geo index, which has no `fields`. */
+  /** The key extractor of a text or geo index. Such an index has no `fields`. */
   readonly search: SearchKeys | undefined;
   readonly #partial: Filter | undefined;
 
@@ -40,11 +40,11 @@ export class IndexRules {
     const fold = this.collation;
     this.finder = new KeyFinder(index, fold && ((text) => fold.foldText(text)));
     this.search = searchKeysOf(index);
-    // A partial filter compares as its index does.
+    // A partial filter uses the collation of its index.
     this.#partial = partialFilter && compileFilter(partialFilter, { now: 0, collation: fold });
   }
 
-  /** The keys that a document has in the index: none if the index leaves it out. */
+  /** Returns the document's keys in the index, or no keys if the index excludes the document. */
   keysOf(document: Buffer): DocumentKeys {
     const { fields, isSparse } = this.index;
     if (this.#partial?.matches(document) === false) return noKeys;
@@ -57,15 +57,18 @@ export class IndexRules {
     return isSparse && found.isMissing ? noKeys : found;
   }
 
-  /** A quick test, for the indexes whose keys are expensive. False: the keys may differ. */
+  /**
+   * Returns true if a cheap test shows that both documents have the same keys, and false if the
+   * keys may differ. This saves work for text and geo indexes, whose keys are expensive to compute.
+   */
   hasSameKeys(a: Buffer, b: Buffer): boolean {
     if (this.search?.hasSameSource(a, b) !== true) return false;
     return this.#partial?.matches(a) === this.#partial?.matches(b);
   }
 
   /**
-   * The keys that a stored document has. One that a new index cannot take has none, so that it can
-   * still be changed and deleted.
+   * Returns the keys of a stored document. If an index that is being built rejects the document, no
+   * keys are returned, so that the document can still be updated and deleted.
    */
   storedKeysOf(document: Buffer): readonly Key[] {
     try {
@@ -78,14 +81,14 @@ export class IndexRules {
 }
 
 export class BucketRules {
-  /** Ordinary indexes. */
+  /** The ordinary indexes on field values. */
   readonly indexes: readonly IndexRules[];
   /** Text and geo indexes. */
   readonly searches: readonly IndexRules[];
-  /** Both: all that have entries. */
+  /** All indexes that have entries: the union of `indexes` and `searches`. */
   readonly withEntries: readonly IndexRules[];
   readonly vectors: readonly VectorRows[];
-  /** For $text, $near and $geoNear. */
+  /** The index definitions that $text, $near and $geoNear need. */
   readonly searchIndexes: SearchIndexes;
   readonly validator: Validator | undefined;
   #plain: ReadonlyMap<string, Index> | undefined;
@@ -103,8 +106,8 @@ export class BucketRules {
   }
 
   /**
-   * The shortest index that begins with a path, if each document has one entry there whose key is
-   * its value. Sparse ones are among them.
+   * Returns the index with the fewest fields that starts with `path` and has one entry per
+   * document, keyed by the unmodified value. The index may be sparse.
    */
   plainIndexOn(path: string): Index | undefined {
     this.#plain ??= plainIndexes(this.indexes);
@@ -137,15 +140,15 @@ export function rulesOf(bucket: Bucket): BucketRules {
   return rules;
 }
 
-/** The validator that a write has to pass. */
+/** Returns the validator that a write has to pass, if any. */
 export function validatorOf(bucket: Bucket | undefined, isBypassed = false): Validator | undefined {
   return bucket === undefined || isBypassed ? undefined : rulesOf(bucket).validator;
 }
 
-/** So few are compared one by one. */
+/** Up to this many keys are searched linearly instead of through a Set. */
 const FEW = 16;
 
-/** Keys that are only in the first of two sets. */
+/** Returns the elements of `keys` that are not in `others`. */
 export function without(keys: readonly Key[], others: readonly Key[]): readonly Key[] {
   if (others.length === 0) return keys;
   if (others.length <= FEW) return keys.filter((key) => !others.includes(key));

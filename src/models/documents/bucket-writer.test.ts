@@ -33,7 +33,7 @@ async function fixture() {
   return { shard, catalog, write, written };
 }
 
-test("a writer keeps entries, figures and what the planner must know", async () => {
+test("a writer maintains index entries, statistics and the planner's multikey flags", async () => {
   const { shard, catalog, write, written } = await fixture();
   const one = { _id: 1, a: 1 };
   const two = { _id: 2, a: 2 };
@@ -55,7 +55,7 @@ test("a writer keeps entries, figures and what the planner must know", async () 
   await shard.close();
 });
 
-test("a writer refuses duplicates, with their values", async () => {
+test("a writer rejects duplicate keys and reports their values", async () => {
   const { shard, write } = await fixture();
   write((writer) => writer.insert(encoded({ _id: 1, a: [1, 2] })));
   const insert = (fields: object) => () => write((writer) => writer.insert(encoded({ ...fields })));
@@ -70,7 +70,7 @@ test("a writer refuses duplicates, with their values", async () => {
   await shard.close();
 });
 
-test("withId() puts the _id first, and refuses what cannot be one", () => {
+test("withId() puts the _id first and rejects invalid ids", () => {
   const newId = () => 9;
   assert.deepEqual(withId(encoded({ a: 1 }), newId), encoded({ _id: 9, a: 1 }));
   const moved = withId(encoded({ a: 1, _id: 2, b: 3 }), newId);

@@ -1,6 +1,7 @@
 /**
- * Writes documents of one bucket in one operation: their rows, the entries of all indexes, the
- * figures. finish() must be called at the end; a throw before it leaves work for a savepoint.
+ * Writes the documents of one bucket during one operation, and maintains the index entries and the
+ * bucket's statistics. The caller must call finish() at the end. If a method throws, the caller
+ * must undo the partial write by rolling back to a savepoint.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { must } from "../../base/assert.ts";
@@ -39,17 +40,20 @@ import {
   shortKey,
 } from "./rows.ts";
 
-/** Largest document, in bytes, as in MongoDB. */
+/** The maximum size of a document in bytes, as in MongoDB. */
 export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Entries that are compared between two questions whether it is time to stop. */
+/** The number of entries that checkEntries() compares between two calls of `isOver`. */
 const CHECKED_ENTRIES = 64;
 
-/** So much of a bucket is indexed in one operation. */
+/** The maximum number of documents and bytes that are indexed in a single operation. */
 export const SMALL_DOCUMENTS = 500;
 export const SMALL_BYTES = 500_000;
 
-/** Of what a capped bucket inserts and removes in one operation: see WrittenDocument.isBrief. */
+/**
+ * Once an operation has inserted into and evicted from a capped bucket this many bytes, its further
+ * evictions are marked with `WrittenDocument.isBrief`.
+ */
 const SHOWN_BYTES_MAX = 4 * 1024 * 1024;
 
 export const idName = Buffer.from("_id");
@@ -60,21 +64,24 @@ export interface WrittenDocument {
   readonly before: Buffer | undefined;
   readonly after: Buffer | undefined;
   readonly description?: UpdateDescription | undefined;
-  /** A capped bucket has removed it, and the operation has no room to store it as a change. */
+  /**
+   * Set if a capped bucket evicted the document and the operation is too large to also store its
+   * contents in the change log.
+   */
   readonly isBrief?: boolean | undefined;
 }
 
 export interface BucketWriterOptions {
   readonly tx: Transaction;
-  /** Stores the definition when an index has met an array or a long key. */
+  /** Saves the bucket definition when an index first encounters an array or a long key. */
   readonly catalog: Record<"save" | "saveShape", (tx: Transaction, bucket: Bucket) => void>;
   readonly bucket: Bucket;
-  /** "namespace.bucket", for errors. */
+  /** The name for error messages, in the form "namespace.bucket". */
   readonly fullName: string;
   readonly skipsValidator?: boolean | undefined;
-  /** Documents that were changed, in order. */
+  /** Called for each changed document, in write order. */
   readonly onWritten?: ((written: WrittenDocument) => void) | undefined;
-  /** Vectors that were changed, in order. */
+  /** Called for each changed vector, in write order. */
   readonly onVector?: ((change: VectorChange) => void) | undefined;
 }
 
@@ -82,7 +89,6 @@ export class BucketWriter {
   readonly #options: BucketWriterOptions;
   readonly #rules: BucketRules;
   readonly #head: Key;
-  /** How many documents were written in which way. */
   readonly counts = { inserted: 0, updated: 0, deleted: 0 };
   readonly #order: CappedOrder | undefined;
   #movedBytes = 0;
@@ -99,8 +105,9 @@ export class BucketWriter {
   }
 
   /**
-   * Inserts a document that begins with its _id: see withId(). Throws DuplicateKey. An id that was
-   * made just now needs no look for another document that has it.
+   * Inserts a document whose first field is its _id (see withId()). Throws DuplicateKey on a
+   * conflict. With `hasNewId`, the id was just generated, so the check for a duplicate id is
+   * skipped.
    */
   insert(document: Buffer, { hasNewId = false } = {}): void {
     const { tx } = this.#options;
@@ -122,7 +129,7 @@ export class BucketWriter {
     if (this.#order !== undefined) this.#append(this.#order, idKey, document.length);
   }
 
-  /** Makes a document the newest of a capped bucket, and removes what exceeds the limits. */
+  /** Appends a document to a capped bucket and evicts the oldest documents beyond the limits. */
   #append(order: CappedOrder, idKey: Key, bytes: number): void {
     order.add(idKey);
     this.#movedBytes += bytes;
@@ -135,7 +142,7 @@ export class BucketWriter {
     }
   }
 
-  /** Writes a document in the place of another one with the same _id. */
+  /** Replaces the document `before` with `after`, which has the same _id. */
   replace(before: Buffer, after: Buffer, description?: UpdateDescription): void {
     this.#check(after, before);
     const idKey = idKeyOf(before);
@@ -166,7 +173,7 @@ export class BucketWriter {
     onWritten?.({ kind: "delete", before: document, after: undefined, isBrief });
   }
 
-  /** Adds the entries of a document to an index that did not have them; see checkEntries(). */
+  /** Adds an existing document to a new index. Uniqueness is checked later by checkEntries(). */
   addEntries(document: Buffer, indexId: number): void {
     const rules = this.#rules.withEntries.find(({ index }) => index.id === indexId);
     const vectors = this.#rules.vectors.find((each) => each.indexId === indexId);
@@ -177,7 +184,10 @@ export class BucketWriter {
     this.#change(rules, { idKey, document, before: undefined, isOld: true });
   }
 
-  /** As addEntries(), for a caller that writes the entries itself: finds the keys of documents. */
+  /**
+   * Returns a function that computes a document's index keys. It replaces addEntries() for callers
+   * that write the entries themselves.
+   */
   keysToAdd(indexId: number): (document: Buffer) => readonly Key[] {
     const rules = must(this.#rules.withEntries.find(({ index }) => index.id === indexId));
     return (document) => {
@@ -189,9 +199,9 @@ export class BucketWriter {
   }
 
   /**
-   * Throws DuplicateKey if addEntries() gave a unique index the same key twice. One pass over the
-   * entries costs a fraction of a look for each. It begins at the key `from`, and ends early when
-   * `isOver` says so: then it returns the key to go on from.
+   * Throws DuplicateKey if addEntries() added the same key twice to a unique index. One scan of the
+   * entries is much cheaper than a lookup per entry. The scan starts at the key `from`. If `isOver`
+   * returns true, the scan stops early and returns the key to resume from.
    */
   checkEntries(indexId: number, from: Key = "", isOver = (): boolean => false): Key | undefined {
     const { tx, bucket, fullName } = this.#options;
@@ -213,13 +223,14 @@ export class BucketWriter {
     return undefined;
   }
 
-  /** Writes what is about all documents. */
+  /** Writes the bucket-wide state: capped order, statistics and changes to the definition. */
   finish(): void {
     const { tx, catalog, bucket } = this.#options;
     const documents = this.counts.inserted - this.counts.deleted;
     this.#order?.finish();
     addFigures(tx, bucket.id, { documents, bytes: this.#bytes });
-    // Saving notes that stale entries are now mixed with new ones, for the version that wrote them.
+    // Saving the definition records that stale entries are now mixed with new ones, so that the
+    // version that wrote the stale entries does not trust the index either.
     const isStale = bucket.indexes.some((index) => index.hasStaleEntries);
     if (isStale) catalog.save(tx, this.#bucket);
     else if (this.#bucket !== bucket) catalog.saveShape(tx, this.#bucket);
@@ -251,14 +262,14 @@ export class BucketWriter {
     if (this.#options.skipsValidator !== true) this.#rules.validator?.check(document, before);
   }
 
-  /** Brings the entries of one index from those of `before` to those of `document`. */
+  /** Updates the entries of one index for a change from `before` to `document`. */
   #change(
     rules: IndexRules,
     change: {
       readonly idKey: Key;
       readonly document: Buffer;
       readonly before: Buffer | undefined;
-      /** The document was there before the index. */
+      /** Whether the document existed before the index was created. */
       readonly isOld?: boolean;
     },
   ): void {
@@ -309,7 +320,10 @@ export class BucketWriter {
     }
   }
 
-  /** Completes a unique index that is being rebuilt; throws OVERLOADED if too much is left. */
+  /**
+   * Finishes filling a unique index that is being rebuilt. Throws OVERLOADED if too many documents
+   * remain.
+   */
   #addRemainingEntries(index: Index): void {
     const { tx, fullName } = this.#options;
     const refusal = (): Error => {
@@ -329,7 +343,10 @@ export class BucketWriter {
     tx.put(buildKey(index.id), Buffer.from(CHECKING, "latin1"));
   }
 
-  /** The planner must know of arrays and long keys before the entries are there. */
+  /**
+   * Records in the definition that the index has arrays or long keys. The planner must know this by
+   * the time the entries become visible.
+   */
   #noteShape({ index }: IndexRules, { multikey, hasLongKeys }: DocumentKeys): void {
     if (multikey === undefined && !hasLongKeys) return;
     const now = this.#bucket.indexes.find(({ id }) => id === index.id);
@@ -346,12 +363,12 @@ const noValue = Buffer.alloc(0);
 const noKeys: readonly Key[] = [];
 const idPattern: BsonDocument = new Map([["_id", 1]]);
 
-/** The id key of a document that has an _id. */
+/** Returns the order-preserving key of the document's _id, which must exist. */
 export function idKeyOf(document: Buffer): Key {
   return shortKey(orderedKeyOf(findElement(document, 0, idName) as never), ID_KEY_BYTES_MAX);
 }
 
-/** The key of the row that stores a document which has an _id. */
+/** Returns the key of the row that stores the document, which must have an _id. */
 export function rowOf({ id }: Bucket, document: Buffer): Key {
   return joinKey(documentsHead(id), idKeyOf(document));
 }
@@ -368,7 +385,7 @@ const badIdTypes: ReadonlyMap<number, string> = new Map([
   [bsonTypes.undefined, "undefined"],
 ]);
 
-/** A document without an _id, with this one. */
+/** Returns a copy of a document that has no _id, with `id` added as the first field. */
 export function withNewId(document: Buffer, id: BsonValue): Buffer {
   return written((writer) => {
     writer.field("_id", id);
@@ -376,7 +393,7 @@ export function withNewId(document: Buffer, id: BsonValue): Buffer {
   });
 }
 
-/** The document with its _id first; one that has none gets a new one. */
+/** Returns the document with _id as its first field. Generates an _id if there is none. */
 export function withId(document: Buffer, newId: () => BsonValue): Buffer {
   const found = findElement(document, 0, idName);
   if (found === undefined) return withNewId(document, newId());
@@ -404,7 +421,7 @@ function checkIdDocument(document: Buffer, at: number): void {
   }
 }
 
-/** The document of an id key; undefined: there is none. */
+/** Returns the document with the given id key, or undefined if it does not exist. */
 export function documentAt(
   view: Pick<Transaction, "get">,
   bucketId: number,

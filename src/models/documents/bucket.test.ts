@@ -43,13 +43,13 @@ const bucket: Bucket = {
   hasLongIds: true,
 };
 
-test("a definition is read as it was written", () => {
+test("a bucket definition survives encoding and decoding", () => {
   for (const each of [bucket, { ...bucket, isRemoved: true, indexes: [index] }]) {
     assert.deepEqual(decodeBucket(encodeBucket(each), 7, "b"), each);
   }
 });
 
-test("withIndex() adds an index, or takes the place of the one with its id", () => {
+test("withIndex() adds an index or replaces the index with the same id", () => {
   const one = withIndex(bucket, index);
   assert.deepEqual(one.indexes, [index]);
   const changed = { ...index, isHidden: false };

@@ -1,6 +1,6 @@
 /**
- * The definition of a bucket: its options and its indexes, as its row has them. It is never changed
- * in place; withIndex() and spread make new ones.
+ * The definition of a bucket (its options and indexes) and its stored encoding. Definitions are
+ * immutable: use withIndex() or object spread to make a modified copy.
  */
 import { readDocument } from "../../bson/read.ts";
 import { Binary, documentOf, isArray, isDocument } from "../../bson/types.ts";
@@ -12,13 +12,15 @@ import { entriesVersionOf } from "./search/entries-version.ts";
 import { decodeCollation, encodeCollation } from "./stored-collation.ts";
 import { storedDefinition } from "./text-definition.ts";
 
-/** A field of an index. */
 export interface IndexField {
   readonly path: string;
   readonly isDescending: boolean;
-  /** Some document had an array on this path: then it may have several entries. */
+  /** Whether any document has had an array on this path, and so may have several index entries. */
   readonly isMultikey: boolean;
-  /** No array was after more than so many names of the path; absent: any of them may be one. */
+  /**
+   * Arrays have only occurred within this many leading components of the path. If absent, any
+   * component may be an array.
+   */
   readonly arrayDepth?: number;
 }
 
@@ -27,33 +29,39 @@ export type IndexState = "building" | "ready" | "failed";
 export interface Index {
   readonly id: number;
   readonly name: string;
-  /** As it was given: paths with 1, -1 or the name of a special kind. */
+  /** The key pattern from the client. It maps each path to 1, -1 or a special index type. */
   readonly key: BsonDocument;
-  /** Empty for special kinds: text and geo indexes (search/), vector and wildcard indexes. */
+  /** The indexed fields. The list is empty for text, geo, vector and wildcard indexes. */
   readonly fields: readonly IndexField[];
   readonly isUnique: boolean;
-  /** New duplicates are refused, while those that are there may stay. */
+  /** Whether new duplicate keys are rejected while existing duplicates may remain. */
   readonly preparesUnique: boolean;
-  /** Documents without any of the fields have no entry. */
+  /** Whether documents that lack all indexed fields are left out of the index. */
   readonly isSparse: boolean;
-  /** Only documents that it matches have entries. */
+  /** If set, only documents that match this filter are indexed. */
   readonly partialFilter: BsonDocument | undefined;
   readonly expireAfterSeconds: number | undefined;
   readonly collation: BsonDocument | undefined;
-  /** It is kept up to date, but queries do not use it. */
+  /** Whether the index is hidden from queries. A hidden index is still maintained. */
   readonly isHidden: boolean;
-  /** For each field the type of values that documents may have there, besides null. */
+  /** The BSON type that each indexed field must have unless it is null. */
   readonly types: readonly number[] | undefined;
-  /** What clients gave and is only returned. */
+  /** The remaining options from the client, stored as given. */
   readonly others: BsonDocument | undefined;
   readonly state: IndexState;
-  /** Why it has failed; of a unique one that is ready, a duplicate that a rebuild has found. */
+  /**
+   * The reason why the build failed. On a ready unique index, it describes a duplicate key that a
+   * rebuild found.
+   */
   readonly error: string | undefined;
-  /** It is "building", but was ready before: see rebuilt-index.ts. */
+  /** Whether the index is "building" again after having been ready. See rebuilt-index.ts. */
   readonly isRebuilding?: boolean;
-  /** It is "building", and another version made its entries: see rebuilt-index.ts. */
+  /**
+   * Whether the index is "building" because another software version wrote its entries. See
+   * rebuilt-index.ts.
+   */
   readonly hasStaleEntries?: boolean;
-  /** Some entries have a hash in place of an end: their order is not that of the values. */
+  /** Whether some keys were truncated and end in a hash, so that they do not sort by value. */
   readonly hasLongKeys: boolean;
 }
 
@@ -71,16 +79,16 @@ export interface Bucket {
   readonly name: string;
   readonly uuid: Buffer;
   readonly settings: BucketSettings;
-  /** Without the one of _id, which is the order of the documents themselves. */
+  /** The secondary indexes. The _id index is implicit, since documents are stored in _id order. */
   readonly indexes: readonly Index[];
-  /** It answers nothing any more until it is purged. */
+  /** Whether the bucket is marked as removed. It then serves no requests and awaits purging. */
   readonly isRemoved: boolean;
-  /** Some ids have a hash in place of an end: the documents are not in the order of their ids. */
+  /** Whether some id keys were truncated and end in a hash, so that rows are not in _id order. */
   readonly hasLongIds: boolean;
   readonly placement?: BucketPlacement | undefined;
 }
 
-/** Fields of an index by its key; none for special kinds. */
+/** Returns the fields of a key pattern, or an empty list for special index types. */
 export function fieldsOf(key: BsonDocument): readonly IndexField[] {
   const fields: IndexField[] = [];
   for (const [path, direction] of key) {
@@ -91,12 +99,18 @@ export function fieldsOf(key: BsonDocument): readonly IndexField[] {
   return fields;
 }
 
-/** Vector indexes have rows of another kind, and wildcard indexes have none. */
+/**
+ * Returns whether the index stores entry rows. Vector indexes store another kind of row, and
+ * wildcard indexes store nothing.
+ */
 export function hasEntries({ fields, key }: Index): boolean {
   return fields.length > 0 || entriesVersionOf(key) !== undefined;
 }
 
-/** The number in a direction; a hashed index is an ascending one. Undefined: a special kind. */
+/**
+ * Converts a direction in a key pattern to a number; "hashed" counts as ascending. Returns
+ * undefined for special index types.
+ */
 export function directionOf(direction: BsonValue): number | undefined {
   if (typeof direction === "number") return direction;
   if (typeof direction === "bigint") return Number(direction);
@@ -105,14 +119,17 @@ export function directionOf(direction: BsonValue): number | undefined {
   return typeof value === "number" ? value : undefined;
 }
 
-/** The bucket with an index instead of the one with the same id, or one more. */
+/** Returns a copy of the bucket with `index` added. It replaces any index with the same id. */
 export function withIndex(bucket: Bucket, index: Index): Bucket {
   const at = bucket.indexes.findIndex(({ id }) => id === index.id);
   const { indexes } = bucket;
   return { ...bucket, indexes: at < 0 ? [...indexes, index] : indexes.with(at, index) };
 }
 
-/** The field after it has met an array at this depth, or none at 0; the same if that is known. */
+/**
+ * Returns the field updated for an array found at `depth`, where 0 means no array. Returns the same
+ * object if nothing changes.
+ */
 export function withArrayAt(field: IndexField, depth: number): IndexField {
   const { path, isDescending, isMultikey, arrayDepth = Number.POSITIVE_INFINITY } = field;
   if (depth <= (isMultikey ? arrayDepth : 0)) return field;
@@ -120,7 +137,7 @@ export function withArrayAt(field: IndexField, depth: number): IndexField {
   return depth < path.split(".").length ? { ...multikey, arrayDepth: depth } : multikey;
 }
 
-/** The bucket with the arrays and long keys that another version of its definition knows of. */
+/** Returns a copy of `bucket` with the multikey and long-key flags of `other` merged in. */
 export function withShapeOf(bucket: Bucket, other: Bucket): Bucket {
   const indexes = bucket.indexes.map((index) => {
     const known = other.indexes.find(({ id }) => id === index.id) ?? index;
@@ -134,7 +151,7 @@ export function withShapeOf(bucket: Bucket, other: Bucket): Bucket {
 }
 
 const subtypeUuid = 4;
-/** Stored instead of "building", which earlier versions would try to go on with. */
+/** The stored state of a rebuild. Earlier versions would try to resume a "building" index. */
 const REBUILDING = "rebuilding";
 
 export function encodeBucket(bucket: Bucket): Buffer {
@@ -209,7 +226,7 @@ export function decodeBucket(bytes: Buffer, namespaceId: number, name: string): 
 
 function decodeIndex(row: BsonDocument): Index {
   const stored = { key: row.get("key") as BsonDocument, others: documentIn(row, "others") };
-  // A text index of an earlier version has its fields in the key.
+  // Earlier versions stored the fields of a text index in its key pattern.
   const { key, others } = storedDefinition(stored);
   const flags = row.get("multikey") as readonly boolean[] | undefined;
   const depths = row.get("depths") as readonly number[] | undefined;
@@ -235,7 +252,7 @@ function decodeIndex(row: BsonDocument): Index {
   };
 }
 
-/** An index with stale entries is not ready, whatever its row says. */
+/** Decodes the index state. An index with stale entries is "building" even if stored as ready. */
 function decodeState(
   row: BsonDocument,
   hasFields: boolean,
@@ -250,7 +267,7 @@ function decodeState(
   return { collation, state: "building", isRebuilding: state !== "building", hasStaleEntries };
 }
 
-/** The index after its build. */
+/** Returns a copy of the index with the outcome of its build. */
 export function built(index: Index, state: "ready" | "failed", error?: string): Index {
   return { ...index, state, error, isRebuilding: false, hasStaleEntries: false };
 }

@@ -1,4 +1,4 @@
-/** A capped bucket behaves like a list, also if it has documents of an earlier version. */
+/** Checks that a capped bucket behaves like a list, even with documents from an earlier version. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
@@ -13,7 +13,7 @@ import { BucketCatalog, defaultSettings } from "./catalog.ts";
 import { figuresOf } from "./figures.ts";
 import { orderHead, positionsHead, rangeOf } from "./rows.ts";
 
-/** A bucket that got the `old` documents without positions. */
+/** Creates a bucket whose `old` documents have no positions, as earlier versions wrote them. */
 async function fixture(limits: object, old: readonly Buffer[]) {
   const { shard } = await openTestShard();
   const catalog = new BucketCatalog();
@@ -76,7 +76,7 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
   await fc.assert(property, { numRuns: rounds(150, 10_000) });
 });
 
-test("a bucket far above its limit reaches it in operations of bounded size", async () => {
+test("a bucket far above its limit shrinks in operations of bounded size", async () => {
   const old = Array.from({ length: EXTRA_REMOVALS_MAX + 10 }, (_, _id) => encoded({ _id }));
   const { shard, capped, write } = await fixture({ size: 1e6, max: 2 }, old);
   const counts = [-1, -2].map((_id) => {

@@ -1,12 +1,13 @@
 /**
- * Capped buckets keep their documents in the order of insertion, and each insert removes the oldest
- * ones that exceed the limits. Every document has a position: a row of kind 12 leads from it to the
- * document, and one of kind 13 back. The row of kind 13 without an id key has the state:
+ * Capped buckets keep their documents in insertion order, and each insert evicts the oldest
+ * documents beyond the limits. Every document has a position. A row of kind 12 maps the position to
+ * the document, and a row of kind 13 maps it back. The row of kind 13 without an id key stores the
+ * state:
  *
  *   u48 lowest possible position, u48 next position, u48 old documents, their lowest id key
  *
- * Old documents were written by versions without positions. They come before all others, in the
- * order of their ids. A bucket without the state has only old documents, so nothing is converted.
+ * "Old" documents were written by versions that had no positions. They precede all other documents,
+ * in id order. A bucket without a state row has only old documents, so no migration is needed.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { keyFromBytes, keyToBytes, keyU48, readKeyU48 } from "../../base/key.ts";
@@ -22,22 +23,22 @@ import { documentsHead, HEAD_BYTES, orderHead, positionsHead, rangeOf } from "./
 
 export interface CappedLimits {
   readonly bytesMax: number;
-  /** Undefined: any number. */
+  /** The maximum number of documents, or undefined for no limit. */
   readonly documentsMax: number | undefined;
 }
 
 /**
- * One operation removes at most so many documents more than it inserts. A bucket that is far above
- * its limits, for example after they were lowered, reaches them with the following inserts.
+ * One operation evicts at most this many documents more than it inserts. A bucket that is far above
+ * its limits, for example after they were lowered, shrinks over the following inserts.
  */
 export const EXTRA_REMOVALS_MAX = 2_000;
 const EXTRA_BYTES_MAX = 32 * 1024 * 1024;
 
 const NUMBER_BYTES = 6;
-/** Rows that are read before others may have a turn. */
+/** The number of rows that a scan reads before it yields to other work. */
 const STEP_ROWS = 64;
 
-/** From the options of a bucket; undefined: it is not capped. */
+/** Returns the limits in a bucket's options, or undefined if the bucket is not capped. */
 export function cappedLimits(options: {
   readonly others?: BsonDocument | undefined;
 }): CappedLimits | undefined {
@@ -65,7 +66,7 @@ function stateOf(view: ReadView, bucketId: number): State {
   return { first: at(0), next: at(1), oldCount: at(2), oldFrom };
 }
 
-/** The id keys of a capped bucket, oldest first unless `reverse`. */
+/** Yields the id keys of a capped bucket, oldest first unless `reverse` is set. */
 export function* inInsertionOrder(view: ReadView, bucketId: number, reverse = false): Steps<Key> {
   const state = stateOf(view, bucketId);
   const head = orderHead(bucketId);
@@ -94,7 +95,10 @@ function* oldIds(
   }
 }
 
-/** Keeps the order of a bucket during one operation, whose figures are written at its end. */
+/**
+ * Maintains the insertion order of a capped bucket during one operation. It assumes that the
+ * bucket's statistics are not updated until the operation ends.
+ */
 export class CappedOrder {
   readonly #tx: Transaction;
   readonly #bucketId: number;
@@ -102,7 +106,7 @@ export class CappedOrder {
   #state: State | undefined;
   #figures: Figures | undefined;
   #isChanged = false;
-  /** What may still be removed. */
+  /** The number of documents and bytes that this operation may still evict. */
   #removals = EXTRA_REMOVALS_MAX;
   #removedBytes = EXTRA_BYTES_MAX;
 
@@ -112,7 +116,9 @@ export class CappedOrder {
     this.#limits = limits;
   }
 
-  /** Read only when needed: in a transaction, it conflicts with every other insert. */
+  /**
+   * The state is read lazily, because reading it makes a transaction conflict with every insert.
+   */
   get #own(): State {
     return (this.#state ??= stateOf(this.#tx, this.#bucketId));
   }
@@ -141,8 +147,9 @@ export class CappedOrder {
   }
 
   /**
-   * The oldest document, if the bucket exceeds its limits with what the operation has `added`. The
-   * caller must delete it. The newest document stays, even if it is too large alone.
+   * Returns the oldest document if the bucket, including the `added` amounts, exceeds its limits.
+   * The caller must delete that document. The newest document is never evicted, even if it alone
+   * exceeds the limit.
    */
   takeExcess(added: Figures): Buffer | undefined {
     const tx = this.#tx;
@@ -160,7 +167,7 @@ export class CappedOrder {
     return document && asBuffer(document);
   }
 
-  /** Moves the state behind it, so that no later search passes the rows that were deleted. */
+  /** Returns the oldest id key and advances the state, so that later scans skip deleted rows. */
   #oldest(): Key | undefined {
     const tx = this.#tx;
     const id = this.#bucketId;

@@ -7,7 +7,7 @@ import { BucketCatalog, takeId } from "./catalog.ts";
 
 const uuid = Buffer.alloc(16, 7);
 
-test("a catalog finds buckets in each view as they are there", async () => {
+test("the catalog returns the definition that is stored in the given view", async () => {
   const { shard } = await openTestShard();
   let changes = 0;
   const catalog = new BucketCatalog(() => changes++);
@@ -30,14 +30,14 @@ test("a catalog finds buckets in each view as they are there", async () => {
   );
   assert.equal(catalog.find(snapshot, 1, "b")?.settings.validator, undefined);
   assert.deepEqual(catalog.find(shard.tip, 1, "z")?.settings, settings);
-  // What is looked up twice is decoded once.
+  // The second lookup uses the cached definition.
   assert.equal(catalog.find(shard.tip, 1, "z"), catalog.find(shard.tip, 1, "z"));
   assert.equal(changes, 5);
   snapshot.release();
   await shard.close();
 });
 
-test("ids are never used again, and names have a limit", async () => {
+test("ids are never reused, and the length of names is limited", async () => {
   const { shard } = await openTestShard();
   const catalog = new BucketCatalog();
   assert.deepEqual([shard.run(takeId), shard.run(takeId)], [1, 2]);

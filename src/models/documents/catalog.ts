@@ -1,7 +1,7 @@
 /**
- * The buckets of a database: looking them up, and what changes them. Functions over a view or a
- * transaction; what is decoded is remembered by the bytes that it came from, so a view of any age
- * gets what its own rows say.
+ * Looks up, creates, changes and drops bucket definitions. Decoded definitions are cached, and each
+ * cache hit is validated against the stored bytes, so an old snapshot still gets its own version of
+ * a definition.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
@@ -35,7 +35,7 @@ import {
 const FIRST_ID = 1;
 const UUID_BYTES = 16;
 export const NAME_BYTES_MAX = 255;
-/** Definitions that are kept decoded. */
+/** The maximum number of decoded definitions in the cache. */
 const KNOWN_MAX = 10_000;
 
 export const defaultSettings: BucketSettings = {
@@ -60,14 +60,14 @@ export class BucketCatalog {
     this.#onChanged = onChanged;
   }
 
-  /** Undefined: there is none. One that is being removed is returned, too. */
+  /** Returns the bucket, even if it is being removed, or undefined if it does not exist. */
   find(view: ReadView, namespaceId: number, name: string): Bucket | undefined {
     const key = bucketKey(namespaceId, name);
     const bytes = viewForDefinitions(view).get(key);
     return bytes === undefined ? undefined : this.#decode(key, bytes);
   }
 
-  /** The same bucket in a newer state. Throws if its documents have moved meanwhile. */
+  /** Reads the bucket's definition from a newer view. Throws if its documents have since moved. */
   again(view: ReadView, bucket: Bucket): Bucket | undefined {
     const now = this.find(view, bucket.namespaceId, bucket.name);
     if (now?.placement === undefined) return now;
@@ -76,7 +76,7 @@ export class BucketCatalog {
     return now;
   }
 
-  /** In the order of their names. */
+  /** Yields the buckets of one namespace or of all namespaces, sorted by name within each. */
   *list(view: ReadView, namespaceId?: number): Iterable<Bucket> {
     const { start, end } = bucketsOf(namespaceId);
     for (const [key, bytes] of view.range(start, end)) yield this.#decode(key, bytes);
@@ -93,7 +93,7 @@ export class BucketCatalog {
     return bucket;
   }
 
-  /** Creates one; there must be none of this name. */
+  /** Creates a bucket. The caller must ensure that the name is unused. */
   create(
     tx: Transaction,
     place: { readonly namespaceId: number; readonly name: string; readonly uuid: Buffer },
@@ -115,14 +115,17 @@ export class BucketCatalog {
     tx.onApplied(this.#onChanged);
   }
 
-  /** Notes the arrays and long keys that a writer has met, without a conflict with others. */
+  /**
+   * Merges the multikey and long-key flags into the stored definition, without conflicting with
+   * other transactions.
+   */
   saveShape(tx: Transaction, bucket: Bucket): void {
     const key = bucketKey(bucket.namespaceId, bucket.name);
     tx.modify(key, (row) => row && encodeBucket(withShapeOf(this.#decode(key, row), bucket)));
     tx.onApplied(this.#onChanged);
   }
 
-  /** Gives it another name; what is in it stays where it is. */
+  /** Renames a bucket. Its documents and index entries are keyed by id and do not move. */
   rename(
     tx: Transaction,
     bucket: Bucket,
@@ -134,7 +137,7 @@ export class BucketCatalog {
     this.save(tx, { ...bucket, ...to });
   }
 
-  /** Deletes it with its documents and indexes. */
+  /** Deletes a bucket with its documents and indexes. */
   drop(tx: Transaction, bucket: Bucket): void {
     tx.delete(bucketKey(bucket.namespaceId, bucket.name));
     if (figuresOf(tx, bucket.id).documents > 0) deleteAll(tx, documentsHead(bucket.id));
@@ -146,7 +149,7 @@ export class BucketCatalog {
   }
 }
 
-/** Deletes the rows of all ids that only the earlier definitions have. */
+/** Deletes the rows of every bucket id and index id that is used in `before` but not in `after`. */
 export function dropUnused(
   tx: Transaction,
   before: readonly Bucket[],
@@ -168,21 +171,24 @@ export function dropEntries(tx: Transaction, indexId: number): void {
   dropBuildRows(tx, indexId);
 }
 
-/** Deletes what only the build of an index needs. */
+/** Deletes the temporary rows of an index build. */
 export function dropBuildRows(tx: Transaction, indexId: number): void {
   deleteAll(tx, removedHead(indexId));
   tx.delete(batchKey(indexId));
   tx.delete(buildKey(indexId));
 }
 
-/** Ranges without rows are left alone: a look is cheaper than a deleted range is for ever. */
+/**
+ * Deletes all rows with the prefix `head`. An empty range is skipped, because one lookup is cheaper
+ * than the lasting cost of a range tombstone.
+ */
 function deleteAll(tx: Transaction, head: Key): void {
   const { start, end } = rangeOf(head);
   const [some] = tx.range(start, end, { limit: 1 });
   if (some !== undefined) tx.deleteRange(start, end);
 }
 
-/** An id for a bucket or an index. */
+/** Allocates an id for a bucket or an index. */
 export function takeId(tx: Transaction): number {
   const bytes = tx.get(nextIdKey);
   const id = bytes === undefined ? FIRST_ID : asBuffer(bytes).readUInt32LE(0);

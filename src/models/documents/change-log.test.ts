@@ -20,7 +20,7 @@ async function fixture() {
   return { shard, clock, log, add, keeps };
 }
 
-test("changes are kept for the scopes that are watched, for a day", async () => {
+test("changes of watched scopes are retained for a day", async () => {
   const { shard, clock, log, add, keeps } = await fixture();
   assert.equal(keeps("b"), false);
   shard.run((tx) => log.watch(tx, scopeOf("n", "b")));
@@ -35,12 +35,12 @@ test("changes are kept for the scopes that are watched, for a day", async () => 
     shard.run((tx) => log.prune(tx)),
     false,
   );
-  // Nobody watches any more: nothing is kept for them.
+  // The watch has expired, so changes are no longer stored.
   assert.deepEqual([log.isKeeping, oldestNumber(shard.tip), nextNumber(shard.tip)], [false, 4, 4]);
   await shard.close();
 });
 
-test("prune() deletes younger changes only if they were read", async () => {
+test("prune() deletes unexpired changes only if they have been read", async () => {
   const { shard, log, add } = await fixture();
   shard.run((tx) => log.watch(tx, scopeOf()));
   for (const id of [1, 2, 3]) add({ kind: "insert", ...place, id });
@@ -96,7 +96,7 @@ test("pruning shortens the history only of the scopes that lose a change", async
   await shard.close();
 });
 
-test("what is watched is known again after a restart", async () => {
+test("watched scopes survive a restart", async () => {
   const { shard, log } = await fixture();
   shard.run((tx) => log.watch(tx, scopeOf()));
   const other = new ChangeLog(() => {});

@@ -1,8 +1,9 @@
 /**
- * Decides which changes are stored, and knows from where on the history of a scope is complete. A
- * change is stored while its bucket, its namespace or everything is watched, and for KEPT_MS after
- * that, so that a client can resume. Row 7 has the watched scopes. Other changes are in memory for
- * a short time (recent-changes.ts), and are stored when their scope becomes watched.
+ * Decides which document changes are stored, and tracks the point from which each scope's history
+ * is complete. A change is stored while its bucket, its namespace or the whole database is watched,
+ * and for KEPT_MS after that, so that a client can resume. The row of kind 7 lists the watched
+ * scopes. Other changes stay in memory for a short time (recent-changes.ts) and are stored if their
+ * scope becomes watched.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { Fifo } from "../../base/fifo.ts";
@@ -36,46 +37,51 @@ import { decodeParts, encodePart, happenedAt, merged } from "./recent-parts.ts";
 import type { RecentPart } from "./recent-parts.ts";
 import { changeKey, changes, readChangeKey, watchedKey } from "./rows.ts";
 
-/** How long changes are kept, as long as nobody has more of them. */
+/** The retention period of changes. They are pruned earlier if there are more than KEPT_MAX. */
 export const KEPT_MS = 24 * 60 * 60 * 1000;
 export const KEPT_MAX = 1_000_000;
 
 const PRUNED_MAX = 10_000;
-/** For watching on a full disk: a few rows. */
+/** The reserved disk space that a watch may use, so that watching works on a full disk. */
 const RESERVE_BYTES = 64 * 1024;
 
-/** On other shards: `until` of the scopes that shard 0 watches, and how long it has to confirm. */
+/**
+ * Shards other than shard 0 store FOLLOWED as the `until` of scopes that shard 0 watches. After a
+ * handover, shard 0 has CONFIRM_MS to confirm that it watches the scope.
+ */
 const FOLLOWED = Number.MAX_SAFE_INTEGER;
 const CONFIRM_MS = 60_000;
 
 interface WatchOptions {
   readonly storesRecent?: boolean;
-  /** Those of all other shards. */
+  /** The recent changes that the other shards have handed over. */
   readonly others?: readonly RecentPart[];
 }
 
-/** Where the complete history of a scope begins. */
+/** The point from which the history of a scope is complete. */
 export interface KeptHistory {
   /** All changes from this number on were stored; the oldest may have been pruned. */
   readonly since: number;
-  /** All changes from this time on are there, in the order of their commits. Unix ms. */
+  /** All changes from this time (Unix ms) onwards are available, in commit order. */
   readonly from: number;
 }
 
 interface Watched extends KeptHistory {
-  /** Unix ms. */
+  /** The time at which the watch expires, in Unix ms. */
   readonly until: number;
 }
 
 type WatchedScopes = ReadonlyMap<WatchedScope, Watched>;
 
 export class ChangeLog {
-  /** Whether other shards have documents of the scope, whose recent changes are not known here. */
+  /**
+   * Returns whether the scope has documents on other shards, whose recent changes are not local.
+   */
   isSpread: (scope: WatchedScope) => boolean = () => false;
   readonly #onDurable: () => void;
   readonly #recent = new RecentChanges();
   #watched: WatchedScopes = new Map();
-  /** Read when first needed: a follower, which rebuilds often, never needs them. */
+  /** The change times are loaded lazily, because a follower rebuilds often and never needs them. */
   #times: ChangeTimes | undefined;
   #untracked = -1;
   #pending = new PendingTimes();
@@ -84,7 +90,10 @@ export class ChangeLog {
     this.#onDurable = onDurable;
   }
 
-  /** `newestAt` is the time of the last record: nothing was changed later. */
+  /**
+   * Reloads the in-memory state from the tip (the newest state). `newestAt` is the time of the last
+   * log record, and thus an upper bound for all changes.
+   */
   rebuild(tip: ReadView, newestAt: number): void {
     this.#watched = readWatched(tip);
     this.#pending = new PendingTimes();
@@ -98,9 +107,10 @@ export class ChangeLog {
   }
 
   /**
-   * Whether changes of the bucket are kept. If not, an interactive transaction must ask again at
-   * commit, since a watch may begin until then. That is a conflict only if `writes` has dropped its
-   * documents. The row is read in any case, so that a prepared transaction holds it.
+   * Returns whether changes of the bucket are stored. If they are not, an interactive transaction
+   * must check again at commit, since a watch may start in between. A new watch is a conflict only
+   * if `writes` has discarded its documents. The row of watched scopes is read regardless, so that
+   * a prepared transaction locks it.
    */
   keeps(tx: Transaction, place: BucketPlace, writes?: UnwatchedWrites): boolean {
     if (isWatched(this.#watched, place)) return true;
@@ -112,7 +122,7 @@ export class ChangeLog {
     return false;
   }
 
-  /** Keeps changes of the scope from now on, or for longer. */
+  /** Starts storing the changes of the scope, or extends an existing watch. */
   watch(tx: Transaction, scope: WatchedScope, options: WatchOptions = {}): void {
     const watched = new Map(readWatched(tx));
     const kept = keptOf(watched, scope) ?? this.#begin(tx, scope, options);
@@ -120,7 +130,10 @@ export class ChangeLog {
     this.#save(tx, watched);
   }
 
-  /** On other shards than shard 0: keeps the changes of these scopes, and of those handed over. */
+  /**
+   * Makes a shard other than shard 0 store the changes of `scopes`, as well as of any scopes whose
+   * handover is still unconfirmed.
+   */
   follow(tx: Transaction, scopes: readonly WatchedScope[]): void {
     const before = [...readWatched(tx)];
     const watched = new Map(before.filter(([, { until }]) => until > tx.now && until < FOLLOWED));
@@ -130,8 +143,9 @@ export class ChangeLog {
   }
 
   /**
-   * On other shards than shard 0, which is about to watch the scope: returns its recent changes.
-   * Those that are not durable yet go into the log instead, as do all later ones.
+   * Returns this shard's recent changes of a scope that shard 0 is about to watch. Changes that are
+   * not yet durable are appended to the change log instead, as are all later changes. It is not
+   * called on shard 0.
    */
   handOver(tx: Transaction, scope: WatchedScope, bytesMax: number): RecentPart {
     this.#timesIn(tx);
@@ -156,19 +170,19 @@ export class ChangeLog {
     return part;
   }
 
-  /** Feeds that concern the scope cannot start before now. */
+  /** Prevents change feeds that overlap the scope from starting before the current time. */
   forgetPast(tx: Transaction, scope: WatchedScope): void {
     const watched = new Map(readWatched(tx));
     shorten(watched, changedIn(scope), tx.now);
     this.#save(tx, watched);
   }
 
-  /** Undefined: the scope is not watched. */
+  /** Returns the start of the scope's stored history, or undefined if it is not watched. */
   kept(scope: WatchedScope): KeptHistory | undefined {
     return keptOf(this.#watched, scope);
   }
 
-  /** Writes changes when the transaction commits, so that their numbers are in its order. */
+  /** Writes changes when the transaction commits, so that they are numbered in commit order. */
   add(tx: Transaction, changed: readonly StoredChange[]): void {
     if (changed.length === 0) return;
     const added = changed.map(withinRoom);
@@ -181,7 +195,7 @@ export class ChangeLog {
     }, bytes);
   }
 
-  /** Documents that were written although keeps() is false. */
+  /** Records document writes to a bucket for which keeps() returned false. */
   addUnwatched(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
     if (writes.count === 0) return;
     tx.atCommit((own) => {
@@ -193,7 +207,7 @@ export class ChangeLog {
     }, 0);
   }
 
-  /** A change that has no documents, whether it is watched or not. */
+  /** Records a change without documents, such as a drop, whether or not its scope is watched. */
   note(tx: Transaction, change: StoredChange): void {
     const isKept = bucketsOfChange(change).some((place) => this.keeps(tx, place));
     if (isKept) this.add(tx, [change]);
@@ -218,7 +232,8 @@ export class ChangeLog {
         this.#timesIn(own).note(own, changed);
         own.onApplied(() => {
           if (isOfOneBucket(change)) this.#recent.addOther(change, now, bytesOfChange(change));
-          // Stored for one of its buckets, it would come before the recent changes of another one.
+          // If this change were later stored for one of its buckets, it would precede the recent
+          // changes of the other buckets. It is therefore marked as lost.
           else this.#recent.lose(changed, now);
         });
       }
@@ -231,7 +246,8 @@ export class ChangeLog {
   }
 
   /**
-   * Deletes some of what was kept for long enough, or is before `readBefore`. True: there is more.
+   * Deletes a batch of changes that have expired or are numbered below `readBefore`. Returns true
+   * if more may remain.
    */
   prune(tx: Transaction, readBefore = 0): boolean {
     const { now } = tx;
@@ -262,7 +278,7 @@ export class ChangeLog {
     return count === PRUNED_MAX;
   }
 
-  /** Stores what memory has of a scope that was not watched. */
+  /** Starts the history of a newly watched scope by storing its in-memory changes. */
   #begin(tx: Transaction, scope: WatchedScope, options: WatchOptions): KeptHistory {
     const { storesRecent = true, others } = options;
     this.#timesIn(tx);
@@ -274,13 +290,13 @@ export class ChangeLog {
       return Math.max(recent.newestAt(scope, time), last?.happenedAt ?? -1);
     };
     const newestAt = newestUntil(Number.POSITIVE_INFINITY);
-    // Behind the stored changes of a part of the scope, older ones would be out of order.
+    // If part of the scope already has stored changes, appending older ones would break the order.
     const tooOldAt = parts.length === 0 ? -1 : newestUntil(lastStoredAt(tx));
     let from = Math.max(recent.lostAt(scope), storesRecent ? tooOldAt : newestAt) + 1;
     if (others === undefined && this.isSpread(scope)) from = tx.now + 1;
     for (const { lostAt } of others ?? []) from = Math.max(from, lostAt + 1);
     for (const [, part] of parts) from = Math.max(from, part.from);
-    // No token that was given out until now is valid, unless it is newer than all lost changes.
+    // Resume tokens issued so far become invalid unless they are newer than all lost changes.
     const since = Math.min(numberAt(tx, from), nextNumber(tx)) + 1;
     const all = merged(
       recent.from(scope, from),
@@ -290,14 +306,16 @@ export class ChangeLog {
     tx.onDurable(this.#onDurable);
     tx.onApplied(() => {
       recent.remove(scope);
-      // For the same reason, a wider scope cannot have them.
+      // The changes have left memory, so a wider scope can no longer store them in order.
       const wider = scopesAround(scope)[1];
       if (wider !== undefined) recent.lose(wider, newestAt);
     });
     return { since, from };
   }
 
-  /** The stored changes of the scope may be pruned without a trace from now on. */
+  /**
+   * Marks the scope's history as lost, since pruning is no longer tracked once its watch expires.
+   */
   #expire(tx: Transaction, scope: WatchedScope): void {
     const { now } = tx;
     const changed = changedIn(scope);
@@ -308,7 +326,10 @@ export class ChangeLog {
     });
   }
 
-  /** The first call also starts the recent changes, with all earlier ones as lost. */
+  /**
+   * Returns the change times. The first call loads them and resets the in-memory changes, treating
+   * all earlier changes as lost.
+   */
   #timesIn(view: ReadView): ChangeTimes {
     if (this.#times !== undefined) return this.#times;
     const times = new ChangeTimes(view, this.#untracked);
@@ -329,7 +350,7 @@ export class ChangeLog {
   }
 }
 
-/** The times of operations that are applied and not durable. They become durable in order. */
+/** A queue of the times of operations that are applied but not yet durable, in commit order. */
 class PendingTimes {
   readonly #times = new Fifo<number>();
   readonly #remove = (): void => void this.#times.shift();
@@ -345,7 +366,7 @@ class PendingTimes {
   }
 }
 
-/** The place of a change that concerns everything in the scope. */
+/** Returns the scope under which to record a change that affects everything in `scope`. */
 function changedIn(scope: WatchedScope): WatchedScope {
   return scope === "" || scope.includes("\0") ? scope : scopeOf(scope, "");
 }
@@ -369,7 +390,7 @@ function isWatched(watched: WatchedScopes, { namespace, bucket }: BucketPlace): 
   return watched.has(changed) || watched.has(scopeOf(namespace)) || watched.has(scopeOf());
 }
 
-/** The longest history among the watched scopes that contain this one. */
+/** Returns the longest history among the watched scopes that contain `scope`. */
 function keptOf(watched: WatchedScopes, scope: WatchedScope): KeptHistory | undefined {
   const around = scopesAround(scope).flatMap((each) => watched.get(each) ?? []);
   if (around.length === 0) return undefined;
@@ -377,7 +398,7 @@ function keptOf(watched: WatchedScopes, scope: WatchedScope): KeptHistory | unde
   return { since, from: Math.min(...around.map((each) => each.from)) };
 }
 
-/** A change of this time was pruned. */
+/** Advances the start of each affected history past `time`, the time of a pruned change. */
 function shorten(watched: Map<WatchedScope, Watched>, changed: WatchedScope, time: number): void {
   const scopes = changed.endsWith("\0") ? [...watched.keys()] : scopesAround(changed);
   for (const scope of scopes) {
@@ -402,7 +423,8 @@ function decodeWatched(bytes: Uint8Array, view?: ReadView): WatchedScopes {
     const [scope, first, last, time] = entry as readonly [Binary, bigint, bigint, bigint?];
     const since = Number(first);
     const until = Number(last);
-    // Earlier versions have no time: it is that of the oldest change, or of the last watch.
+    // Earlier versions stored no start time. Use the time of the oldest change or of the last
+    // watch.
     const oldest = time === undefined && view?.range(changeKey(since), changes.end, { limit: 1 });
     const [row] = oldest || [];
     const from = Number(time ?? (row ? timeOf(asBuffer(row[1])) : until - KEPT_MS));

@@ -1,9 +1,9 @@
-/** What a client can watch: a bucket, a namespace, or everything. */
+/** The scopes that a client can watch: a bucket, a namespace or the whole database. */
 
-/** "": everything; a namespace; a namespace, "\0", and a bucket. */
+/** A scope as a string: "" for the whole database, "namespace", or "namespace\0bucket". */
 export type WatchedScope = string;
 
-/** A change with the bucket "" concerns all buckets of its namespace. */
+/** The qualified name of a bucket. An empty `bucket` stands for all buckets of the namespace. */
 export interface BucketPlace {
   readonly namespace: string;
   readonly bucket: string;
@@ -14,7 +14,7 @@ export function scopeOf(namespace?: string, bucket?: string): WatchedScope {
   return bucket === undefined ? namespace : `${namespace}\0${bucket}`;
 }
 
-/** The scope itself and those that contain it. */
+/** Returns the scope followed by all scopes that contain it. */
 export function scopesAround(scope: WatchedScope): readonly WatchedScope[] {
   if (scope === "") return [""];
   const end = scope.indexOf("\0");
@@ -26,7 +26,7 @@ export function containsScope(outer: WatchedScope, inner: WatchedScope): boolean
   return scopesAround(inner).includes(outer);
 }
 
-/** Whether a client that watches `scope` gets the changes of `changed`, the scope of a place. */
+/** Returns whether a client that watches `scope` receives changes made in `changed`. */
 export function concerns(scope: WatchedScope, changed: WatchedScope): boolean {
   return containsScope(scope, changed) || (changed.endsWith("\0") && scope.startsWith(changed));
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { ChangeTimes, SCOPES_MAX } from "./change-times.ts";
 
-test("the times are read again as they were noted, whatever the last record is", async () => {
+test("recorded times are read back regardless of the time of the last log record", async () => {
   const { shard, clock } = await openTestShard();
   const times = new ChangeTimes(shard.tip, -1);
   const began = clock.now();
@@ -20,7 +20,7 @@ test("the times are read again as they were noted, whatever the last record is",
   await shard.close();
 });
 
-test("too many scopes become one time for all", async () => {
+test("beyond the limit, the times of all scopes collapse into a single time", async () => {
   const { shard, clock } = await openTestShard();
   const times = new ChangeTimes(shard.tip, -1);
   for (let at = 0; at <= SCOPES_MAX; at++) shard.run((tx) => times.note(tx, `n\0${at}`));

@@ -1,10 +1,11 @@
 /**
- * When each bucket was last changed without being watched. After a restart, these rows say whether
- * a feed that starts in the past has lost anything. A row is written at most once per millisecond.
+ * Records when each bucket was last changed while it was not watched. After a restart, these rows
+ * show whether a change feed that starts in the past would miss changes. A row is written at most
+ * once per millisecond.
  *
- *   row key after that of kind 7     value
+ *   row key after the kind (7)       value
  *   a scope, UTF-8                   u48: the time plus 1
- *   00                               the same for every scope that has no later time
+ *   00                               u48: the time plus 1, for every scope without a later time
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
@@ -15,13 +16,16 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { WatchedScope } from "./change-scope.ts";
 import { nextIdKey, rangeOf, watchedKey } from "./rows.ts";
 
-/** Beyond so many rows, one time stands for all. */
+/** The maximum number of rows. Beyond it, they are replaced by a single time for all scopes. */
 export const SCOPES_MAX = 10_000;
 const TIME_BYTES = 6;
 const allKey: Key = `${watchedKey}\0`;
 const { end } = rangeOf(watchedKey);
 
-/** The time for all scopes if there are no rows; `newestAt` is that of the last record. */
+/**
+ * Returns the last-change time to assume for all scopes if none is stored. `newestAt` is the time
+ * of the last log record.
+ */
 export function untrackedUntil(view: ReadView, newestAt: number): number {
   // A database that never had a bucket has no history to lose.
   return view.get(nextIdKey) === undefined ? -1 : newestAt;
@@ -44,7 +48,7 @@ export class ChangeTimes {
     }
   }
 
-  /** Unix ms, or -1. */
+  /** The last-change time of scopes that have no row of their own, in Unix ms, or -1 if none. */
   get ofAll(): number {
     return this.#all;
   }
@@ -53,7 +57,10 @@ export class ChangeTimes {
     return this.#times;
   }
 
-  /** Something in `changed` is changed now; "": anything may be. */
+  /**
+   * Records a change in the scope `changed` at the current time. The empty scope covers all
+   * buckets.
+   */
   note(tx: Transaction, changed: WatchedScope): void {
     const { now } = tx;
     if (this.#times.get(changed) === now) return;
@@ -72,7 +79,8 @@ export class ChangeTimes {
   #putAll(tx: Transaction, time: number): void {
     const before = [this.#all, this.#isAllStored] as const;
     put(tx, allKey, time);
-    // At once: a later note of the same operation must not write the older time again.
+    // Update immediately, so that a later note() in this operation does not write the older time
+    // again.
     this.#all = time;
     this.#isAllStored = true;
     tx.onUndone(() => ([this.#all, this.#isAllStored] = before));
@@ -81,6 +89,6 @@ export class ChangeTimes {
 
 function put(tx: Transaction, row: Key, time: number): void {
   tx.reserve(row, TIME_BYTES).writeUIntLE(time + 1, 0, TIME_BYTES);
-  // It must not keep a full disk from getting emptier.
+  // This write must not block deletes on a full disk.
   tx.useReserve(row.length + TIME_BYTES);
 }

@@ -6,7 +6,7 @@ import { appendChanges, changesFrom } from "./changes.ts";
 
 const place = { namespace: "n", bucket: "b" };
 
-test("changes are read as they were added, numbered in their order", async () => {
+test("changes are read back unchanged and numbered in order", async () => {
   const { shard } = await openTestShard();
   const description = {
     updatedFields: documentOf({ a: 1 }),

@@ -1,5 +1,5 @@
 /**
- * The changes of documents, in the order of their commits, for clients that watch: rows of kind 5.
+ * Stores document changes in commit order (rows of kind 5) for clients that watch them.
  * change-log.ts decides which changes are stored, and for how long.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
@@ -16,16 +16,19 @@ import type { Bucket } from "./bucket.ts";
 import type { BucketPlace } from "./change-scope.ts";
 import { changeKey, changes, nextChangeKey, readChangeKey } from "./rows.ts";
 
-/** Of a change beside its documents. */
+/** The estimated size of a change, excluding its documents. */
 const CHANGE_BYTES = 200;
 
-/** Of a new document and its change together: an operation writes 32 MB, also to indexes. */
+/**
+ * The maximum combined size of a new document and its change. An operation can write 32 MB, and the
+ * rest is left for index entries.
+ */
 const WRITTEN_BYTES_MAX = 32 * 1024 * 1024 - 128 * 1024;
 
-/** A longer _id is not stored beside a document that has it. */
+/** An _id longer than this is not stored separately if the change includes the document. */
 const SHORT_ID_BYTES = 1024;
 
-/** Changes of what a bucket is, not of what it has. */
+/** The kinds of changes that affect a bucket's definition rather than its documents. */
 const definitionKinds = ["create", "createIndexes", "dropIndexes", "modify"] as const;
 export type DefinitionKind = (typeof definitionKinds)[number];
 
@@ -44,7 +47,7 @@ export type StoredKind =
   | "dropDatabase";
 
 export interface StoredChange {
-  /** "watch" is no change: it separates the tokens from before and after a scope is watched. */
+  /** "watch" is only a marker. It separates resume tokens from before and after a watch starts. */
   readonly kind: StoredKind | "watch";
   readonly namespace: string;
   readonly bucket: string;
@@ -52,63 +55,63 @@ export interface StoredChange {
   readonly before?: Buffer | undefined;
   readonly after?: Buffer | undefined;
   readonly description?: UpdateDescription | undefined;
-  /** For "rename": the new name. */
+  /** The new name of the bucket, if the kind is "rename". */
   readonly to?: { readonly namespace: string; readonly bucket: string } | undefined;
-  /** Of the bucket; views have none, nor have changes that earlier versions kept. */
+  /** The bucket's UUID. It is absent for views and in changes that earlier versions stored. */
   readonly uuid?: Buffer | undefined;
-  /** Of the bucket whose name a rename has taken. */
+  /** The UUID of the bucket that a rename replaced. */
   readonly droppedUuid?: Buffer | undefined;
-  /** The bucket before and after a change of its definition, with only the index concerned. */
+  /** The definition before and after the change, listing only the affected index. */
   readonly was?: Bucket | undefined;
   readonly is?: Bucket | undefined;
-  /** Unix ms of the commit, if the change is stored later: see recent-changes.ts. */
+  /** The commit time in Unix ms, set only if the change is stored later (see recent-changes.ts). */
   readonly happenedAt?: number | undefined;
 }
 
 export interface NumberedChange extends StoredChange {
   readonly number: number;
-  /** Of the commit, Unix ms. */
+  /** The commit time in Unix ms. */
   readonly time: number;
 }
 
 export type ChangedPlace = Pick<StoredChange, "namespace" | "bucket" | "uuid">;
 
-/** About the size of its row. */
+/** Estimates the size of the change's row. */
 export function bytesOfChange({ before, after, was, is }: StoredChange): number {
   const definitions = (was ? encodeBucket(was).length : 0) + (is ? encodeBucket(is).length : 0);
   return CHANGE_BYTES + (before?.length ?? 0) + (after?.length ?? 0) + definitions;
 }
 
-/** Writes changes with the next numbers. */
+/** Appends changes to the change log and numbers them consecutively. */
 export function appendChanges(tx: Transaction, added: Iterable<StoredChange>): void {
   let number = nextNumber(tx);
   for (const change of added) {
     const row = encodeChange(change, tx.now);
     tx.put(changeKey(number++), row);
-    // Watching must not keep a full disk from getting emptier.
+    // A watch must not block deletes on a full disk.
     if (change.kind === "delete" && change.before === undefined) tx.useReserve(row.length);
   }
   tx.reserve(nextChangeKey, NUMBER_BYTES).writeUIntLE(number, 0, NUMBER_BYTES);
 }
 
 /**
- * Watching must not keep a large document from being written. Where there is no room, the change is
- * kept without the old document, and if that is not enough without the new one.
+ * Trims a change to fit the operation's write limit, so that a watch never makes a large write
+ * fail. The old document is dropped first and, if that is not enough, the new document too.
  */
 export function withinRoom(change: StoredChange): StoredChange {
   const { before, after, description } = change;
   if (after === undefined) return change;
-  // The receipt of a write has the _id once more.
+  // The write's receipt stores another copy of the _id.
   const room = WRITTEN_BYTES_MAX - 2 * after.length - longIdBytes(after);
   const old = before?.length ?? 0;
-  // What is described is a part of the new document.
+  // The update description is never larger than the new document, so it need not be measured.
   if (old + after.length <= room) return change;
   const described = description ? encodeDocument(description.updatedFields).length : 0;
   if (old + described <= room) return change;
   return { ...change, before: undefined, after: described <= room ? after : undefined };
 }
 
-/** Bytes of the _id of a document, which is its first field; 0 if it is short. */
+/** Returns the size of the document's _id (its first field), or 0 if the _id is short. */
 function longIdBytes(document: Buffer | undefined): number {
   if (document === undefined || document.length <= SHORT_ID_BYTES) return 0;
   const first = new Elements(document);
@@ -118,26 +121,26 @@ function longIdBytes(document: Buffer | undefined): number {
 
 const NUMBER_BYTES = 6;
 
-/** The number that the next change gets. */
+/** Returns the number that the next change will get. */
 export function nextNumber(view: ReadView): number {
   const bytes = view.get(nextChangeKey);
   return bytes === undefined ? 1 : asBuffer(bytes).readUIntLE(0, NUMBER_BYTES);
 }
 
-/** Changes from a number on. */
+/** Yields the stored changes, starting at number `from`. */
 export function* changesFrom(view: ReadView, from: number): Iterable<NumberedChange> {
   for (const [row, value] of view.range(changeKey(from), changes.end)) {
     yield decodeChange(readChangeKey(row), asBuffer(value));
   }
 }
 
-/** The number of the oldest change that is there, or of the next one. */
+/** Returns the number of the oldest stored change, or the next number if the log is empty. */
 export function oldestNumber(view: ReadView): number {
   const [first] = view.range(changes.start, changes.end, { limit: 1 });
   return first === undefined ? nextNumber(view) : readChangeKey(first[0]);
 }
 
-/** The number of the first change that was stored at or after a time. */
+/** Returns the number of the first change that was stored at or after `time`. */
 export function numberAt(view: ReadView, time: number): number {
   let low = oldestNumber(view);
   let high = nextNumber(view);
@@ -150,18 +153,18 @@ export function numberAt(view: ReadView, time: number): number {
   return low;
 }
 
-/** When the newest change was stored; -1 if there is none. */
+/** Returns the time at which the newest change was stored, or -1 if there is none. */
 export function lastStoredAt(view: ReadView): number {
   const row = view.get(changeKey(nextNumber(view) - 1));
   return row === undefined ? -1 : timeOf(asBuffer(row));
 }
 
-/** When a change was stored. That is its first field: see encodeChange(). */
+/** Returns the time at which an encoded change was stored. encodeChange() writes it first. */
 export function timeOf(bytes: Buffer): number {
   return Number(bytes.readBigInt64LE(TIME_AT));
 }
 
-/** The places of a stored change, without decoding its documents. */
+/** Returns the buckets that an encoded change affects, without decoding its documents. */
 export function placesOf(bytes: Buffer): readonly BucketPlace[] {
   if (readField(bytes, "k") === "watch") return [];
   const namespace = readField(bytes, "n") as string;
@@ -170,7 +173,7 @@ export function placesOf(bytes: Buffer): readonly BucketPlace[] {
   return [{ namespace, bucket }, ...(to ? [{ namespace: to[0], bucket: to[1] }] : [])];
 }
 
-/** Behind the length, the type and the name "t". */
+/** The offset of the time, which follows the BSON length, the type byte and the name "t". */
 const TIME_AT = 7;
 
 export function encodeChange(change: StoredChange, now: number): Buffer {
@@ -212,7 +215,7 @@ export function decodeChange(number: number, bytes: Buffer): NumberedChange {
   const bucket = fields.get("b") as string;
   const definition = (name: string): Bucket | undefined => {
     const row = bytesOf(name);
-    // A change knows its namespace by name only.
+    // A change stores only the name of its namespace, so the id is a placeholder.
     return row && decodeBucket(row, 0, bucket);
   };
   return {

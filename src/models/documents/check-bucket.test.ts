@@ -9,7 +9,7 @@ import { checkBucket } from "./check-bucket.ts";
 import { defineIndex } from "./define-index.ts";
 import { documentsHead, entriesHead, rangeOf } from "./rows.ts";
 
-test("checkBucket() counts what indexes and figures lack or have too much", async () => {
+test("checkBucket() reports missing and extra index entries and wrong statistics", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 64 * 1024 * 1024 });
   const catalog = new BucketCatalog();
   const find = () => catalog.find(shard.tip, 0, "b") ?? assert.fail();

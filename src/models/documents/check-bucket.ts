@@ -1,6 +1,6 @@
 /**
- * Compares the rows of a bucket with each other: every document lies under its _id and has exactly
- * its entries in every index that is ready, and the figures are those of the documents.
+ * Checks the consistency of a bucket: every document is stored under its _id, every ready index has
+ * exactly the expected entries, and the statistics match the documents.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
@@ -15,26 +15,26 @@ import { figuresOf } from "./figures.ts";
 import type { Figures } from "./figures.ts";
 import { documentsHead, entriesHead, HEAD_BYTES, rangeOf } from "./rows.ts";
 
-/** Rows that are read before others have a turn. */
+/** The number of rows that the check reads before it yields to other work. */
 const STEP_ROWS = 64;
 
 export interface IndexCheck {
   readonly name: string;
-  /** Entries that are there. */
+  /** The number of entries in the index. */
   readonly keys: number;
-  /** Entries that documents lack. */
+  /** The number of expected entries that are not in the index. */
   readonly missing: number;
-  /** Entries that no document has. */
+  /** The number of entries that belong to no document. */
   readonly extra: number;
 }
 
 export interface BucketCheck {
-  /** What the documents are, and what the bucket says that they are. */
+  /** The totals that the check counted. The next field has the stored totals. */
   readonly found: Figures;
   readonly figures: Figures;
-  /** Documents that are not under their _id. */
+  /** The number of documents whose row key does not match their _id. */
   readonly misplaced: number;
-  /** Documents that the validator would refuse. */
+  /** The number of documents that the validator would reject. */
   readonly invalid: number;
   readonly indexes: readonly IndexCheck[];
 }
@@ -45,7 +45,7 @@ interface Expected {
   missing: number;
 }
 
-/** The result is the last step. */
+/** Checks a bucket incrementally and yields the result as the last step. */
 export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck> {
   const rules = rulesOf(bucket);
   const expected = rules.withEntries

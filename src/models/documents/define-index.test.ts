@@ -26,7 +26,7 @@ test("defineIndex() names an index after its key", () => {
   assert.equal(define({ _id: -1 })?.name, "_id_-1");
 });
 
-test("defineIndex() refuses what MongoDB refuses", () => {
+test("defineIndex() rejects the definitions that MongoDB rejects", () => {
   const partialFilter = documentOf({ a: 1 });
   const cases: readonly (readonly [object, Partial<IndexDefinition>, number])[] = [
     [{}, {}, 67],
@@ -49,7 +49,7 @@ test("defineIndex() refuses what MongoDB refuses", () => {
   }
 });
 
-test("defineIndex() knows an index that is there, and what is in its way", () => {
+test("defineIndex() detects existing and conflicting indexes", () => {
   const index = define({ a: 1 }, { isUnique: true });
   const bucket = withIndex(empty, { ...(index ?? assert.fail()), id: 2 });
   assert.equal(define({ a: 1 }, { isUnique: true }, bucket), undefined);

@@ -1,4 +1,4 @@
-/** What a request for an index means, as MongoDB checks it. */
+/** Validates a request to create an index by MongoDB's rules and builds the stored definition. */
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
@@ -12,14 +12,14 @@ import { isThere } from "./index-conflict.ts";
 import { checkTextIndex, isTextKey, storedDefinition } from "./text-definition.ts";
 import { checkVectorIndex, vectorKind } from "./vector/vector-index.ts";
 
-/** An index as it is asked for. */
+/** The specification of an index to create. */
 export interface IndexDefinition {
-  /** Fields in their order, each with 1 or -1. */
+  /** The indexed fields in order, each with 1 (ascending) or -1 (descending). */
   readonly key: BsonDocument;
-  /** Default: as MongoDB names it, "a_1_b_-1". */
+  /** The name of the index. The default follows MongoDB, for example "a_1_b_-1". */
   readonly name?: string | undefined;
   readonly isUnique?: boolean | undefined;
-  /** New duplicates are refused, while those that are there may stay. */
+  /** Whether new duplicate keys are rejected while existing duplicates may remain. */
   readonly preparesUnique?: boolean | undefined;
   readonly isSparse?: boolean | undefined;
   readonly partialFilter?: BsonDocument | undefined;
@@ -27,17 +27,17 @@ export interface IndexDefinition {
   readonly collation?: BsonDocument | undefined;
   readonly isHidden?: boolean | undefined;
   /**
-   * For each field the number of a type: see bson/types.ts. Values of others are refused, except
-   * null and smaller numbers.
+   * The required BSON type number of each field (see bson/types.ts). Values of other types are
+   * rejected, except for null and narrower numeric types.
    */
   readonly types?: readonly number[] | undefined;
-  /** What clients gave and is only returned. */
+  /** The remaining options from the client, stored as given. */
   readonly others?: BsonDocument | undefined;
 }
 
 const FIELDS_MAX = 32;
 export const INDEXES_MAX = 64;
-/** Characters of a collation in a message. */
+/** The maximum number of characters of a collation that an error message shows. */
 const SHOWN_MAX = 2_000;
 const EXPIRE_MAX = 2 ** 31 - 1;
 const specialKinds: ReadonlySet<BsonValue> = new Set([
@@ -48,7 +48,7 @@ const specialKinds: ReadonlySet<BsonValue> = new Set([
   vectorKind,
 ]);
 
-/** The index as it will be stored, without an id; undefined: there is one like it. */
+/** Returns the index to store, without an id, or undefined if an identical index exists. */
 export function defineIndex(
   bucket: Bucket,
   definition: IndexDefinition,
@@ -91,7 +91,7 @@ export function defineIndex(
   return isThere(bucket, index) ? undefined : index;
 }
 
-/** Throws unless such an index can be unique. */
+/** Throws if the definition cannot be combined with the unique option. */
 export function checkUnique({ key, preparesUnique }: IndexDefinition): void {
   if ([...key.values()].includes("hashed")) {
     const text = "Currently hashed indexes cannot guarantee uniqueness. Use a regular index.";
@@ -106,7 +106,7 @@ export function isIdKey(key: BsonDocument): boolean {
   return key.size === 1 && directionOf(key.get("_id") ?? null) === 1;
 }
 
-/** "a_1_b_-1". */
+/** Returns MongoDB's default name for a key pattern, such as "a_1_b_-1". */
 export function defaultName(key: BsonDocument): string {
   return Array.from(key, ([path, direction]) => {
     return `${path}_${typeof direction === "string" ? direction : directionOf(direction)}`;
@@ -167,7 +167,10 @@ function checkPartial({ partialFilter, isSparse }: IndexDefinition): void {
   throw mqlError("CannotCreateIndex", `Expression not supported in partial index: ${shown}`);
 }
 
-/** Of these conditions it can be told whether a query implies them. */
+/**
+ * Returns whether a partial index may use the filter. It must be possible to decide whether a query
+ * implies the filter.
+ */
 function canBePartial(node: FilterNode): boolean {
   switch (node.kind) {
     case "and":

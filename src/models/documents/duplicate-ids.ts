@@ -1,6 +1,7 @@
 /**
- * Finds the _ids that several parts of a divided bucket have. Release 0.2.0 accepted them if the
- * shard key was not _id. A shard that loses acknowledged writes can also cause them.
+ * Finds _ids that occur on more than one shard of a divided bucket. Release 0.2.0 accepted such
+ * duplicates if the shard key was not _id. A shard that loses acknowledged writes can also cause
+ * them.
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -43,7 +44,10 @@ export function showId(document: Buffer): string {
   return showValue(readField(document, "_id") ?? null);
 }
 
-/** Merges the parts, which are sorted by id key, so that memory does not grow with the bucket. */
+/**
+ * Yields the id keys that occur on several shards. It merges the shards' sorted keys, so memory use
+ * does not grow with the bucket.
+ */
 function* sharedIdKeys(
   bucket: Bucket,
   viewOf: (shard: number) => ReadView,

@@ -1,4 +1,4 @@
-/** The error of a value that a unique index has already, with MongoDB's text. */
+/** Builds the error for a violation of a unique index, with MongoDB's message. */
 import type { CronosError } from "../../base/errors.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -7,7 +7,7 @@ import { showValue } from "../../mql/show-value.ts";
 export interface DuplicateEntry {
   readonly index: string;
   readonly pattern: BsonDocument;
-  /** One for each field of the pattern; undefined: it is missing. */
+  /** The value of each field of the pattern, or undefined if the document lacks the field. */
   readonly values: readonly (BsonValue | undefined)[];
 }
 

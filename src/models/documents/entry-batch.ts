@@ -1,7 +1,7 @@
 /**
- * Index entries that are collected in the order of their ids, and taken in the order of their keys.
- * They lie in one buffer outside the JavaScript heap, and a radix sort orders their offsets. It is
- * stable, so it needs to look only at the fields.
+ * A batch of index entries that are added in id order and taken in key order. The entries are
+ * stored in one buffer outside the JavaScript heap, and a radix sort orders their offsets. The sort
+ * is stable, so it compares only the indexed fields and not the ids.
  *
  *   entry   length of the fields u16, length of the id key u16, the row key
  */
@@ -13,11 +13,11 @@ const FIRST_BYTES = 16 * 1024;
 const FIRST_ENTRIES = 512;
 /** Pages that are never written to take no memory, so growing fast costs little. */
 const GROWTH = 4;
-/** A byte plus one; 0 is the end of the fields. */
+/** The radix of the sort. A digit is a byte value plus one, and 0 marks the end of the fields. */
 const DIGITS = 257;
-/** So few entries are sorted by insertion. */
+/** Up to this many entries are sorted with insertion sort. */
 const FEW = 16;
-/** Entries that the sort looks at in one step. */
+/** The number of entries that the sort processes before it yields. */
 const STEP_ENTRIES = 32 * 1024;
 
 export interface BatchEntry {
@@ -25,7 +25,7 @@ export interface BatchEntry {
   readonly idBytes: number;
 }
 
-/** Entries from `start` to before `end`, whose first `depth` bytes are the same. */
+/** The entries in [start, end), which share their first `depth` bytes. */
 interface Part {
   readonly start: number;
   readonly end: number;
@@ -40,12 +40,12 @@ export class EntryBatch {
   #count = 0;
   #taken = 0;
 
-  /** `head` is what the row keys begin with. */
+  /** `head` is the common prefix of the row keys. */
   constructor(head: Key) {
     this.#head = head;
   }
 
-  /** The memory that the entries take, with that for sorting them. */
+  /** The memory used by the entries, including the space needed to sort them. */
   get bytes(): number {
     return this.#used + 10 * this.#count;
   }
@@ -74,13 +74,13 @@ export class EntryBatch {
     this.#offsets = offsets;
   }
 
-  /** After the last add(), and before the first take(). */
+  /** Sorts the entries. Call it after the last add() and before the first take(). */
   sort(): Working<void> {
     const offsets = this.#offsets.subarray(0, this.#count);
     return new RadixSort(this.#bytes, offsets, LENGTHS_BYTES + this.#head.length).run();
   }
 
-  /** Removes the next entry; undefined: none is left. */
+  /** Removes and returns the next entry, or returns undefined if the batch is empty. */
   take(): BatchEntry | undefined {
     if (this.#taken === this.#count) return undefined;
     const bytes = this.#bytes;
@@ -92,15 +92,15 @@ export class EntryBatch {
   }
 }
 
-/** Most significant byte first. */
+/** A most-significant-digit radix sort that can pause. */
 class RadixSort {
   readonly #bytes: Buffer;
   readonly #offsets: Uint32Array;
-  /** Where the fields are in an entry. */
+  /** The offset of the indexed fields within an entry. */
   readonly #fieldsAt: number;
   readonly #moved: Uint32Array;
   readonly #digits: Uint16Array;
-  /** For each digit: its count, then where its next entry goes. */
+  /** The count of each digit, which is later replaced by the position for its next entry. */
   readonly #places = new Uint32Array(DIGITS);
 
   constructor(bytes: Buffer, offsets: Uint32Array, fieldsAt: number) {
@@ -153,7 +153,10 @@ class RadixSort {
     }
   }
 
-  /** Turns counts into places, and adds a part for each digit. True: all digits are the same. */
+  /**
+   * Converts the counts to positions and queues a partition for each digit. Returns true if all
+   * entries have the same digit.
+   */
   #divide({ start, end, depth }: Part, parts: Part[]): boolean {
     const isSame = this.#places[this.#digits[start] as number] === end - start;
     for (let digit = 0, at = start; at < end; digit++) {
@@ -197,7 +200,7 @@ function u16(bytes: Buffer, at: number): number {
   return (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
 }
 
-/** Returns the end. For short keys a loop is faster than a call that leaves JavaScript. */
+/** Copies a key and returns the end offset. For short keys, a loop is faster than a native call. */
 function copy(key: Key, bytes: Buffer, start: number): number {
   const { length } = key;
   for (let at = 0; at < length; at++) bytes[start + at] = key.charCodeAt(at);

@@ -1,6 +1,6 @@
 /**
- * How many documents a bucket has, and their bytes: u48 each, little-endian. Changes are added when
- * a transaction commits, so that no two conflict because of them.
+ * The statistics of a bucket: its document count and total size, each stored as a little-endian
+ * u48. Increments are applied at commit, so they never make transactions conflict.
  */
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";

@@ -1,4 +1,4 @@
-/** Documents that have the same key in an index. */
+/** Finds documents that have the same key in an index. */
 import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -7,12 +7,12 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { documentAt } from "./bucket-writer.ts";
 import { entriesHead, idKeyAt, rangeOf } from "./rows.ts";
 
-/** Entries that are read before others have a turn. */
+/** The number of entries that the scan reads before it yields to other work. */
 const STEP_ROWS = 128;
 
 export interface Duplicate {
   readonly id: BsonValue;
-  /** The first of those that have its key; they follow each other. */
+  /** Whether this document starts a group. Documents with the same key are consecutive. */
   readonly isFirst: boolean;
 }
 
@@ -27,7 +27,7 @@ export function* findDuplicates(
   const { start, end } = rangeOf(entriesHead(indexId));
   let lastKey = "";
   let rows = 0;
-  /** Of the document before, while no other one has its key. */
+  /** The id key of the previous document, as long as no other document shares its index key. */
   let alone: Key | undefined;
   for (const [row, value] of view.range(start, end)) {
     if (++rows % STEP_ROWS === 0) yield undefined;

@@ -23,7 +23,7 @@ interface Asked extends Omit<IndexDefinition, "key"> {
   readonly key: Readonly<Record<string, unknown>>;
 }
 
-/** What is said when the second index is asked for after the first. */
+/** Returns the outcome of requesting the second index when the first one exists. */
 function conflict(first: Asked, second: Asked): string {
   const define = (bucket: Bucket, { key, ...more }: Asked) => {
     return defineIndex(bucket, { ...more, key: documentOf(key) });
@@ -37,7 +37,7 @@ function conflict(first: Asked, second: Asked): string {
   }
 }
 
-test("an index in the way is shown with all options of both", () => {
+test("an index conflict error shows all options of both indexes", () => {
   const found = conflict(
     { key: { a: 1 } },
     {
@@ -76,6 +76,6 @@ const cases: readonly (readonly [first: Asked, second: Asked, answer: RegExp])[]
   ],
 ];
 
-test("defineIndex() tells what is in the way of an index", () => {
+test("defineIndex() reports why an index conflicts", () => {
   for (const [first, second, answer] of cases) assert.match(conflict(first, second), answer);
 });

@@ -1,4 +1,6 @@
-/** Whether a bucket has an index already, or one that is in its way: as MongoDB decides it. */
+/**
+ * Decides by MongoDB's rules whether a new index already exists or conflicts with another index.
+ */
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { fullCollation } from "../../mql/full-collation.ts";
@@ -10,16 +12,19 @@ import { isTextKey } from "./text-definition.ts";
 
 type NewIndex = Omit<Index, "id">;
 
-/** Options that an index can differ in; others are notes of those who made it. */
+/** The options that distinguish two indexes. Any other option is only a client annotation. */
 const comparedOptions = (
   "weights default_language language_override textIndexVersion 2dsphereIndexVersion bits min " +
   "max bucketSize storageEngine dimensions distance"
 ).split(" ");
 
-/** Characters of a specification in a message. */
+/** The maximum number of characters of an index specification that an error message shows. */
 const SHOWN_MAX = 2_000;
 
-/** Throws if the name is taken by another one, or it has another name. */
+/**
+ * Returns whether an identical index exists. Throws on a conflict, for example if a different index
+ * has this name or an equivalent index has another name.
+ */
 export function isThere({ indexes }: Bucket, index: NewIndex): boolean {
   const sameName = indexes.find(({ name }) => name === index.name);
   if (sameName !== undefined) {
@@ -53,7 +58,7 @@ function conflict(code: MongoCodeName, text: string): Error {
   return mqlError(code, text, { kind: "ALREADY_EXISTS" });
 }
 
-/** Whether both have the same entries and refuse the same documents. */
+/** Returns whether two indexes have the same entries and reject the same documents. */
 function isEquivalent(a: NewIndex, b: NewIndex): boolean {
   return (
     areEqual(a.key, b.key) &&
@@ -76,7 +81,7 @@ function shownBoth(asked: NewIndex, there: NewIndex): string {
   return `Requested index: ${shown(asked)}, existing index: ${shown(there)}`;
 }
 
-/** All options, in the order that MongoDB has. */
+/** Formats an index with all its options, in MongoDB's order. */
 function shown(index: NewIndex): string {
   const fields: Readonly<Record<string, BsonValue | undefined>> = {
     v: 2,

@@ -1,15 +1,15 @@
 /**
- * Adds the entries of existing documents to an index, in sorted batches. In the order of the
- * documents, each flush of the memtable would rewrite pages all over the index.
+ * Adds the entries of existing documents to an index, in sorted batches. If entries were written in
+ * document order, each memtable flush would rewrite pages all over the index.
  *
  *   reading ──▶ sorting ──▶ writing ──▶ the build row names the last document of the batch
  *
- * A batch takes many operations, and two kinds of rows keep it right meanwhile:
+ * A batch spans many operations. Two kinds of rows keep it correct in the meantime:
  *
  * - A writer that removes an entry from an index that is being built leaves a "removed" row, and
  *   the batch skips that entry. If the document gets the entry again, the writer adds it itself.
- * - Each operation stores the batch's position. If the row is not the one that was stored last,
- *   operations were lost, and the batch begins again.
+ * - Each operation stores the batch's position. If the row differs from the last position that the
+ *   batch wrote, operations were lost and the batch restarts.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
@@ -31,35 +31,38 @@ import {
   removedHead,
 } from "./rows.ts";
 
-/** Written by one operation: a few milliseconds. */
+/** The most entries and bytes that one operation writes, which takes a few milliseconds. */
 const WRITTEN_ENTRIES = 2_000;
 const WRITTEN_BYTES = 256 * 1024;
-/** Of documents between two questions whether it is time to stop. */
+/** `isOver` is polled after reading this many bytes or documents. */
 const CHECKED_BYTES = 4 * 1024;
 const CHECKED_DOCUMENTS = 8;
-/** The first batch is small, so that a build advances even if it is interrupted again and again. */
+/**
+ * The factor by which batches grow. The first batch is small, so that a build makes progress even
+ * if it is interrupted repeatedly.
+ */
 const GROWTH = 32;
 const COUNTER_BYTES = 4;
 
 export interface FillPlace {
   readonly bucketId: number;
   readonly indexId: number;
-  /** The id key up to which all entries are there; undefined: none is. */
+  /** The id key of the last document that is fully indexed, or undefined if there is none yet. */
   readonly reached: Key | undefined;
 }
 
 export interface FillSlice {
   readonly writer: BucketWriter;
   readonly isOver: () => boolean;
-  /** Of the batch. */
+  /** The memory limit of the batch. */
   readonly bytesMax: number;
 }
 
-/** One batch. */
+/** Reads, sorts and writes one batch of index entries. */
 export class IndexFill {
   readonly #place: FillPlace;
   readonly #entries: EntryBatch;
-  /** Operations that may read. */
+  /** The maximum number of operations that this batch may spend reading documents. */
   readonly #readsMax: number;
   #lastRead: Key | undefined;
   #isReading = true;
@@ -70,7 +73,7 @@ export class IndexFill {
   #operations = 0;
   #stored: Buffer | undefined;
 
-  /** `before` is the batch that this process has completed last. */
+  /** `before` is the previous batch that this process completed, if any. */
   constructor(place: FillPlace, before?: IndexFill) {
     this.#readsMax = before === undefined ? 1 : before.#readsMax * GROWTH;
     this.#place = place;
@@ -78,12 +81,12 @@ export class IndexFill {
     this.#lastRead = place.reached;
   }
 
-  /** The id key of its last document; undefined: that is the last of the bucket. */
+  /** The id key of the batch's last document, or undefined if it reached the end of the bucket. */
   get end(): Key | undefined {
     return this.#isLast ? undefined : this.#lastRead;
   }
 
-  /** Whether its last operation wrote entries. */
+  /** Whether the batch's latest operation wrote entries. */
   get isWriting(): boolean {
     return this.#isWriting;
   }
@@ -92,16 +95,16 @@ export class IndexFill {
     return this.#isDone;
   }
 
-  /** Whether all its operations so far are in this state. */
+  /** Returns whether `view` contains all operations of the batch so far. */
   isCurrent(view: ReadView, reached: Key | undefined): boolean {
     const row = view.get(batchKey(this.#place.indexId));
     if (row === undefined || reached !== this.#place.reached) return false;
     return this.#stored?.equals(row) === true;
   }
 
-  /** Works for a few milliseconds. */
+  /** Advances the batch for one time slice of a few milliseconds. */
   advance(tx: Transaction, slice: FillSlice): void {
-    // First, so that isCurrent() is false after an error.
+    // Clear this first, so that isCurrent() returns false after an error.
     this.#stored = undefined;
     if (this.#isReading) this.#read(tx, slice);
     this.#isWriting = !this.#isReading && this.#sort(slice);
@@ -121,7 +124,8 @@ export class IndexFill {
     };
     let count = 0;
     let bytes = 0;
-    // Adds most documents without a copy of them. The loop adds the others, and those that fail.
+    // This callback indexes most documents without copying them. The loop below handles the rest,
+    // including any document that throws.
     const where = (value: Uint8Array): boolean => {
       bytes += value.length;
       if (++count >= CHECKED_DOCUMENTS || bytes >= CHECKED_BYTES) return true;
@@ -146,14 +150,14 @@ export class IndexFill {
     this.#isLast = true;
   }
 
-  /** True: the entries are in order. */
+  /** Continues the sort. Returns true when it is complete. */
   #sort({ isOver }: FillSlice): boolean {
     this.#sorting ??= this.#entries.sort();
     while (this.#sorting.next().done !== true) if (isOver()) return false;
     return true;
   }
 
-  /** True: all entries are written. */
+  /** Writes the next entries. Returns true when all entries have been written. */
   #write(tx: Transaction): boolean {
     const entries: BatchEntry[] = [];
     let isDone = false;
@@ -180,7 +184,7 @@ export class IndexFill {
   }
 }
 
-/** The id key up to which the running batch has read; undefined: there is none. */
+/** Returns the last id key that the running batch has read, or undefined if there is none. */
 export function readByBatch(view: ReadView, indexId: number): Key | undefined {
   const row = view.get(batchKey(indexId));
   return (row && asBuffer(row).toString("latin1", COUNTER_BYTES)) || undefined;

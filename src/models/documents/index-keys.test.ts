@@ -55,14 +55,14 @@ test("a document has a key for each element of an array", () => {
   }
 });
 
-test("two arrays at once are refused", () => {
+test("parallel arrays are rejected", () => {
   const { finder } = rulesOf({ a: 1, b: 1 });
   const isParallel = (error: unknown): boolean => mongoCodeOf(error) === 171;
   assert.throws(() => finder.keysOf(encoded({ a: [1], b: [2] })), isParallel);
   assert.deepEqual(finder.keysOf(encoded({ a: 1, b: [2] })).multikey, [0, 1]);
 });
 
-test("sparse and partial indexes leave documents out, and elements without the field", () => {
+test("sparse and partial indexes exclude documents, and array elements that lack the field", () => {
   const sparse = rulesOf({ "a.b": 1 }, { isSparse: true });
   const keysOf = (fields: object) => sparse.keysOf(encoded({ ...fields })).keys;
   assert.deepEqual(keysOf({ c: 1 }), []);
@@ -74,7 +74,7 @@ test("sparse and partial indexes leave documents out, and elements without the f
   assert.deepEqual(partial.keysOf(encoded({ a: 6 })).keys, [keyOf(6)]);
 });
 
-test("an index with types takes smaller numbers and null, and nothing else", () => {
+test("a typed index accepts only its type, narrower numeric types and null", () => {
   const { finder } = rulesOf({ a: 1 }, { types: [0x12] });
   for (const a of [1, 5n, null]) assert.equal(finder.keysOf(encoded({ a })).keys.length, 1);
   assert.throws(() => finder.keysOf(encoded({ a: "x" })), /field a has the type string/);

@@ -1,9 +1,9 @@
 /**
- * The keys that a document has in an index, found in its bytes.
+ * Extracts the index keys of a document directly from its BSON bytes.
  *
- * Where a path meets an array, the document has a key for each element. Only one array can be on
- * the paths of an index: otherwise there would be a key for each pair of elements. An empty array
- * is "undefined" at the end of a path, and a missing value is null.
+ * If a path reaches an array, the document has a key for each element. The paths of an index may
+ * not lead to parallel arrays, which would need a key for each pair of elements. An empty array at
+ * the end of a path is indexed as undefined, and a missing value as null.
  */
 import type { Key } from "../../base/key.ts";
 import { invertedKey, missingKey, orderedKey, orderedKeyOf } from "../../bson/ordered-key.ts";
@@ -15,39 +15,42 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Index } from "./bucket.ts";
 import { FIELDS_BYTES_MAX, shortKey } from "./rows.ts";
 
-/** Turns a text into what an index with a collation has in its place. */
+/** Converts a string to the form that an index with a collation stores. */
 export type FoldText = (text: string) => string;
 
-/** A path that is looked for in documents. */
+/** An indexed path, split into its components. */
 interface Path {
   readonly text: string;
   readonly names: readonly Buffer[];
   readonly isDescending: boolean;
 }
 
-/** How far a field is: at a value, or at an array with names left. */
+/** The point that following a path has reached: a final value, or an array to expand. */
 interface Place {
-  /** Undefined: it is missing. */
+  /** The value reached, or undefined if the field is missing. */
   readonly value: RawValue | undefined;
-  /** How many names of the path were followed. */
+  /** The number of path components followed so far. */
   readonly depth: number;
-  /** The value is an array that is to be gone through. */
+  /** Whether the value is an array whose elements still have to be expanded. */
   readonly isAtArray: boolean;
-  /** A number in the path was the place of an element. */
+  /** Whether a numeric path component was used as an array index. */
   readonly isInArray?: boolean;
 }
 
 export interface DocumentKeys {
-  /** Different ones, the fields joined and shortened. */
+  /** The distinct keys. Each is the concatenation of its fields, shortened if it is too long. */
   readonly keys: readonly Key[];
-  /** For each field, after how many names of its path its last array is, or 0; undefined: none. */
+  /**
+   * The depth of the deepest array on each field's path, or 0 for a path without arrays. It is
+   * undefined if no path has an array.
+   */
   readonly multikey: readonly number[] | undefined;
   readonly hasLongKeys: boolean;
-  /** No field exists. */
+  /** Whether the document lacks all indexed fields. */
   readonly isMissing: boolean;
 }
 
-/** Types that have all numbers of another one. */
+/** Maps each numeric type to the wider types that accept its values. */
 const widerTypes: ReadonlyMap<number, readonly number[]> = new Map([
   [bsonTypes.int32, [bsonTypes.int64, bsonTypes.double, bsonTypes.decimal128]],
   [bsonTypes.int64, [bsonTypes.decimal128]],
@@ -77,7 +80,7 @@ export class KeyFinder {
     return this.#paths.map((path) => follow(path, start, 0));
   }
 
-  /** Throws for two arrays, and for a value of a type that the index does not take. */
+  /** Returns the document's keys. Throws on parallel arrays or a type that the index rejects. */
   keysOf(document: Buffer): DocumentKeys {
     const places = this.#placesIn(document);
     const isMissing = places.every(({ value }) => value === undefined);
@@ -106,7 +109,7 @@ export class KeyFinder {
     return isInArray(place) ? (this.#paths[at] as Path).names.length : 0;
   };
 
-  /** The values that a key of the document was made of; for errors. */
+  /** Returns the field values that produced `key`, for use in error messages. */
   valuesOf(document: Buffer, key: Key): readonly (BsonValue | undefined)[] {
     const places = this.#placesIn(document);
     let found = places;
@@ -116,7 +119,7 @@ export class KeyFinder {
     return found.map(({ value }) => value && readValue(value));
   }
 
-  /** Goes through the elements of the array that fields are at, and of arrays in them. */
+  /** Calls `add` for each element of the array that the fields have reached, recursively. */
   #expand(
     places: readonly Place[],
     multikey: number[],
@@ -211,7 +214,10 @@ function follow(path: Path, { bytes, at }: Pick<RawValue, "bytes" | "at">, depth
   }
 }
 
-/** A number in a path is the index of an element, unless elements have a field of that name. */
+/**
+ * Continues a path at an array. A numeric component is an array index, unless an element has a
+ * field of that name.
+ */
 function followArray(path: Path, array: RawValue, depth: number): Place {
   const name = path.names[depth];
   if (name !== undefined && isIndex(name)) {
@@ -240,9 +246,9 @@ function haveField(array: RawValue, name: Buffer): boolean {
   return false;
 }
 
-/** Where a path is for an element of the array that it has met. */
+/** Continues a path into one element of the array that it has reached. */
 function enter(path: Path, { depth }: Place, element: RawValue): Place {
-  // An array in an array is a value like others.
+  // An array directly inside an array is indexed as a single value.
   if (depth === path.names.length) return { value: element, depth, isAtArray: false };
   if (element.type !== bsonTypes.document) return { value: undefined, depth, isAtArray: false };
   return follow(path, element, depth);

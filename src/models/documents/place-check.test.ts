@@ -19,7 +19,7 @@ function codeOf(kind: string, place: string, others = "{}"): number | undefined 
 
 const point = (coordinates: string): string => `{"type": "Point", "coordinates": ${coordinates}}`;
 
-test("PlaceCheck: a 2dsphere index refuses what is no place on earth", () => {
+test("a 2dsphere index rejects values that are not valid locations on earth", () => {
   for (const place of ["null", "[]", "{}", "[5, 6]", point("[5, 6]"), `[${point("[5, 6]")}]`]) {
     assert.equal(codeOf("2dsphere", place), undefined, place);
   }
@@ -28,7 +28,7 @@ test("PlaceCheck: a 2dsphere index refuses what is no place on earth", () => {
   }
 });
 
-test("PlaceCheck: a 2d index refuses what is not in its interval", () => {
+test("a 2d index rejects points outside its bounds", () => {
   for (const place of [`"x"`, "[]", "[5, 6]", `{"x": 1, "y": 2}`, "[[1, 2], [3, 4]]"]) {
     assert.equal(codeOf("2d", place), undefined, place);
   }

@@ -1,6 +1,6 @@
 /**
- * What documents may have at the fields of 2dsphere and 2d indexes: as in MongoDB, these indexes
- * refuse values that are not valid places.
+ * Validates the fields that 2dsphere and 2d indexes cover. As in MongoDB, these indexes reject
+ * documents with invalid geometry.
  */
 import { isError } from "../../base/any-realm.ts";
 import { areEqual } from "../../bson/compare.ts";
@@ -29,7 +29,7 @@ import type { Index } from "./bucket.ts";
 import { planeInterval } from "./search-definition.ts";
 import { sameFieldsTest } from "./search/same-fields.ts";
 
-/** Throws for a value that is no place; the text says why. */
+/** Throws an error with the reason if the value is not a valid geometry. */
 type Check = (value: GeoValue) => void;
 
 export class PlaceCheck {
@@ -60,8 +60,8 @@ export class PlaceCheck {
   }
 
   /**
-   * Throws if the document has something else than places. What it had `before` may stay: earlier
-   * releases accepted more.
+   * Throws if the indexed field has an invalid geometry. A value that is unchanged from `before` is
+   * accepted, because earlier releases were less strict.
    */
   check(document: Buffer, before?: Buffer): void {
     if (this.#partial?.matches(document) === false) return;
@@ -81,7 +81,7 @@ export class PlaceCheck {
     }
   }
 
-  /** A large shape stays encoded, unless its path leads through an array. */
+  /** Reads the indexed field. A large shape is not decoded unless its path crosses an array. */
   #read(document: Buffer): GeoValue | undefined {
     const whole = { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
     let value: GeoValue | undefined = new Encoded(whole);

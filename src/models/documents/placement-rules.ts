@@ -1,4 +1,4 @@
-/** What keeps each document of a bucket on exactly one shard. */
+/** The checks that keep each document of a bucket on exactly one shard. */
 import { mqlError } from "../../mql/mql-error.ts";
 import { showValue } from "../../mql/show-value.ts";
 import type { Bucket } from "./bucket.ts";
@@ -7,7 +7,10 @@ import type { Layout } from "./placement.ts";
 
 type Written = Readonly<Record<"before" | "after", Buffer | undefined>>;
 
-/** Views have no documents, capped buckets have an order, and $out fills its own on shard 0. */
+/**
+ * Returns whether the bucket may leave shard 0. Views have no documents, capped buckets need a
+ * single insertion order, and $out fills its temporary bucket on shard 0.
+ */
 export function isMovable({ settings: { others } }: Bucket): boolean {
   return !others?.has("viewOn") && others?.get("capped") !== true && others?.get("temp") !== true;
 }
@@ -28,7 +31,10 @@ export function checkLayout(bucket: Bucket, layout: Layout): void {
   for (const index of indexes) if (index.isUnique || index.preparesUnique) key.checkUnique(index);
 }
 
-/** Throws unless the shard may write the document. `details.owner` is the shard that may. */
+/**
+ * Throws unless `shard` may write the document. If the document belongs on another shard, the error
+ * names that shard in `details.owner`.
+ */
 export function checkOwner(bucket: Bucket, shard: number, written: Written): void {
   const placement = placementOf(bucket);
   const { before, after } = written;
@@ -48,14 +54,17 @@ export function checkOwner(bucket: Bucket, shard: number, written: Written): voi
   throw mqlError("ImmutableField", text, { details: { owner } });
 }
 
-/** All ids under which the bucket may have rows. */
+/** Returns all bucket ids and index ids under which the bucket may have rows. */
 export function rowIdsOf({ id, indexes, placement }: Bucket): readonly number[] {
   const move = placement?.move;
   const ofCopy = move ? [move.id, ...move.indexIds.map((_, at) => move.id + 1 + at)] : [];
   return [id, ...indexes.map((index) => index.id), ...ofCopy];
 }
 
-/** The bucket after its move. Undefined: it has no move, or its indexes have changed since. */
+/**
+ * Returns the definition that the bucket will have after its move. Returns undefined if no move is
+ * in progress or the indexes have changed since it began.
+ */
 export function movedBucket(bucket: Bucket): Bucket | undefined {
   const { move } = placementOf(bucket);
   const ids = bucket.indexes.map(({ id }) => id);

@@ -12,7 +12,7 @@ test("decodePlacement() returns what was stored, with a move in progress", () =>
   assert.deepEqual(decodePlacement(readDocument(row)), { shards: [1], move });
 });
 
-test("shardOfDocument() reads no key of a bucket with one part", () => {
+test("shardOfDocument() does not read the shard key if the bucket is on one shard", () => {
   const key = hashedKey(["a"]);
   const document = encoded({ a: [1] });
   assert.equal(shardOfDocument({ shards: [2], key }, document), 2);

@@ -1,6 +1,7 @@
 /**
- * Which shards have the documents of a bucket. A whole bucket is a divided one with a single part,
- * and a bucket without a placement is whole on shard 0. See docs/design/buckets.md.
+ * Describes which shards store the documents of a bucket. An undivided bucket is treated as a
+ * divided bucket with a single part. A bucket without a placement is entirely on shard 0. See
+ * docs/design/buckets.md.
  */
 import { must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
@@ -12,20 +13,25 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { ShardKey } from "../../mql/divided/shard-key.ts";
 
 export interface Layout {
-  /** Ascending. The documents of slot `s` are on `shards[s % shards.length]`. */
+  /** The shards in ascending order. Slot `s` is stored on `shards[s % shards.length]`. */
   readonly shards: readonly number[];
   /** The shard key of a divided bucket. */
   readonly key?: BsonDocument | undefined;
 }
 
-/** While "held", new calls wait. While "fenced", no document can be written. */
+/**
+ * The phase of a move. In "held", new calls wait. In "fenced", all document writes are rejected.
+ */
 export type MovePhase = "copying" | "held" | "fenced";
 
-/** A copy of the documents under new ids, which is invisible until it replaces the bucket. */
+/**
+ * A move in progress. It copies the documents under a new bucket id, and the copy is invisible
+ * until it replaces the bucket.
+ */
 export interface BucketMove extends Layout {
-  /** Of the copy. Its indexes have the following ids. */
+  /** The bucket id of the copy. The copy's indexes use the ids that follow it. */
   readonly id: number;
-  /** The bucket's indexes when the move began. */
+  /** The ids of the bucket's indexes when the move began. */
   readonly indexIds: readonly number[];
   readonly phase: MovePhase;
 }
@@ -50,7 +56,7 @@ export function isOnlyOn(bucket: Placed, shard: number): boolean {
   return shards.length === 1 && shards[0] === shard;
 }
 
-/** Whether the bucket is divided by another key than _id, so that an _id can be on any shard. */
+/** Returns whether the bucket is divided by a key other than _id, so an _id can be on any shard. */
 export function hasScatteredIds({ placement }: Placed): boolean {
   return placement !== undefined && placement.shards.length > 1 && !placement.key?.has("_id");
 }
@@ -71,7 +77,7 @@ export function shardOfSlot({ shards }: Layout, slot: number): number {
   return shards[slot % shards.length] as number;
 }
 
-/** Throws if the shard key of the document is an array. */
+/** Returns the shard that owns the document. Throws if its shard key is an array. */
 export function shardOfDocument(layout: Layout, document: Buffer): number {
   return shardOfSlot(layout, layout.shards.length === 1 ? 0 : shardKeyOf(layout).slotOf(document));
 }
@@ -86,7 +92,10 @@ export function decodePlacement(row: BsonDocument): BucketPlacement {
   return fields as unknown as BucketPlacement;
 }
 
-/** Nothing was done, and the caller can look up the bucket again. */
+/**
+ * Returns the error for a bucket that is moving or is on another shard. The request had no effect,
+ * so the caller can look up the bucket again and retry.
+ */
 export function bucketAway(name: string): CronosError {
   const text = `Bucket '${name}' is moving, or is on another shard: send the request again`;
   return movedError(text, { isBucketAway: true });

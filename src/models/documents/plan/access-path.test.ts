@@ -14,7 +14,7 @@ const place = { id: 1, namespaceId: 0, name: "b", uuid: Buffer.alloc(16) };
 const state = { settings: defaultSettings, indexes: [], isRemoved: false, hasLongIds: false };
 const bucket: Bucket = { ...place, ...state };
 
-/** "points/bound ranges", or "none". */
+/** Summarizes the access path as "points/bound ranges", or returns "none". */
 function pathOf(key: object, filter: object, more: Partial<IndexDefinition & Index> = {}): string {
   const defined = defineIndex(bucket, { key: documentOf({ ...key }), ...more });
   assert.ok(defined);
@@ -26,7 +26,7 @@ function pathOf(key: object, filter: object, more: Partial<IndexDefinition & Ind
   return `${path.pointFields}/${path.boundFields} ${path.ranges.length}`;
 }
 
-test("fields of an index are used until the first that has no single value", () => {
+test("index fields bound the scan up to the first field without an equality", () => {
   const key = { a: 1, b: -1, c: 1 };
   assert.equal(pathOf(key, { a: 1, b: 2, c: 3 }), "3/3 1");
   assert.equal(pathOf(key, { a: 1, b: { $gt: 2 }, c: 3 }), "1/2 1");
@@ -36,7 +36,7 @@ test("fields of an index are used until the first that has no single value", () 
   assert.equal(pathOf(key, { a: { $in: many }, b: { $in: many } }), "1/1 40");
 });
 
-test("indexes that may lack documents are only used where they cannot matter", () => {
+test("sparse and partial indexes are used only if they contain all matches", () => {
   const sparse = { isSparse: true };
   assert.equal(pathOf({ a: 1 }, { b: 1 }, sparse), "none");
   assert.equal(pathOf({ a: 1 }, { a: null }, sparse), "none");

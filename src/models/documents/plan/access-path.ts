@@ -1,10 +1,10 @@
 /**
- * Access paths: the entries of one index that can lead to the documents that a filter matches. The
- * documents themselves, in the order of their _id, are an index, too.
+ * Builds access paths. An access path describes which entries of one index can lead to documents
+ * that match a filter. The documents themselves, in _id order, count as the primary index.
  *
- * Ranges of entries are made of the first fields: any number of single values, then one range.
- * Conditions on the other fields and on the _id are checked on each entry. What is found is a
- * superset; the filter is checked on the documents, unless `isCovered`.
+ * The scanned ranges come from the leading fields: any number of equalities, then one range.
+ * Conditions on the remaining fields and on the _id are checked on each entry. The result is a
+ * superset of the matches, so the filter is checked on the documents unless `isCovered` is set.
  */
 import type { Key } from "../../../base/key.ts";
 import { countWork } from "../../../base/work-meter.ts";
@@ -25,46 +25,46 @@ import { after, descending, includesMissing, joined, RANGE_WORK } from "./key-ra
 
 /** A field that would multiply the ranges beyond this is checked on the entries instead. */
 const RANGES_MAX = 1_000;
-/** Units of work for a path, beside its ranges. */
+/** The planning cost of an access path in work units, excluding its ranges. */
 const PATH_WORK = 150;
 
 /** A condition on one field of each entry. */
 export interface EntryCheck {
-  /** The position of the field. */
+  /** The position of the field in the index. */
   readonly at: number;
-  /** In the direction of the field. */
+  /** The allowed key ranges, encoded in the field's sort direction. */
   readonly ranges: readonly RowRange[] | undefined;
-  /** Takes the key in ascending form. */
+  /** An additional predicate, which takes the field's key in ascending encoding. */
   readonly test: ((key: Key) => boolean) | undefined;
 }
 
 export interface AccessPath {
-  /** Undefined: the documents themselves. */
+  /** The index to scan, or undefined to scan the documents in _id order. */
   readonly rules: IndexRules | undefined;
-  /** What an entry consists of: the fields of the index, and the _id. */
+  /** The fields of an entry: the indexed fields followed by _id. */
   readonly fields: readonly IndexField[];
-  /** Relative to where the entries of the index begin; in order. */
+  /** The sorted key ranges to scan, without the index's row prefix. */
   readonly ranges: readonly RowRange[];
-  /** In the order of their fields. */
+  /** The checks to run on each entry, sorted by field position. */
   readonly checks: readonly EntryCheck[];
-  /** Fields that the ranges say something about. */
+  /** The number of leading fields that the ranges constrain. */
   readonly boundFields: number;
-  /** Of them, those with single values. */
+  /** The number of leading fields that are constrained to exact values. */
   readonly pointFields: number;
-  /** The conditions that the ranges come from, and those that are checked on the entries. */
+  /** The conditions that produced the ranges. `checked` has the conditions tested on entries. */
   readonly bounding: readonly Condition[];
   readonly checked: readonly Condition[];
-  /** A document can have several entries in the ranges. */
+  /** Whether one document can have several entries in the ranges. */
   readonly hasDoubles: boolean;
-  /** All documents that it leads to match: none has to be read to count them. */
+  /** Whether every document found is known to match, so that counting reads no documents. */
   readonly isCovered: boolean;
-  /** Where an entry has the fields of the sort; undefined: it lacks some. */
+  /** The positions of the sort fields in an entry, or undefined if entries lack a sort field. */
   readonly sortParts: readonly SortPart[] | undefined;
-  /** The direction in which the entries are in the order of the sort. */
+  /** The scan direction that yields the entries in sort order, if there is one. */
   readonly order: Direction | undefined;
-  /** The same for the entries of each single range. */
+  /** The scan direction that yields sort order within each individual range, if there is one. */
   readonly rangeOrder: Direction | undefined;
-  /** The query has asked for this index. */
+  /** Whether the query requested this index with a hint. */
   readonly isHinted?: boolean;
 }
 
@@ -72,21 +72,21 @@ const idField: IndexField = { path: "_id", isDescending: false, isMultikey: fals
 const everything: readonly RowRange[] = [{ start: "", end: "\xff" }];
 
 export interface Wanted {
-  /** Some ids have a hash in place of an end: their order is not that of the values. */
+  /** Whether some id keys were truncated and end in a hash, so that they do not sort by value. */
   readonly hasLongIds: boolean;
   readonly conditions: Conditions;
   readonly sort: readonly SortField[] | undefined;
   readonly collation: Collation | undefined;
-  /** An index was asked for: documents that it lacks are not found. */
+  /** Whether a hint forces the index, even if the index omits matching documents. */
   readonly isHinted?: boolean | undefined;
 }
 
-/** The path through the documents themselves. */
+/** Returns the access path that scans the documents in _id order. */
 export function primaryPath(wanted: Wanted): AccessPath {
   return pathWithin([idBoundsOf(wanted)], undefined, wanted);
 }
 
-/** The paths through an index; none if it may lack documents that match. */
+/** Returns the access paths through an index, or none if it may omit matching documents. */
 export function indexPaths(rules: IndexRules, wanted: Wanted): readonly AccessPath[] {
   if (!hasAllMatches(rules, wanted)) return [];
   const { fields, isSparse } = rules.index;
@@ -98,7 +98,7 @@ export function indexPaths(rules: IndexRules, wanted: Wanted): readonly AccessPa
     .map((bounds) => pathWithin([...bounds, id], rules, wanted));
 }
 
-/** Whether queries may use an index, and its partial filter leaves out no document that matches. */
+/** Returns whether the index is usable and its partial filter excludes no matching document. */
 export function hasAllMatches(rules: IndexRules, wanted: Wanted): boolean {
   const { state, isHidden, partialFilter } = rules.index;
   if (state !== "ready" || isHidden) return false;
@@ -116,7 +116,7 @@ function textRulesOf(own: Collation | undefined, query: Collation | undefined): 
   return { collation: isSame ? own : undefined, skipsText: !isSame };
 }
 
-/** Whether the entries that are looked for have a value in some field, as a sparse index needs. */
+/** Returns whether the query requires some indexed field to exist, as a sparse index needs. */
 function demandsValue(
   fields: readonly IndexField[],
   bounds: IndexBounds,
@@ -144,7 +144,7 @@ function pathWithin(
   const { ranges, boundFields, pointFields } = rangesOf(fields.slice(0, usable), bounds);
   const isCut = ranges.some(({ start, end }) => start.length > bytesMax || end.length > bytesMax);
   const isCollated = rules?.collation !== undefined || collation !== undefined;
-  // An entry with a hash in it cannot be taken apart.
+  // A truncated key that ends in a hash cannot be split into its fields.
   const { checks, checked } =
     hasLongKeys || rules === undefined
       ? { checks: [], checked: [] }
@@ -175,7 +175,7 @@ function pathWithin(
   };
 }
 
-/** Whether the bounds say all that the filter says. */
+/** Returns whether the bounds are equivalent to the whole filter. */
 function areExact(bounds: IndexBounds, { all, choices, areAll }: Conditions): boolean {
   return (
     areAll &&
@@ -205,14 +205,14 @@ function rangesOf(
   return { ranges, boundFields, pointFields: boundFields };
 }
 
-/** Every single value followed by every range. */
+/** Returns the cross product of points and ranges, with each point as a prefix of each range. */
 function combine(points: readonly RowRange[], ranges: readonly RowRange[]): readonly RowRange[] {
   return points.flatMap(({ start: begin }) => {
     return ranges.map(({ start, end }) => ({ start: begin + start, end: begin + end }));
   });
 }
 
-/** Long entries have only the beginning of their fields: the ranges must take them all. */
+/** Widens a range to cover truncated keys, which keep only their first `bytesMax` bytes. */
 function cut({ start, end }: RowRange, bytesMax: number): RowRange {
   return {
     start: start.slice(0, bytesMax),

@@ -1,4 +1,4 @@
-/** Where a plan would scan the documents of a capped bucket, they are read in insertion order. */
+/** Replaces a full scan of a capped bucket with a scan in insertion order. */
 import type { Steps } from "../../../mql/steps.ts";
 import type { Bucket } from "../bucket.ts";
 import { cappedLimits, inInsertionOrder } from "../capped.ts";
@@ -12,7 +12,10 @@ export interface UnsortedRead {
   readonly hint: string | undefined;
 }
 
-/** Undefined: the plan's own order applies. As in MongoDB, that of an index does, also of _id. */
+/**
+ * Returns the documents in insertion order, or undefined if the plan's order applies. As in
+ * MongoDB, a plan that uses an index, including the _id index, keeps the order of that index.
+ */
 export function cappedScan(
   { bucket, read, hint }: UnsortedRead,
   scan: Scan,

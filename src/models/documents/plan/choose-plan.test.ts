@@ -40,7 +40,7 @@ async function fixture(keys: readonly object[]) {
   return { engine, plan };
 }
 
-test("choosePlan() keeps the sources of which any may be the shortest", async () => {
+test("choosePlan() keeps every source that may be the shortest", async () => {
   const { engine, plan } = await fixture([{ a: 1 }, { b: 1 }, { a: 1, c: 1 }]);
   const cases = [
     [{ _id: 5, a: 1 }, "document"],

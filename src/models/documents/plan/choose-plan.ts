@@ -1,7 +1,7 @@
 /**
- * Finds the sources of candidates for a query (source.ts), from the filter and the definitions of
- * the indexes alone. There are no statistics: where several sources remain, race.ts finds the best
- * one while it reads.
+ * Chooses the sources of candidate documents for a query (source.ts), using only the filter and the
+ * index definitions. There are no statistics: if several sources remain, race.ts finds the best
+ * source while the query runs.
  */
 import { orderedKey } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
@@ -31,24 +31,24 @@ export interface PlanRequest {
   readonly bucket: Bucket;
   readonly filter: FilterNode;
   readonly collation: Collation | undefined;
-  /** For the constants in $expr. */
+  /** The context for evaluating constants in $expr. */
   readonly context?: QueryContext | undefined;
   readonly sort?: readonly SortField[] | undefined;
-  /** The documents are wanted in the order of $near. */
+  /** Whether the results must be sorted by their $near distance. */
   readonly isByDistance?: boolean | undefined;
-  /** How many documents are wanted, as far as that is known. */
+  /** The maximum number of documents needed, if known. */
   readonly limit?: number | undefined;
-  /** The name of the index that must be used; "$natural": none. */
+  /** The name of the index that must be used, or "$natural" to use no index. */
   readonly hint?: string | undefined;
-  /** With "$natural": from the last document to the first. */
+  /** Whether a "$natural" scan runs from the last document to the first. */
   readonly isReversed?: boolean | undefined;
-  /** Only the number of documents is wanted. */
+  /** Whether only the number of matching documents is needed. */
   readonly isCount?: boolean | undefined;
 }
 
 export interface Plan {
   readonly read: ReadPlan;
-  /** Documents come in the order of the sort. */
+  /** Whether the plan already yields documents in sort order. */
   readonly isSorted: boolean;
 }
 
@@ -82,7 +82,7 @@ export function choosePlan(request: PlanRequest): Plan {
   return { read: { kind: "race", sources, inOrder, isSorted, hasLimit }, isSorted };
 }
 
-/** The only _id that documents can have which match. */
+/** Returns the _id that the filter requires by equality, if any. */
 function idIn(filter: FilterNode, hasCollation: boolean): BsonValue | undefined {
   if (filter.kind === "and") {
     for (const each of filter.filters) {
@@ -119,7 +119,7 @@ function hintedPlan(request: PlanRequest, wanted: Wanted): Plan {
   return planOf(sourceOf(path ?? { ...primaryPath(wanted), isHinted: hint === "_id_" }));
 }
 
-/** Whether no other source is worth a look. */
+/** Returns whether the source is so good that no other source needs to be tried. */
 function isBest(source: Source, { sort }: Wanted, { isCount }: PlanRequest): boolean {
   if (source.kind === "union" && source.parts.length === 0) return true;
   if (source.kind === "path") {
@@ -127,17 +127,17 @@ function isBest(source: Source, { sort }: Wanted, { isCount }: PlanRequest): boo
     if (rules?.search !== undefined) return false;
     const isUnique = rules?.index.isUnique === true && pointFields === rules.index.fields.length;
     if (ranges.length <= (isUnique ? 1 : 0)) return true;
-    // It may read many entries that fail its checks.
+    // The scan may read many entries that fail the checks.
     if (checks.length > 0) return false;
   } else if (isCount !== true) return false;
   return isCovered(source) && (sort === undefined || isInOrder(source));
 }
 
-/** A path that has all documents in the order of the sort. */
+/** Returns an access path that yields all documents in sort order, if one is worth using. */
 function orderedPath(request: PlanRequest, wanted: Wanted): AccessPath | undefined {
   const primary = primaryPath(wanted);
   if (primary.order !== undefined) return primary;
-  // Most documents are rejected faster by a scan than through an index.
+  // Without a limit, a full scan rejects non-matching documents faster than an index scan.
   if (request.limit === undefined && request.filter.kind !== "always") return undefined;
   const [first] = wanted.sort ?? [];
   return rulesOf(request.bucket)

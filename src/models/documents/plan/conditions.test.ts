@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { conditionsIn } from "../../../../test/support/planned-bucket.ts";
 
-test("conditionsOf() lists the paths, the choices, and whether they say everything", () => {
+test("conditionsOf() lists conditions and choices, and reports whether they cover the filter", () => {
   const cases = [
     [{ a: 1, b: { $ne: 2 } }, "a b; 0 all"],
     [{ $or: [{ a: 1 }, { a: { $gt: 5 } }] }, "a; 0 all"],

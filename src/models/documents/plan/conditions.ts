@@ -1,29 +1,29 @@
-/** What a filter demands of every document, path by path. */
+/** Breaks a filter down into the per-path conditions that every matching document satisfies. */
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 import { impliedByExpression } from "./expression-conditions.ts";
 import type { KeyRanges } from "./key-ranges.ts";
 
-/** Further conditions and choices are only checked on the documents. */
+/** The most conditions and choices that are planned. The rest are only checked on documents. */
 const COLLECTED_MAX = 100;
 
-/** An $elemMatch: the conditions in it hold for the same element of the array at its path. */
+/** The scope of an $elemMatch. All its conditions apply to the same element of the array. */
 export interface ElementScope {
   readonly path: string;
 }
 
 export interface Condition {
   readonly path: string;
-  /** All its leaves are on the path. */
+  /** The part of the filter for this condition. All its leaves test `path`. */
   readonly node: FilterNode;
-  /** The innermost $elemMatch around it. */
+  /** The innermost $elemMatch that encloses the condition. */
   readonly element: ElementScope | undefined;
-  /** Its ranges in fields without and with arrays, once they were needed. */
+  /** The cached key ranges for scalar fields. `elementKeys` caches them for multikey fields. */
   scalarKeys?: KeyRanges | undefined;
   elementKeys?: KeyRanges | undefined;
 }
 
-/** An "or": one of its branches holds. */
+/** A disjunction ($or): at least one of the branches must match. */
 export interface Choice {
   readonly branches: readonly FilterNode[];
   readonly element: ElementScope | undefined;
@@ -32,18 +32,18 @@ export interface Choice {
 export interface Conditions {
   readonly all: readonly Condition[];
   readonly choices: readonly Choice[];
-  /** $text and geo conditions, with their whole paths. */
+  /** The $text and geo conditions, with paths relative to the document root. */
   readonly searches: readonly FilterNode[];
-  /** The conditions and choices say all that the filter says. */
+  /** Whether the conditions and choices together are equivalent to the filter. */
   readonly areAll: boolean;
-  /** No document can match. */
+  /** Whether the filter can never match. */
   readonly isImpossible: boolean;
 }
 
 export interface ConditionsOptions {
-  /** For the constants in $expr; without it, $expr demands nothing. */
+  /** The context for evaluating constants in $expr. Without it, $expr yields no conditions. */
   readonly context?: QueryContext | undefined;
-  /** The filter is a branch of a choice in this scope. */
+  /** The enclosing $elemMatch, if the filter is a branch of an $or inside one. */
   readonly element?: ElementScope | undefined;
 }
 
@@ -87,7 +87,7 @@ class Collector implements Conditions {
       case "elementDocument":
       case "elementValue":
         this.areAll = false;
-        // The elements of an array in an array have no keys.
+        // The elements of a directly nested array have no index keys.
         if (node.path !== "") this.add(node.filter, { path: pathIn(element, node.path) });
         return;
       case "expression":
@@ -108,7 +108,8 @@ class Collector implements Conditions {
   #addSearch(node: FilterNode & { kind: "text" | "geo" }, element?: ElementScope): void {
     this.areAll = false;
     if (element === undefined) this.searches.push(node);
-    // A number could name an element of an array in an array, which the whole path does not reach.
+    // Skip paths with numeric components. They could select an element of a nested array, which the
+    // full path does not reach.
     else if (node.kind === "geo" && !/(?:^|\.)\d/.test(pathIn(element, node.path))) {
       this.searches.push({ ...node, path: pathIn(element, node.path) });
     }
@@ -129,7 +130,7 @@ class Collector implements Conditions {
   }
 }
 
-/** The path of all leaves, if they have the same one and test a single value. */
+/** Returns the path that all leaves of the node share, provided that each tests a single value. */
 function onlyPathOf(node: FilterNode): string | undefined {
   switch (node.kind) {
     case "compare":

@@ -5,7 +5,7 @@ import { documentsDatabase, numbered } from "../../../../test/support/documents-
 import { BucketCatalog } from "../catalog.ts";
 import { directPlan } from "./direct-plan.ts";
 
-test("directPlan() is for one field whose index says everything", async () => {
+test("directPlan() handles only single-field queries that an index answers exactly", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   const indexes = [
     { key: documentOf({ a: 1, b: 1 }) },

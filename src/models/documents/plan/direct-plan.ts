@@ -1,9 +1,9 @@
 /**
- * Plans for requests so plain that one index answers them: one field with single values or a range
- * of them, in the order of that field or in any. Nothing is compiled or compared for them; what
- * needs more is undefined here, and choose-plan.ts has it.
+ * A fast path for queries that one index range answers: an equality or a range on one field, either
+ * unsorted or sorted by that field. No filter is compiled and no plans are compared. For any other
+ * query, directPlan() returns undefined and choose-plan.ts takes over.
  *
- * All documents in the range match, each has one entry there, and the order is that of the index.
+ * All documents in the range match, each has one entry there, and results are in index order.
  */
 import type { Key } from "../../../base/key.ts";
 import { orderedKey } from "../../../bson/ordered-key.ts";
@@ -24,12 +24,12 @@ export interface DirectRequest {
 }
 
 export interface DirectPlan {
-  /** Undefined: the rows are the documents themselves. */
+  /** The index to scan, or undefined if the range covers document rows. */
   readonly index: Index | undefined;
   readonly start: Key;
   readonly end: Key;
   readonly isReversed: boolean;
-  /** There is at most one row; without an index, `start` is its key. */
+  /** Whether the range has at most one row. Without an index, `start` is that row's key. */
   readonly isOne?: boolean;
 }
 
@@ -60,8 +60,8 @@ export function directPlan(bucket: Bucket, request: DirectRequest): DirectPlan |
 }
 
 /**
- * For each equality of a filter that an index has, the candidates: the filter must be checked on
- * them. None for a filter with expressions or a search.
+ * Returns a plan for each indexed equality in the filter. The caller must still check the filter on
+ * the candidates. Returns no plans if the filter has expressions or a text or geo search.
  */
 export function equalityPlans(bucket: Bucket, filter: FilterNode): readonly DirectPlan[] {
   const plans: DirectPlan[] = [];
@@ -94,7 +94,7 @@ function byValue(bucket: Bucket, path: string, value: BsonValue): DirectPlan | u
   return { index, isReversed: false, start: head + own.start, end: head + own.end, isOne };
 }
 
-/** The only field of a document; null: it has more. */
+/** Returns the document's only field, or null unless it has exactly one. */
 function onlyField(document: BsonDocument): readonly [string, BsonValue] | null {
   if (document.size !== 1) return null;
   const [first] = document;
@@ -115,7 +115,7 @@ function byId(
   return range && { ...place, start: head + range.start, end: head + range.end, isOne };
 }
 
-/** The keys that a condition allows, if it allows no others and they are one range. */
+/** Returns the key range that is exactly equivalent to the condition, if there is one. */
 function rangeIn(condition: BsonValue, bytesMax: number): RowRange | undefined {
   if (isPlain(condition)) {
     const start = orderedKey(condition);
@@ -143,7 +143,7 @@ const operators: ReadonlyMap<string, CompareOperator> = new Map([
   ["$lte", "lte"],
 ]);
 
-/** Values that only equal values match, and that are one entry of an index. */
+/** Returns whether the value is a scalar that matches only equal values and has one index key. */
 function isPlain(value: BsonValue): boolean {
   if (value instanceof ObjectId || value instanceof BsonDate) return true;
   const type = typeof value;

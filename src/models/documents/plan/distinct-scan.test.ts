@@ -21,7 +21,7 @@ test("distinct() reads one document for each value of an indexed field", async (
   }
 });
 
-test("distinct() through an index has null only if a document has it", async (t) => {
+test("distinct() through an index returns null only if a document stores null", async (t) => {
   const { documents, session, insert } = await plannedBucket(t, [{ a: 1 }], [{ _id: 0 }]);
   const distinct = () => documents.distinct(session.context, { bucket: "b", path: "a" });
   assert.deepEqual(await distinct(), []);

@@ -1,6 +1,7 @@
 /**
- * distinct() through an index: one document for each key of the field. The document is read because
- * a key does not say which type a number has, nor whether null was stored or the field is missing.
+ * Runs distinct() through an index by reading one document for each key of the field. The document
+ * is needed because a key does not preserve the type of a number or distinguish null from a missing
+ * field.
  */
 import type { Key } from "../../../base/key.ts";
 import { invertedKey, typeClasses } from "../../../bson/ordered-key.ts";
@@ -26,7 +27,7 @@ export interface DistinctPlan {
   readonly at: number;
 }
 
-/** Undefined: no index helps, so all documents that match are read. */
+/** Plans a distinct() scan. Returns undefined if no index helps and all matches must be read. */
 export function distinctPlan(request: PlanRequest, field: string): DistinctPlan | undefined {
   const { bucket, filter, collation, context, hint } = request;
   if (collation !== undefined || hint !== undefined) return undefined;
@@ -54,7 +55,7 @@ function hasValues({ index, collation }: IndexRules, field: string, isOfAll: boo
   return !own.isMultikey || (isOfAll && !field.includes("."));
 }
 
-/** Documents that together have all values of the field. */
+/** Yields a subset of the matching documents that covers all distinct values of the field. */
 export function* distinctDocuments({ path, at }: DistinctPlan, scan: Scan): Steps<Buffer> {
   const head = entriesHead(path.rules?.index.id ?? 0);
   let steps = 0;
@@ -79,7 +80,10 @@ export function* distinctDocuments({ path, at }: DistinctPlan, scan: Scan): Step
   }
 }
 
-/** Where the entries with the next key begin; undefined: this key's value was not found yet. */
+/**
+ * Returns the row key to seek to for the field's next value. Returns undefined if this document
+ * does not supply the value of the current key.
+ */
 function boundAfter(row: Key, document: Buffer, { path, at }: DistinctPlan): Key | undefined {
   const starts = fieldStarts(row, path);
   const { path: field = "", isDescending = false } = path.fields[at] ?? {};

@@ -1,6 +1,6 @@
 /**
- * How the entries of an index relate to a sort. The _id at the end of each entry counts as the last
- * field of the index.
+ * Determines whether and how index entries can satisfy a sort. The _id at the end of each entry
+ * counts as the last field of the index.
  */
 import type { Key } from "../../../base/key.ts";
 import { invertedKey, missingKey, orderedKeyOf } from "../../../bson/ordered-key.ts";
@@ -12,15 +12,15 @@ import type { IndexBounds } from "./field-bounds.ts";
 
 export type Direction = "forward" | "reverse";
 
-/** A field of the sort in an entry. */
+/** The location of a sort field in an index entry. */
 export interface SortPart {
   /** The position of the field in the index. */
   readonly at: number;
-  /** The index has it in the opposite direction. */
+  /** Whether the index orders the field in the opposite direction to the sort. */
   readonly isOpposite: boolean;
 }
 
-/** Undefined: an entry does not determine where its document is in the order. */
+/** Locates the sort fields in an entry. Returns undefined if entries do not determine the order. */
 export function sortPartsOf(
   fields: readonly IndexField[],
   bounds: IndexBounds,
@@ -40,13 +40,19 @@ export function sortPartsOf(
   return parts;
 }
 
-/** An array is sorted by its first element in the order: the first entry, if none is left out. */
+/**
+ * Returns whether the scan sees every element of an array field. An array sorts by its first
+ * element in sort order, which is the document's first entry only if no entry is skipped.
+ */
 function hasAllElements(fields: readonly IndexField[], bounds: IndexBounds, at: number): boolean {
   if (bounds[at] !== undefined || fields[at]?.path.includes(".") === true) return false;
   return fields.every(({ isMultikey }, other) => other === at || !isMultikey);
 }
 
-/** The direction in which the entries are in the order; `isFixed`: a field has a single value. */
+/**
+ * Returns the scan direction that yields sort order, if any. `isFixed` returns whether the query
+ * restricts a field to a single value.
+ */
 export function directionOf(
   parts: readonly SortPart[],
   isFixed: (at: number) => boolean,
@@ -62,7 +68,10 @@ export function directionOf(
   return isReversed === true ? "reverse" : "forward";
 }
 
-/** The sort key that an entry for the document would have; undefined: it depends on an array. */
+/**
+ * Computes the sort key that the document's index entry would have. Returns undefined if a sort
+ * path contains an array.
+ */
 export function sortKeyIn(document: Buffer, sort: readonly SortField[]): Key | undefined {
   let sortKey = "";
   for (const { path, isDescending } of sort) {

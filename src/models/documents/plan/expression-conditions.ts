@@ -1,7 +1,7 @@
 /**
- * What an index can serve of $expr: comparisons of a field with a constant, also below $and and
- * $or. An expression compares across types and does not look into arrays, so the result is a filter
- * for finding index entries only. The documents must still be checked.
+ * Extracts the parts of $expr that an index can serve: comparisons of a field with a constant,
+ * including inside $and and $or. An expression compares across types and does not look into arrays,
+ * so the resulting filter only selects index entries. The documents must still be checked.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { compareValues } from "../../../bson/compare.ts";
@@ -15,7 +15,7 @@ import type { QueryContext } from "../../../mql/query-context.ts";
 
 const anything: FilterNode = { kind: "always" };
 
-/** Each comparison, and what it is with its operands exchanged. */
+/** Maps each comparison to its operator and to the operator for swapped operands. */
 const comparisons: ReadonlyMap<string, readonly [CompareOperator, CompareOperator]> = new Map([
   ["$eq", ["eq", "eq"]],
   ["$gt", ["gt", "lt"]],
@@ -62,7 +62,10 @@ function comparison(path: string, operator: CompareOperator, value: BsonValue): 
   return { kind: "or", filters };
 }
 
-/** A path through an array makes an array of what it finds, which no entry has as its key. */
+/**
+ * Returns whether the value can be looked up in an index. Arrays cannot, because a path through an
+ * array evaluates to a new array that is not the key of any entry.
+ */
 function isSought(value: BsonValue | undefined): value is BsonValue {
   return value !== undefined && value !== undefinedValue && !isArray(value);
 }
@@ -75,11 +78,11 @@ function constantOf(value: BsonValue, context: QueryContext): BsonValue | undefi
   try {
     const expression = compileExpression(value, context);
     if (!expression.isConstant) return undefined;
-    // The planner cannot pause.
+    // The planner cannot pause, so the evaluation gets a fixed work budget.
     const result = apart(() => expression.evaluate(new Map(), context.variables), TURN_WORK);
     return result === unfinished ? undefined : result;
   } catch (error) {
-    // The filter reports it, if a document gets that far.
+    // The filter will report the error if it evaluates this expression on a document.
     if (isCronosError(error) && error.code !== "INTERNAL") return undefined;
     throw error;
   }

@@ -1,9 +1,9 @@
 /**
- * What the conditions of a filter allow in each field of an index.
+ * Derives the bounds on each field of an index from the conditions of a filter.
  *
- * With arrays, two conditions may hold for different elements, which have different entries. So
- * they bound the same entry only if an $elemMatch ties them to one element. Otherwise each gives
- * bounds of its own.
+ * With arrays, two conditions may hold for different elements, which have different entries. Their
+ * bounds are therefore combined only if an $elemMatch ties them to one element. Otherwise each
+ * condition yields an alternative set of bounds.
  */
 import type { Key } from "../../../base/key.ts";
 import { valueOfKey } from "../../../bson/split-key.ts";
@@ -16,21 +16,21 @@ import type { Condition } from "./conditions.ts";
 import { intersection, keyRangesOf } from "./key-ranges.ts";
 import type { KeyField, KeyRanges } from "./key-ranges.ts";
 
-/** Of the conditions on an array, so many are tried as bounds. */
+/** The maximum number of alternative bounds that are tried for a multikey index. */
 const VARIANTS_MAX = 4;
 
 export interface FieldBounds {
   readonly keys: KeyRanges;
-  /** The conditions that they come from. */
+  /** The conditions that produced the key ranges. */
   readonly conditions: readonly Condition[];
 }
 
-/** For each field of an index; undefined: any key. */
+/** The bounds on each field of an index. An undefined element allows any key. */
 export type IndexBounds = readonly (FieldBounds | undefined)[];
 
 export type TextRules = Pick<KeyField, "collation" | "skipsText">;
 
-/** Alternatives: every document that matches has an entry within each of them. */
+/** Returns alternative bounds. Every matching document has an entry within each alternative. */
 export function boundsOf(
   fields: readonly IndexField[],
   conditions: readonly Condition[],
@@ -50,7 +50,7 @@ export function boundsOf(
   return variants;
 }
 
-/** The bounds that a field can have, single values first. */
+/** Returns the possible bounds on a field, with equalities first. */
 function optionsOf(
   { path, isMultikey, arrayDepth }: IndexField,
   conditions: readonly Condition[],
@@ -75,7 +75,10 @@ function optionsOf(
   return options.sort((a, b) => Number(b.keys.arePoints) - Number(a.keys.arePoints));
 }
 
-/** The ranges of a long $in are needed for each index and each branch of an "or". */
+/**
+ * Returns the key ranges of a condition. They are cached, because a long $in would otherwise be
+ * converted again for each index and each $or branch.
+ */
 function rangesFor(condition: Condition, field: KeyField): KeyRanges | undefined {
   const { collation, skipsText, isScalar } = field;
   if (collation !== undefined || skipsText === true) return keyRangesOf(condition.node, field);
@@ -83,7 +86,10 @@ function rangesFor(condition: Condition, field: KeyField): KeyRanges | undefined
   return (condition.elementKeys ??= keyRangesOf(condition.node, field));
 }
 
-/** An element has one value at a path, unless there is another array below it. */
+/**
+ * Returns whether the condition tests the same value as the existing bounds. That holds within one
+ * $elemMatch, unless the element contains another array on the path.
+ */
 function isSameValue(
   { conditions }: FieldBounds,
   { path, element }: Condition,
@@ -99,7 +105,7 @@ interface NextField {
   readonly bounds: FieldBounds;
 }
 
-/** Whether the bounds hold for the same entry as those of the fields before. */
+/** Returns whether `bounds` apply to the same entry as the bounds on the preceding fields. */
 function fitsWith(earlier: IndexBounds, { fields, at, bounds }: NextField): boolean {
   const [own] = bounds.conditions;
   if (own === undefined || fields[at]?.isMultikey !== true) return true;
@@ -118,8 +124,9 @@ function sharedPath(a: string, b: string): string {
 }
 
 /**
- * A test of keys for the conditions that ranges cannot express, such as a regular expression. It
- * passes the keys whose value it cannot know. For fields without arrays and collation.
+ * Returns a predicate on keys for conditions that ranges cannot express, such as a regular
+ * expression. The predicate accepts keys that it cannot decode. The field must have no arrays and
+ * no collation.
  */
 export function keyTestOf(conditions: readonly Condition[]): ((key: Key) => boolean) | undefined {
   const filters = conditions
@@ -143,7 +150,10 @@ function needsValue(node: FilterNode): boolean {
   return node.kind === "regex" || node.kind === "mod" || node.kind === "bits";
 }
 
-/** A key does not distinguish types of numbers, nor null from a missing value. */
+/**
+ * Returns whether the node is free of $type and $exists. These cannot be tested on a key, which
+ * distinguishes neither numeric types nor null from a missing value.
+ */
 function ignoresType(node: FilterNode): boolean {
   if ("filters" in node) return node.filters.every(ignoresType);
   if (node.kind === "not") return ignoresType(node.filter);

@@ -7,7 +7,7 @@ import { workMeter } from "../../../base/work-meter.ts";
 import { parseFilter } from "../../../mql/filter/parse-filter.ts";
 import { choosePlan } from "./choose-plan.ts";
 
-test("each branch of an $or is planned with the conditions around it", async (t) => {
+test("each branch of an $or is planned with the enclosing conditions", async (t) => {
   const rows = numbered(600, (id) => ({ tenant: id % 3, name: id % 50, mail: id % 100 }));
   const { cost } = await plannedBucket(
     t,
@@ -24,7 +24,7 @@ test("each branch of an $or is planned with the conditions around it", async (t)
   assert.deepEqual([many.returned, many.documents], [20, 20]);
 });
 
-test("planning a huge filter takes bounded work, and the query still has its result", async (t) => {
+test("planning a huge filter takes bounded work, and the result is still correct", async (t) => {
   const rows = numbered(3, (id) => ({ a: id, b: id }));
   const { ids, bucket } = await plannedBucket(t, [{ a: 1, b: 1 }, { b: 1 }], rows);
   const values = Array.from({ length: 5_000 }, (_, at) => at + 2);
@@ -41,7 +41,7 @@ test("planning a huge filter takes bounded work, and the query still has its res
   }
 });
 
-test("a partial index that begins with the sort is a source without bounds", async (t) => {
+test("a partial index that starts with the sort field is a source even without bounds", async (t) => {
   const rows = numbered(600, (id) => ({ a: id, ...(id % 20 === 0 ? { rare: id } : {}) }));
   const { cost, documents, session } = await plannedBucket(t, [{ a: 1 }], rows);
   const partialFilter = documentOf({ rare: { $exists: true } });

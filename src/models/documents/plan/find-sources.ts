@@ -1,4 +1,6 @@
-/** The sources of candidates that a filter allows: indexes, and unions for "or". */
+/**
+ * Finds the possible sources of candidate documents for a filter: index scans, and unions for $or.
+ */
 import { workMeter } from "../../../base/work-meter.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 import { rulesOf } from "../bucket-rules.ts";
@@ -12,11 +14,11 @@ import { searchPaths } from "./search-paths.ts";
 import { hasSortKeys, isCovered, isInOrder } from "./source.ts";
 import type { Source } from "./source.ts";
 
-/** The planner cannot pause: after this work, about 50 ms, it tries no more branches. */
+/** The planner cannot pause, so it tries no more branches after this much work (about 50 ms). */
 const WORK_MAX = 1_000_000;
-/** Cursors that a merge keeps open. */
+/** The maximum number of cursors that a merge keeps open. */
 const MERGED_MAX = 200;
-/** Sources that are compared for one branch. */
+/** The maximum number of sources that are compared for one $or branch. */
 const BRANCH_SOURCES_MAX = 4;
 
 const nothing: Source = { kind: "union", parts: [] };
@@ -33,7 +35,10 @@ export class SourceFinder {
     this.#context = context;
   }
 
-  /** The most promising first. With `own`, only paths that use one of these conditions. */
+  /**
+   * Returns the sources for a query, the most promising first. If `own` is given, an access path
+   * must use at least one of those conditions.
+   */
   sourcesOf(wanted: Wanted, own?: readonly Condition[]): readonly Source[] {
     const { conditions } = wanted;
     if (conditions.isImpossible) return [nothing];
@@ -46,7 +51,7 @@ export class SourceFinder {
     return [...searchPaths(this.#searches, wanted).map(sourceOf), ...unions, ...kept.map(sourceOf)];
   }
 
-  /** Paths that leave out some documents. */
+  /** Returns the access paths that exclude at least some documents. */
   #pathsOf(wanted: Wanted): AccessPath[] {
     const { all } = wanted.conditions;
     const paths = all.some(({ path }) => path === "_id") ? [primaryPath(wanted)] : [];
@@ -62,7 +67,10 @@ export class SourceFinder {
     });
   }
 
-  /** Each branch is planned with the conditions around the choice. None if some branch has none. */
+  /**
+   * Plans each branch of an $or together with the enclosing conditions. Returns no sources if any
+   * branch has no source.
+   */
   #unionsOf(choice: Choice, wanted: Wanted): readonly Source[] {
     const { branches, element } = choice;
     const outer = wanted.conditions;
@@ -85,7 +93,10 @@ export class SourceFinder {
   }
 }
 
-/** One that is short; before it, if that differs, one that serves the sort. */
+/**
+ * Returns the union of each branch's shortest source. If a different combination can serve the
+ * sort, it is returned first.
+ */
 function unionsOf(branches: readonly (readonly Source[])[]): readonly Source[] {
   const shortest: Source = { kind: "union", parts: branches.map(shortestOf) };
   if (branches.length === 0) return [shortest];
@@ -116,7 +127,9 @@ function mergedPaths(source: Source): readonly AccessPath[] {
   return source.kind === "merge" ? source.paths : [];
 }
 
-/** Ranges that are each in the order of the sort, such as those of $in, are merged. */
+/**
+ * Converts an access path to a source. Ranges that are each in sort order, as with $in, are merged.
+ */
 export function sourceOf(path: AccessPath): Source {
   const { ranges, order, rangeOrder } = path;
   if (order !== undefined || rangeOrder === undefined || ranges.length > MERGED_MAX) {
@@ -141,10 +154,10 @@ function servesSort({ order, rangeOrder, sortParts }: AccessPath): number {
   return [order, rangeOrder, sortParts].filter((each) => each !== undefined).length;
 }
 
-/** Whether a path owes something to the conditions of a branch. */
+/** Returns whether the access path depends on any of the conditions of an $or branch. */
 function uses({ fields, rules }: AccessPath, conditions: readonly Condition[]): boolean {
   if (conditions.some(({ path }) => fields.some((field) => field.path === path))) return true;
-  // They may be what allows a partial index.
+  // The conditions may be the reason why a sparse or partial index is usable.
   return lacksDocuments(rules) && conditions.length > 0;
 }
 
@@ -152,10 +165,12 @@ function lacksDocuments(rules: IndexRules | undefined): boolean {
   return rules !== undefined && (rules.index.isSparse || rules.index.partialFilter !== undefined);
 }
 
-/** Whether a path has no candidates that the other one lacks, and is as good for the sort. */
+/**
+ * Returns whether `path` yields a subset of the candidates of `other` and sorts at least as well.
+ */
 function supersedes(path: AccessPath, other: AccessPath): boolean {
   if (lacksDocuments(other.rules) || servesSort(other) > servesSort(path)) return false;
-  // Keys with a hash in them have wider ranges.
+  // Ranges over truncated keys are wider than their conditions.
   if (path.rules?.index.hasLongKeys === true) return false;
   return (
     [...other.bounding, ...other.checked].every((each) => path.bounding.includes(each)) &&

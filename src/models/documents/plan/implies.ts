@@ -1,4 +1,4 @@
-/** Whether a filter matches only documents that a partial index has. */
+/** Decides whether a partial index contains every document that a query can match. */
 import { getOrCreate } from "../../../base/maps.ts";
 import { areEqual, compareValues } from "../../../bson/compare.ts";
 import { classOfType, typeClasses } from "../../../bson/ordered-key.ts";
@@ -13,7 +13,7 @@ import { includesMissing, isPlain, keyRangesOf } from "./key-ranges.ts";
 
 const parsed = new WeakMap<BsonDocument, Conditions>();
 
-/** Unsure is false: the index is not used then. */
+/** Returns true if the query provably implies the partial filter. If in doubt, it returns false. */
 export function implies(query: Conditions, partialFilter: BsonDocument, text: TextRules): boolean {
   const partial = getOrCreate(parsed, partialFilter, () => {
     return conditionsOf(compileFilter(partialFilter, { now: 0 }).node);
@@ -48,20 +48,23 @@ function impliesNode(given: FilterNode, wanted: FilterNode, text: TextRules): bo
   }
   if (wanted.kind === "type") return hasType(given, wanted.types);
   if (given.kind !== "compare" || wanted.kind !== "compare") return false;
-  // Under a collation, strings are known to agree only if they are the same.
+  // Under a collation, the implication for strings is only proven if they are identical.
   const isEquality = given.operator === "eq" && wanted.operator === "eq";
   const isCollated = text.skipsText === true || (text.collation !== undefined && !isEquality);
   return (!isCollated || isPlain(given.value)) && isIn(given.value, given.operator, wanted);
 }
 
-/** The alternatives of $or and $in. */
+/** Returns the alternatives of an $or or $in, or undefined for other nodes. */
 function branchesOf(node: FilterNode): readonly FilterNode[] | undefined {
   if (node.kind === "or") return node.filters;
   if (node.kind !== "in" || node.regexes.length > 0) return undefined;
   return node.values.map((value) => ({ kind: "compare", path: node.path, operator: "eq", value }));
 }
 
-/** Comparisons hold within a class of types, and null also matches a missing value. */
+/**
+ * Returns whether `given` matches only values of these types. A comparison matches within a type
+ * class, except that null also matches a missing value.
+ */
 function hasType(given: FilterNode, types: ReadonlySet<number>): boolean {
   if (given.kind === "type") return [...given.types].every((type) => types.has(type));
   if (given.kind !== "compare") return false;
@@ -74,7 +77,7 @@ function hasType(given: FilterNode, types: ReadonlySet<number>): boolean {
 
 type Compare = Extract<FilterNode, { kind: "compare" }>;
 
-/** Whether all values that are `operator` to `value` fulfil the wanted comparison. */
+/** Returns whether `x <operator> value` implies that x satisfies the `wanted` comparison. */
 function isIn(value: BsonValue, operator: Compare["operator"], wanted: Compare): boolean {
   if (isDocument(value) || Array.isArray(value)) return false;
   if (classOfType(typeOf(value)) !== classOfType(typeOf(wanted.value))) return false;

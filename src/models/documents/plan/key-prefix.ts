@@ -1,10 +1,13 @@
-/** The beginning of a large value's key. An index has no more, and the planner cannot pause. */
+/**
+ * Encodes only the start of a large value's key. An index stores no more than that, and the planner
+ * cannot pause to encode the whole value.
+ */
 import type { Key } from "../../../base/key.ts";
 import { isNested } from "../../../bson/compare.ts";
 import { fieldKey, nestedKey, orderedKey } from "../../../bson/ordered-key.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 
-/** The same as orderedKey(value).slice(0, length). */
+/** Returns orderedKey(value).slice(0, length) without computing the whole key. */
 export function keyPrefix(value: BsonValue, length: number): Key {
   if (!isNested(value)) {
     return orderedKey(typeof value === "string" ? value.slice(0, length) : value).slice(0, length);

@@ -26,12 +26,12 @@ const values: readonly BsonValue[] = [
   new BsonRegex("^a", ""),
 ];
 
-test("keyRangesOf() takes in all values that match, and no others where it says so", () => {
+test("keyRangesOf() includes all matching values, and exact ranges include no others", () => {
   const operators = ["$eq", "$gt", "$gte", "$lt", "$lte", "$in", "$type", "$regex"];
   let looked = 0;
   for (const operator of operators) {
     for (const value of operator === "$type" ? ["string", "number", "date"] : values) {
-      // Refused by the filter.
+      // The filter compiler rejects this condition.
       if (value === undefinedValue || (value instanceof BsonRegex && operator !== "$in")) continue;
       const isPattern = typeof value === "string" && !value.includes("\0");
       if (operator === "$regex" && !isPattern) continue;
@@ -55,7 +55,7 @@ test("keyRangesOf() takes in all values that match, and no others where it says 
   assert.ok(looked > 1_000);
 });
 
-test("joined() and intersection() have the keys of any and of both", () => {
+test("joined() and intersection() compute the union and the intersection of ranges", () => {
   const letters = fc.string({ unit: fc.constantFrom("a", "b", "c"), minLength: 1, maxLength: 3 });
   const range = fc.tuple(letters, letters).map(([start, end]) => ({ start, end }));
   const ranges = fc.array(
@@ -85,7 +85,7 @@ test("keyRangesOf() reads only the beginning of a large value", () => {
   assert.ok(keys?.isExact === false && isIn(orderedKey(value), keys.ranges));
 });
 
-test("keyRangesOf() gives up on a $in whose keys take too long to make", () => {
+test("keyRangesOf() gives up on a $in whose keys take too long to encode", () => {
   const rangesOfList = (length: number) => {
     const list = Array.from({ length }, (_, at) => new Map([["a", `${at}`.padEnd(1_000)]]));
     return keyRangesOf({ kind: "in", path: "v", values: list, regexes: [] })?.ranges.length;

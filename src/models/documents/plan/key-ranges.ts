@@ -1,7 +1,6 @@
 /**
- * Ranges of keys of one field, as a condition in a filter allows them. The keys are those of
- * bson/ordered-key.ts. A document that the condition matches has a key in the ranges; the opposite
- * is true only if they are exact.
+ * Converts a filter condition on one field to ranges of ordered keys (bson/ordered-key.ts). Every
+ * matching document has a key in the ranges. The converse holds only if the ranges are exact.
  */
 import type { Key } from "../../../base/key.ts";
 import { compareKeys, keyAfterPrefix, keyBytes, keyU8 } from "../../../base/key.ts";
@@ -24,38 +23,40 @@ import type { RowRange } from "../rows.ts";
 import { keyPrefix } from "./key-prefix.ts";
 
 export interface KeyRanges {
-  /** In order, without a key in common. */
+  /** The ranges, which are sorted and disjoint. */
   readonly ranges: readonly RowRange[];
-  /** Every range is a single value. */
+  /** Whether every range covers a single value. */
   readonly arePoints: boolean;
-  /** All documents with a key in the ranges match. */
+  /** Whether every document with a key in the ranges matches. */
   readonly isExact: boolean;
 }
 
-/** What is known about the field of an index. */
+/** The properties of an index field that affect its key ranges. */
 export interface KeyField {
-  /** That of the index, if the query has the same. */
+  /** The collation of the index, if the query uses the same collation. */
   readonly collation?: Collation | undefined;
-  /** The query and the index compare strings differently. */
+  /** Whether the query and the index compare strings differently. */
   readonly skipsText?: boolean | undefined;
-  /** No document has an array on its path, so each has one key, which is that of its value. */
+  /** Whether no document has an array on the path, so that each document has exactly one key. */
   readonly isScalar?: boolean | undefined;
-  /** Its path has no dot. */
+  /** Whether the path has no dots. */
   readonly isTopLevel?: boolean | undefined;
 }
 
-/** The planner cannot pause: sorting more values of $in or $or would hold the thread too long. */
+/**
+ * The most values of an $in or $or to sort. More would block too long, as the planner cannot pause.
+ */
 const POINTS_MAX = 50_000;
-/** So would making longer keys, in total, of collated strings, arrays and documents. */
+/** The maximum total key length of collated strings, arrays and documents, which encode slowly. */
 const SLOW_KEYS_LENGTH_MAX = 1_048_576;
-/** Units of work for making a range and sorting it among others. */
+/** The cost of creating and sorting one range, in work units. */
 export const RANGE_WORK = 20;
 
 const undefinedKey = orderedKey(undefinedValue);
 const nanKey = orderedKey(Number.NaN);
 const allKeys: RowRange = { start: keyU8(1), end: keyU8(typeClasses.maxKey + 1) };
 
-/** The smallest key after all that begin with this one. */
+/** Returns the smallest key that is greater than every key with the prefix `key`. */
 export function after(key: Key): Key {
   return keyAfterPrefix(key) as Key;
 }
@@ -65,8 +66,8 @@ function point(key: Key): RowRange {
 }
 
 /**
- * For a node whose conditions are all on one path. Undefined: it says nothing that an index on that
- * path could use.
+ * Returns the key ranges for a node whose conditions all test one path, or undefined if an index on
+ * that path cannot help.
  */
 export function keyRangesOf(node: FilterNode, field: KeyField = {}): KeyRanges | undefined {
   switch (node.kind) {
@@ -117,7 +118,7 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
     if (slowLength > SLOW_KEYS_LENGTH_MAX) return undefined;
     if (!isPlain(value) && (skipsText || collation !== undefined)) {
       if (collation === undefined || typeof value !== "string") return undefined;
-      // The beginning of a folded key depends on all of the string.
+      // A collation key cannot be computed from a prefix of the string.
       if (value.length > FOLDED_LENGTH_MAX) return undefined;
       checkMarks(value);
       slowLength += value.length;
@@ -128,12 +129,13 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
     const key = keyOf(value);
     keys.add(key);
     if (isArray(value) || isDocument(value)) slowLength += key.length;
-    // An empty array is an entry of its own, and a whole array is found by its first element.
+    // An empty array has a key of its own, and any other array is found by its first element.
     if (isArray(value) && !isScalar) {
       isExact = false;
       keys.add(value[0] === undefined ? undefinedKey : keyOf(value[0]));
     }
-    // Below an array, an element that is no document has the key of null, but does not match.
+    // On a dotted path, an array element that is not a document is indexed as null but does not
+    // match.
     if (value === null && !isScalar && field.isTopLevel !== true) isExact = false;
   }
   const ranges = [...keys].sort(compareKeys).map(point);
@@ -152,7 +154,10 @@ function unionOf(parts: readonly (KeyRanges | undefined)[]): KeyRanges | undefin
   return { ranges, arePoints, isExact: parts.every(({ isExact }) => isExact) };
 }
 
-/** With arrays, each condition may hold for another element: only one of them can be used. */
+/**
+ * Intersects the ranges of an $and. On a multikey field, each condition may match a different
+ * element, so only one condition is used.
+ */
 function commonRanges(
   parts: readonly (KeyRanges | undefined)[],
   { isScalar = false }: KeyField,
@@ -164,7 +169,10 @@ function commonRanges(
   return used.length === parts.length ? common : { ...common, isExact: false };
 }
 
-/** A document that does not match has no key in exact ranges, so it has one outside of them. */
+/**
+ * Returns the ranges for a negated node. A document that fails the node has no key in its exact
+ * ranges, so it has a key in their complement.
+ */
 function negatedRanges(node: FilterNode, field: KeyField): KeyRanges | undefined {
   if (node.kind === "exists") {
     return { ranges: [point(missingKey)], arePoints: true, isExact: false };
@@ -181,7 +189,7 @@ function negatedRanges(node: FilterNode, field: KeyField): KeyRanges | undefined
   return { ranges, arePoints: false, isExact: field.isScalar === true };
 }
 
-/** Ranges in order; those that touch become one. */
+/** Sorts ranges and merges those that overlap or touch. */
 export function joined(ranges: readonly RowRange[]): readonly RowRange[] {
   const result: RowRange[] = [];
   for (const range of ranges.toSorted((a, b) => compareKeys(a.start, b.start))) {
@@ -194,7 +202,7 @@ export function joined(ranges: readonly RowRange[]): readonly RowRange[] {
 
 const never: KeyRanges = { ranges: [], arePoints: true, isExact: true };
 
-/** Only values of the same class are compared. */
+/** Returns the range of an inequality, which only matches values of the same type class. */
 function rangeOf(
   operator: "gt" | "gte" | "lt" | "lte",
   value: BsonValue,
@@ -203,7 +211,7 @@ function rangeOf(
   const typeClass = classOfType(typeOf(value));
   const isEdge = typeClass === typeClasses.minKey || typeClass === typeClasses.maxKey;
   const isOrdered = !isArray(value) && !isEdge && typeClass !== typeClasses.undefined;
-  // The order of a collation is not that of the keys.
+  // Index keys do not sort in collation order.
   if (!isOrdered || (isCollated(field) && !isPlain(value))) return undefined;
   const isInclusive = operator === "gte" || operator === "lte";
   if (value === null) return isInclusive ? pointsOf([null], field) : never;
@@ -221,7 +229,7 @@ function rangeOf(
   return { ranges: [range], arePoints: false, isExact: !isDocument(value) };
 }
 
-/** Whether no collation changes how the value compares. */
+/** Returns whether the value compares the same way under every collation. */
 export function isPlain(value: BsonValue): boolean {
   return typeof value !== "string" && !isArray(value) && !isDocument(value);
 }
@@ -230,7 +238,9 @@ function isCollated({ collation, skipsText = false }: KeyField): boolean {
   return collation !== undefined || skipsText;
 }
 
-/** Strings that begin as the pattern does; and regular expressions, which are values, too. */
+/**
+ * Returns the ranges that a regex can match: strings with its literal prefix, and stored regexes.
+ */
 function regexRanges(regex: BsonRegex, field: KeyField): KeyRanges | undefined {
   if (isCollated(field)) return undefined;
   const text = keyBytes(Buffer.from(literalStart(regex), "utf8").toString("latin1")).slice(0, -2);
@@ -242,14 +252,14 @@ function regexRanges(regex: BsonRegex, field: KeyField): KeyRanges | undefined {
 /** Characters that end the literal beginning of a pattern. */
 const special = /[\\^$.|?*+()[\]{}]/;
 
-/** What every string that matches begins with. */
+/** Returns the literal prefix that every matching string starts with. */
 function literalStart({ pattern, options }: BsonRegex): string {
   if (!pattern.startsWith("^") || /[^su]/.test(options) || pattern.includes("|")) return "";
   const letters: string[] = [];
   let isEscaped = false;
   for (const letter of pattern.slice(1)) {
     if (isEscaped ? /[\w\s]/.test(letter) : letter !== "\\" && special.test(letter)) {
-      // "ab*" begins with "a" only; so does "ab\E*".
+      // The prefix of "ab*" and of "ab\E*" is only "a".
       if (isEscaped || "?*{(".includes(letter)) letters.pop();
       break;
     }
@@ -260,7 +270,7 @@ function literalStart({ pattern, options }: BsonRegex): string {
 }
 
 function classRanges(classes: readonly number[], field: KeyField): KeyRanges | undefined {
-  // Arrays have their elements as keys, and an empty one has that of undefined.
+  // An array is indexed by its elements, and an empty array as undefined.
   const hasArrays = classes.includes(typeClasses.array) || classes.includes(typeClasses.undefined);
   if (hasArrays && field.isScalar !== true) return undefined;
   const ranges = classes.map((each) => point(keyU8(each)));
@@ -272,7 +282,7 @@ export function includesMissing({ ranges }: KeyRanges): boolean {
   return ranges.some(({ start, end }) => start <= missingKey && missingKey < end);
 }
 
-/** What both allow; for conditions that hold for one value. */
+/** Intersects two sets of ranges. This is only valid for conditions that test the same value. */
 export function intersection(a: KeyRanges, b: KeyRanges): KeyRanges {
   const ranges: RowRange[] = [];
   for (let inA = 0, inB = 0; ;) {
@@ -288,14 +298,16 @@ export function intersection(a: KeyRanges, b: KeyRanges): KeyRanges {
   return { ranges, arePoints: a.arePoints || b.arePoints, isExact: a.isExact && b.isExact };
 }
 
-/** The same values in the order of a descending field. */
+/** Converts ranges to the key encoding of a descending field. */
 export function inverted(ranges: readonly RowRange[]): readonly RowRange[] {
   return ranges
     .map(({ start, end }) => ({ start: after(invertedKey(end)), end: after(invertedKey(start)) }))
     .toReversed();
 }
 
-/** As inverted(), but a single value still starts with its whole key, so that more can follow. */
+/**
+ * Works like inverted(), but each point starts at its exact key, so more fields can be appended.
+ */
 export function descending({ ranges, arePoints }: KeyRanges): readonly RowRange[] {
   if (!arePoints) return inverted(ranges);
   return ranges.map(({ start }) => point(invertedKey(start))).toReversed();

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { numbered } from "../../../../test/support/documents-database.ts";
 import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
 
-test("a union is sorted by its entries, and by the documents of those that cannot", async (t) => {
+test("a union is sorted by its entries, and reads documents only for entries without sort keys", async (t) => {
   const rows = numbered(300, (id) => (id < 297 ? { a: id, b: id % 100 } : { b: id - 200, c: 1 }));
   const { ids, cost, insert } = await plannedBucket(t, [{ a: 1, b: 1 }, { c: 1 }], rows);
   const query = [{ $or: [{ a: { $gte: 100 } }, { c: 1 }] }, { b: -1, _id: 1 }, 4] as const;
@@ -13,7 +13,7 @@ test("a union is sorted by its entries, and by the documents of those that canno
   assert.deepEqual(await ids(...query), [301, 199, 299, 198]);
 });
 
-test("entries whose sorting needs many documents wait for the index of the sort", async (t) => {
+test("the index on the sort field is tried first if sorting entries would read many documents", async (t) => {
   const rows = numbered(1_000, (id) => ({ a: id, b: id % 2, c: id }));
   const { cost } = await plannedBucket(t, [{ a: 1 }, { b: 1 }], rows);
   const filter = { c: { $gt: 150 }, $or: [{ a: { $gt: 990 } }, { b: 1 }] };

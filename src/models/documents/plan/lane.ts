@@ -1,4 +1,4 @@
-/** A source of candidates while a race reads it (race.ts). */
+/** A lane tracks the read position and statistics of one candidate source in a race (race.ts). */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { Fifo } from "../../../base/fifo.ts";
 import { compareKeys } from "../../../base/key.ts";
@@ -11,31 +11,31 @@ import type { Entry, Reading } from "./read-entries.ts";
 import { entriesOf, hasSortKeys, HELD_ENTRIES_MAX, isInOrder, sortIn } from "./source.ts";
 import type { Source } from "./source.ts";
 
-/** Entries that get their sort keys before others have a turn. */
+/** The number of sort keys that are computed before yielding to other work. */
 const STEP_ENTRIES = 128;
 
 export interface LaneOptions {
-  /** The documents must come in the order of the sort. */
+  /** Whether the documents must be returned in sort order. */
   readonly isSorted: boolean;
   readonly hasLimit: boolean;
 }
 
 export class Lane {
   readonly source: Source;
-  /** Entries that were read ahead. */
+  /** The entries that were read ahead and are not yet consumed. */
   held = new Fifo<Entry>();
-  /** The ids that were held when its end was found. */
+  /** The id keys that were still buffered when read-ahead reached the end of the source. */
   rest: ReadonlySet<Key> | undefined;
   isInOrder: boolean;
-  /** It will be in order when its end is found. */
+  /** Whether the entries can be sorted once the whole source has been read. */
   isSortable: boolean;
   matched = 0;
   missed = 0;
-  /** Rows that were read. */
+  /** The number of rows read. */
   rows = 0;
-  /** Entries among them. */
+  /** The number of rows that produced a candidate entry. */
   found = 0;
-  /** Entries without the fields of the sort: sortEntries() reads their documents. */
+  /** The number of entries without a sort key. sortEntries() has to read their documents. */
   withoutSortKey = 0;
   readonly #entries: Iterator<Entry | undefined>;
 
@@ -54,7 +54,7 @@ export class Lane {
     return (this.matched + 1) / (this.missed + 1);
   }
 
-  /** Returns whether it has found the end. */
+  /** Reads one row ahead. Returns true at the end of the source. */
   readAhead(): boolean {
     const step = this.#next();
     if (step.done === true) this.rest = new Set(Array.from(this.held, ({ idKey }) => idKey));
@@ -62,7 +62,7 @@ export class Lane {
     return step.done === true;
   }
 
-  /** Null: there are no more. */
+  /** Returns the next entry, undefined if a row was skipped, or null at the end of the source. */
   draw(): Entry | undefined | null {
     const held = this.held.shift();
     if (held !== undefined) return held;
@@ -78,7 +78,7 @@ export class Lane {
     return step;
   }
 
-  /** Documents are read only for the entries that lack the fields of the sort. */
+  /** Sorts the buffered entries. Documents are read only for entries without a sort key. */
   *sortEntries({ view, bucketId, counts }: Reading): Steps<never> {
     this.isSortable = false;
     const sort = sortIn(this.source) ?? [];

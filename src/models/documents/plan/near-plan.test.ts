@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentsDatabase, numbered } from "../../../../test/support/documents-database.ts";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
 
-test("$near changes to a short source of another condition, and keeps its order", async () => {
+test("$near switches to a short source of another condition and keeps the distance order", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   const keys = [{ at: "2d" }, { isOpen: 1 }];
   await documents.createIndexes(

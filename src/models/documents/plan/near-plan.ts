@@ -1,8 +1,9 @@
 /**
- * Reads a $near query in the order of distance, from its geo index.
+ * Runs a $near query by reading its geo index in order of distance.
  *
- * If the other conditions reject most documents, that reads much in vain. So it looks ahead in
- * their sources meanwhile, and when one of them proves short, sorts its documents instead.
+ * If the other conditions reject most documents, much of that reading is wasted. The query
+ * therefore also reads ahead in the sources of those conditions. If one source proves short, the
+ * query sorts that source's documents instead.
  */
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
@@ -28,19 +29,19 @@ export interface NearPlan {
   readonly kind: "near";
   readonly rules: IndexRules;
   readonly search: NearSearch;
-  /** The sources of the other conditions. */
+  /** The candidate sources for the conditions other than $near. */
   readonly others: readonly Source[];
 }
 
 export interface NearHost extends Reading {
   readonly filter: Filter;
   readonly examine: (idKey: Key) => Steps<Buffer>;
-  /** The documents of a source that match. */
+  /** Yields the matching documents of a source. */
   readonly documentsOf: (source: Source) => Steps<Buffer>;
   readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
 }
 
-/** Undefined: there is no $near, or no index has the entries for it. */
+/** Plans a $near query. Returns undefined if there is no $near or no suitable index. */
 export function nearPlan(
   indexes: readonly IndexRules[],
   wanted: Wanted,
@@ -60,7 +61,7 @@ export function nearPlan(
     const heads = own.map((head) => entriesHead(index.id) + head);
     return { rules, search: { field, heads, near, reach } };
   });
-  // Only an index that uses the values of other fields has several heads.
+  // Prefer an index with several key prefixes, since it also uses conditions on other fields.
   const best = plans.find(({ search }) => search.heads.length > 1) ?? plans[0];
   if (best === undefined) return undefined;
   const searches = conditions.searches.filter((each) => each !== node);
@@ -101,7 +102,7 @@ export function* documentsByDistance(plan: NearPlan, host: NearHost): Steps<Buff
   if (shortest !== undefined) yield* host.sort(after(last, host.documentsOf(shortest), filter));
 }
 
-/** The documents that nearestDocuments() would return after `last`. */
+/** Yields the documents that nearestDocuments() would return after `last`. */
 function* after(last: Buffer | undefined, documents: Steps<Buffer>, filter: Filter): Steps<Buffer> {
   if (last === undefined) return yield* documents;
   const distanceOf = (document: Buffer): number => filter.distance?.(document) ?? 0;

@@ -28,7 +28,7 @@ async function fixture() {
 test("a query reads about as many documents as its best source has", async () => {
   const { engine, documents, session } = await fixture();
   const many = Array.from({ length: 1_500 }, (_, at) => `mail ${at * 20}`);
-  // The filter, the sort, the limit; how many documents are found, and how many may be read.
+  // Each case has a filter, a sort, a limit, the number of matches and the most documents to read.
   const cases = [
     [{ half: 0, $or: [{ name: "name 2" }, { mail: "mail 8" }] }, {}, undefined, 2, 2],
     [{ $expr: { $eq: ["$name", "name 2"] } }, {}, undefined, 1, 1],
@@ -53,7 +53,7 @@ test("a query reads about as many documents as its best source has", async () =>
   await engine.close();
 });
 
-test("pages fit together where a query gives up on the index of its sort", async () => {
+test("pagination stays consistent when a query abandons the index on its sort field", async () => {
   const { engine, cursor } = await fixture();
   // The first matches come early in the order, and the others late.
   const filter = documentOf({ time: { $lt: 60 } });

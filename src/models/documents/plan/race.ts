@@ -1,19 +1,20 @@
 /**
- * Reads a query that has several sources of candidates, and finds the best one meanwhile.
+ * Runs a query that has several sources of candidates, and finds the best source along the way.
  *
- * Any source has all documents that match, so the next candidate may come from any of them, and the
- * query is complete when one of them ends. Candidates are drawn from the source whose documents
- * have matched most often. For each document that does not match, a few entries are read ahead in
- * every source, which is much cheaper than reading documents. A source whose end is found in this
- * way is the shortest: the rest is drawn from it, and from then on it excludes the candidates that
- * it lacks, as do the sources that end later. So a query reads hardly more documents than its best
- * source has, and nothing extra while its documents match.
+ * Every source contains all matching documents, so the next candidate may come from any source, and
+ * the query is complete when one source is exhausted. Candidates are drawn from the source with the
+ * best match rate. For each document that does not match, a few entries are read ahead in every
+ * source, which is much cheaper than reading documents. The first source whose read-ahead reaches
+ * the end is the shortest. The remaining candidates are drawn from it, and every source that has
+ * ended excludes the candidates that it lacks. A query thus reads hardly more documents than its
+ * best source has, and nothing extra while its documents match.
  *
- * With a sort, only sources in that order are drawn from. A source that has ended is in order, too,
- * if its entries have the fields of the sort. If the shortest source is neither, and the others
- * take too long, the remaining documents are sorted: they all come after those already returned.
+ * With a sort, candidates are drawn only from sources in sort order. A source that has ended also
+ * qualifies if its entries contain the sort fields. If the shortest source does not qualify and the
+ * others take too long, the remaining documents are sorted. They all come after the documents
+ * already returned.
  *
- * No decision depends on the size of the limit, so pages of the same query fit together.
+ * No decision depends on the value of the limit, so the pages of a query are consistent.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Steps } from "../../../mql/steps.ts";
@@ -24,25 +25,27 @@ import type { Reading } from "./read-entries.ts";
 import { hasDoubles, LOOK_AHEAD_ENTRIES, mayBeShorter, SPARSE_ROWS_MAX } from "./source.ts";
 import type { Source } from "./source.ts";
 
-/** Entries that are read before others have a turn: well below a millisecond. */
+/**
+ * The number of entries read before yielding to other work. This takes well under a millisecond.
+ */
 export const STEP_ROWS = 128;
-/** Entries of each source that are read before the first document. */
+/** The number of entries read from each source before the first document is fetched. */
 const FIRST_ENTRIES = 16;
-/** A source is read ahead until it has so many times the rows of the shortest. */
+/** Read-ahead continues until a source has read this many times the rows of the shortest source. */
 const LONGER_MAX = 3;
-/** After so many documents the source stays the same, so that no more need to be remembered. */
+/** After this many documents, the race stops switching sources and need not remember more ids. */
 const REMEMBERED_MAX = 200_000;
 
 export interface RacePlan extends LaneOptions {
   readonly kind: "race";
-  /** The most promising first. */
+  /** The competing sources, the most promising first. */
   readonly sources: readonly Source[];
-  /** Has all documents of the bucket, in the order of the sort. */
+  /** A fallback access path that yields all documents of the bucket in sort order. */
   readonly inOrder: AccessPath | undefined;
 }
 
 export interface RaceHost extends Reading {
-  /** The document as a step if it matches; before that, pauses that the filter needs. */
+  /** Yields the document if it matches, after any pauses that the filter needs. */
   readonly examine: (idKey: Key) => Steps<Buffer>;
   readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
 }
@@ -51,16 +54,16 @@ export class Race {
   readonly #plan: RacePlan;
   readonly #host: RaceHost;
   readonly #lanes: readonly Lane[];
-  /** It is never read ahead: it has all documents. */
+  /** The fallback lane in sort order. It is never read ahead, because it has all documents. */
   readonly #inOrder: Lane | undefined;
-  /** The lanes whose end was found, the shortest first. */
+  /** The lanes whose read-ahead has reached the end, shortest first. */
   readonly #ended: Lane[] = [];
   /** The documents that were examined, and whether they matched. */
   readonly #seen = new Map<Key, boolean>();
-  /** Entries that may still be read in search of the order. */
+  /** The number of entries that may still be read before the race falls back to sorting. */
   #patience = Number.POSITIVE_INFINITY;
   #steps = 0;
-  /** Entries of each source that the documents read in vain have paid for. */
+  /** The number of read-ahead entries per source that non-matching documents have earned so far. */
   #credited = 0;
 
   constructor(plan: RacePlan, host: RaceHost) {
@@ -80,7 +83,7 @@ export class Race {
     }
   }
 
-  /** The source that ends first, if one does within so many entries. For explain. */
+  /** Returns the first source to end within `entries` entries, if any. It is used by explain. */
   shortestWithin(entries: number): Source | undefined {
     try {
       this.#start(entries);
@@ -97,7 +100,7 @@ export class Race {
     for (let count = 0; count < entries && this.#ended.length === 0; count++) this.#readAhead(1);
   }
 
-  /** Returns false if it gives up on the order. */
+  /** Yields matching documents. Returns false if it gives up on reading them in sort order. */
   *#read(needsOrder: boolean): Generator<Buffer | undefined, boolean> {
     let lane: Lane | undefined;
     for (let credit = 0; ;) {
@@ -140,7 +143,10 @@ export class Race {
     return lane.found < this.#credited && lane.rows < SPARSE_ROWS_MAX && this.#isInRace(lane);
   };
 
-  /** A source in order may reach the limit first, so it gets as many documents as sorting reads. */
+  /**
+   * Returns whether to sort a lane's entries now. An ordered source may reach the limit first, so
+   * it is first allowed to examine as many documents as the sort would read.
+   */
   readonly #isWorthSorting = (lane: Lane): boolean => {
     if (!lane.isSortable) return false;
     const isLastResort = this.#patience <= 0 || this.#bestLane(true) === undefined;
@@ -167,7 +173,10 @@ export class Race {
     return this.#lanes.some((each) => each.isSortable && this.#isInRace(each));
   }
 
-  /** What an ended lane had before its rest was examined or excluded already. */
+  /**
+   * Returns whether the id is missing from the remainder of an ended lane. Such a document either
+   * cannot match or has already been handled.
+   */
   #isExcluded(idKey: Key): boolean {
     return this.#ended.some(({ rest }) => rest?.has(idKey) === false);
   }
@@ -192,7 +201,7 @@ export class Race {
 
   #noteEnd(lane: Lane): void {
     if (this.#ended.push(lane) > 1) return;
-    // Reading twice its entries in vain costs about half as much as sorting its documents.
+    // Reading twice the lane's entries costs about half as much as sorting its documents.
     this.#patience = this.#plan.hasLimit ? 2 * lane.held.size : 0;
   }
 
