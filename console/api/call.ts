@@ -1,4 +1,4 @@
-/** The operations of the OpenAPI document, by their names and with their types. */
+/** A typed client that calls the operations of the OpenAPI document by name. */
 import { param } from "../state/address.ts";
 import { routes } from "./operations.ts";
 import type { Operations } from "./operations.ts";
@@ -6,10 +6,10 @@ import { ApiError, request, serverUrl } from "./request.ts";
 
 export type OperationName = keyof Operations;
 export type Answer<Name extends OperationName> = Operations[Name]["answer"];
-/** The parameters of path and query, and `body`. */
+/** The input of an operation: its path and query parameters, and `body`. */
 export type Given<Name extends OperationName> = Operations[Name]["given"];
 
-/** JSON that is sent as it is written: parsing it would round its numbers. */
+/** JSON text that is sent verbatim, because parsing it would round its numbers. */
 export class JsonText {
   readonly text: string;
 
@@ -17,7 +17,9 @@ export class JsonText {
     this.text = text;
   }
 
-  /** It passes for any body: the server checks it. */
+  /**
+   * Wraps JSON text. The type `never` lets it pass as any request body; the server validates it.
+   */
   static of(text: string): never {
     return new JsonText(text) as never;
   }
@@ -52,7 +54,7 @@ export function urlOf<Name extends OperationName>(name: Name, given: Given<Name>
   const path = template.replaceAll(/\{(\w+)\}/g, (_, part: string) => {
     const value = String(query.get(part));
     query.delete(part);
-    // Browsers resolve these however they are encoded: the request would be about something else.
+    // Browsers resolve "." and ".." even when encoded, so the request would go to another path.
     if (value === "." || value === "..") {
       throw new ApiError("", `A browser cannot request the ${part} "${value}": use cronosdb shell`);
     }

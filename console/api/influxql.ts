@@ -1,4 +1,4 @@
-/** Statements about time series, through /query. */
+/** Runs InfluxQL statements through the /query endpoint. */
 import { ApiError, linesOf, messagesOf, request, serverUrl } from "./request.ts";
 import type { Result } from "./series-answers.ts";
 
@@ -8,7 +8,7 @@ export interface Question {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Times are Unix ms. Leaving the loop ends the query. */
+/** Yields the results in chunks, with times in Unix ms. Ending the iteration cancels the query. */
 export async function* results({ text, database = "", signal }: Question): AsyncGenerator<Result> {
   const fields = { q: text, db: database, epoch: "ms", chunked: "true", chunk_size: "5000" };
   const init = { method: "POST", body: new URLSearchParams(fields), signal: signal ?? null };
@@ -19,7 +19,7 @@ export async function* results({ text, database = "", signal }: Question): Async
   }
 }
 
-/** What a SELECT gives from now on. */
+/** Subscribes to the live results of a SELECT. */
 export async function stream({
   text,
   database = "",
@@ -30,7 +30,7 @@ export async function stream({
   return messagesOf<Result>(await request(url, { signal: signal ?? null }));
 }
 
-/** The rows of a short answer, each by the names of its columns. */
+/** Returns all rows of a small result as objects keyed by column name. */
 export async function rows<Row>(question: Question): Promise<Row[]> {
   const all: Row[] = [];
   for await (const { series = [] } of results(question)) {
@@ -48,7 +48,9 @@ function checked(result: Result): Result {
   return result;
 }
 
-/** Integers that a number would round stay text, where the browser tells their digits. */
+/**
+ * Parses a result. Unsafe integers are kept as strings if the browser exposes their source text.
+ */
 function parse(line: string): Result {
   if (!/[[,]-?\d{16}/.test(line)) return JSON.parse(line);
   return JSON.parse(line, (_key, value: unknown, told?: { readonly source?: string }) => {

@@ -1,6 +1,6 @@
 /**
- * Requests to the server that has served the page. Addresses are relative, so that the console
- * works behind any path prefix.
+ * Sends requests to the server that served the page. URLs are relative, so that the console works
+ * behind any path prefix.
  */
 import { signal } from "@preact/signals";
 import { now } from "../state/clock.ts";
@@ -20,9 +20,9 @@ export function toApiError(thrown: unknown): ApiError {
 }
 
 export const NO_ANSWER = "NO_ANSWER";
-/** Undefined: the server answers. */
+/** The time at which the server stopped responding, or undefined while it responds. */
 export const silentSince = signal<number | undefined>(undefined);
-/** Counts the answers that ask for a login. */
+/** The number of 401 responses received. */
 export const refusedLogins = signal(0);
 
 export function serverUrl(path: string): URL {
@@ -52,7 +52,7 @@ function silence(): ApiError {
 
 interface ErrorBody {
   readonly error?: string | { readonly code: string; readonly message: string };
-  /** Of /health/ready. */
+  /** The error text that /health/ready returns. */
   readonly reason?: string;
 }
 
@@ -61,12 +61,12 @@ async function errorOf(response: Response): Promise<ApiError> {
   const { error, reason }: ErrorBody = await response.json().catch(() => ({}));
   if (typeof error === "object") return new ApiError(error.code, error.message);
   const message = error ?? reason;
-  // A proxy speaks, not the server.
+  // This response comes from a proxy that cannot reach the server.
   if (message === undefined && status >= 502 && status <= 504) return silence();
   return new ApiError(`HTTP ${status}`, message ?? statusText);
 }
 
-/** The lines of a body, as they come. */
+/** Yields the lines of a response body as they arrive. */
 export async function* linesOf({ body }: Response): AsyncGenerator<string> {
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
   if (reader === undefined) return;
@@ -83,7 +83,7 @@ export async function* linesOf({ body }: Response): AsyncGenerator<string> {
   }
 }
 
-/** The data of Server-Sent Events, each of which is one line of JSON. */
+/** Yields the parsed data of Server-Sent Events. Each event must be one line of JSON. */
 export async function* messagesOf<T>(response: Response): AsyncGenerator<T> {
   for await (const line of linesOf(response)) {
     if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as T;

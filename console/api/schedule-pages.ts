@@ -1,8 +1,8 @@
-/** Lists of schedules. An answer may have fewer than were asked for, although more follow. */
+/** Pages through schedules. A response may have fewer than requested even if more follow. */
 import { call } from "./call.ts";
 import type { Answer, Given } from "./call.ts";
 
-/** Reads on until it has `limit` schedules, or all. */
+/** Fetches pages until it has `limit` schedules or reaches the end. */
 export async function readSchedules(
   query: Given<"listSchedules"> & { readonly limit: number },
   signal?: AbortSignal,
@@ -16,7 +16,10 @@ export async function readSchedules(
   return read;
 }
 
-/** The server finds only by a part of the name, which any number of schedules may have. */
+/**
+ * Finds a schedule by exact name. The server only searches by substring, so this may need several
+ * pages.
+ */
 export async function findSchedule(
   { topic, name }: { readonly topic: string; readonly name: string },
   signal?: AbortSignal,
@@ -24,7 +27,7 @@ export async function findSchedule(
   let after: string | undefined;
   do {
     const page = await call("listSchedules", { topic, search: name, after, limit: 100 }, signal);
-    // Pages are in the order of names.
+    // Schedules are sorted by name.
     const found = page.schedules.find((each) => each.name >= name);
     if (found !== undefined) return found.name === name ? found : undefined;
     after = page.next;

@@ -1,4 +1,4 @@
-/** What /query answers. */
+/** The response types of the /query endpoint. */
 
 export type Value = string | number | boolean | null;
 
@@ -9,7 +9,7 @@ export interface Series {
   readonly values?: readonly (readonly Value[])[];
 }
 
-/** Of one statement, or a part of that. */
+/** The result of one statement, or one chunk of that result. */
 export interface Result {
   readonly statement_id?: number;
   readonly series?: readonly Series[];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readTimeline } from "./timeline-pages.ts";
 
-test("readTimeline() follows short answers up to its limit, and sums their bins", async () => {
+test("readTimeline() fetches partial pages up to its limit and sums their bins", async () => {
   const names = ["a", "b", "c", "d"];
   const oneTopic: Parameters<typeof readTimeline>[1] = async ({ after = "0" }) => {
     const at = Number(after);

@@ -1,18 +1,25 @@
-/** Timelines of many topics, from several answers: the server ends one when its time is up. */
+/**
+ * Assembles the timeline of many topics from several pages. The server ends a page when it reaches
+ * its time limit.
+ */
 import type { Operations } from "./operations.ts";
 
-/** Of all answers together; a poll gives up after 15 s. */
+/** The time budget for all pages together. It is well below the 15 s timeout of a poll. */
 const READ_MS_MAX = 6000;
 
 type Page = Operations["getTimeline"]["answer"];
 type Query = Operations["getTimeline"]["given"];
 
 export interface Timeline extends Omit<Page, "now" | "topics"> {
-  /** Each with the bins of its answer: logarithmic ones move with the server's clock. */
+  /**
+   * The topics, each with the bins of its page, since logarithmic bins shift with the server clock.
+   */
   readonly topics: readonly (Page["topics"][number] & Pick<Page, "bins">)[];
 }
 
-/** Reads on until it has `limit` topics, or all. `next` is set if topics remain. */
+/**
+ * Fetches pages until it has `limit` topics or runs out of time. `next` is set if topics remain.
+ */
 export async function readTimeline(
   query: Query,
   ask: (query: Query) => Promise<Page>,

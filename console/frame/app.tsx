@@ -1,4 +1,4 @@
-/** The frame around each page. */
+/** The root component, which renders the menu, header and footer around the current page. */
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import { silentSince, toApiError } from "../api/request.ts";
 import { Button } from "../parts/button.tsx";
@@ -50,7 +50,7 @@ export function App() {
   );
 }
 
-/** The part of the address after # belongs to the page. */
+/** Focuses the content without following the link, because the URL fragment is used for routing. */
 function skip(event: Event): void {
   event.preventDefault();
   document.querySelector("main")?.focus();
@@ -62,7 +62,7 @@ function Content() {
   const main = useRef<HTMLElement>(null);
   const [fault, reset] = useErrorBoundary();
   useEffect(() => {
-    // So that a screen reader tells of the new page, and Tab goes on in it.
+    // Moving the focus makes screen readers announce the new page, and Tab continues from there.
     if (hasShownPage) main.current?.focus({ preventScroll: true });
     hasShownPage = true;
     return close;

@@ -1,4 +1,4 @@
-/** One line that leads to any screen, topic or group, and to the searches. */
+/** The "Go to" dialog: a search box that jumps to any screen, topic, group or search. */
 import { useSignal } from "@preact/signals";
 import { close, Modal } from "../parts/dialog.tsx";
 import { isFound } from "../parts/fields.tsx";

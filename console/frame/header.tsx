@@ -1,4 +1,4 @@
-/** The head of each page: the search, and whose view of what this is. */
+/** The header of every page: search, namespace, time zone, user and connection status. */
 import { silentSince } from "../api/request.ts";
 import { Button, Select } from "../parts/button.tsx";
 import { open } from "../parts/dialog.tsx";

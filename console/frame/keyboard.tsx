@@ -1,4 +1,4 @@
-/** The keys of all pages, and the foot that names those of this one. */
+/** Registers the global keyboard shortcuts and renders the footer with the page's shortcuts. */
 import { Button } from "../parts/button.tsx";
 import { Dialog, open } from "../parts/dialog.tsx";
 import { moveFocus, tickFocused } from "../parts/table.tsx";
@@ -40,7 +40,7 @@ export function Keyboard() {
   );
 }
 
-/** Of two with the same key the later one counts. */
+/** Renders shortcuts as list items. If two use the same key, the later one wins. */
 function named(list: readonly Shortcut[]) {
   return [...new Map(list.map((each) => [each.key, each])).values()].map(({ key, label }) => (
     <li>

@@ -1,4 +1,4 @@
-/** One login for all screens. The address stays, so a link leads where it should. */
+/** The login form. It leaves the URL unchanged, so deep links work after logging in. */
 import { useSignal } from "@preact/signals";
 import { toApiError } from "../api/request.ts";
 import type { ApiError } from "../api/request.ts";

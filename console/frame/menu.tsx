@@ -10,7 +10,7 @@ export function Menu() {
   const { value: stats } = useAnswer("getStats", {}, 10_000);
   const open = innerPages.get(page.value)?.[1] ?? page.value;
   const shown = allowedScreens();
-  // The figures of the server are those of all namespaces.
+  // Server statistics cover all namespaces, so they are shown only if there is just one.
   const isAlone = session.value?.namespaces.length === 1;
   const figures: Readonly<Record<string, number | undefined>> = isAlone
     ? { topics: stats?.topics, "dead-letters": stats?.deadLetters, schedules: stats?.schedules }

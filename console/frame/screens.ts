@@ -1,4 +1,4 @@
-/** The screens: their names in the address, their place in the menu, and who sees them. */
+/** Lists the screens with their route names, menu sections and required permissions. */
 import type { FunctionComponent } from "preact";
 import { DeadLetters } from "../pages/dead-letters/dead-letters.tsx";
 import { Documents } from "../pages/documents/documents.tsx";
@@ -25,14 +25,14 @@ import { may, mayRun, maySeries } from "../state/session.ts";
 export interface Screen {
   readonly title: string;
   readonly Page: FunctionComponent;
-  /** The heading above it in the menu. */
+  /** The menu section that the screen appears in. */
   readonly section: "" | "Events" | "Data" | "Server";
-  /** After g. */
+  /** The key that opens the screen when pressed after "g". */
   readonly key: string;
   readonly isAllowed: () => boolean;
 }
 
-/** Its editor is larger than all the rest. */
+/** This page is loaded lazily, because its editor is larger than the rest of the console. */
 const SeriesPage = lazy(async () => (await import("../pages/series/series.tsx")).SeriesPage);
 
 const screen = (
@@ -67,7 +67,7 @@ export const screens: ReadonlyMap<string, Screen> = new Map([
   ["nodes", screen("Server", ["n", "Nodes", Nodes], () => may("getServer"))],
 ]);
 
-/** Those that are not in the menu, and the one that is marked there while they are open. */
+/** The pages that have no menu item, each with the menu item to highlight while it is open. */
 export const innerPages: ReadonlyMap<string, readonly [FunctionComponent, string]> = new Map([
   ["topic", [TopicPage, "topics"]],
   ["event", [EventPage, "topics"]],

@@ -1,4 +1,4 @@
-/** Dead letters: which errors, since when, and is it still going on? */
+/** The dead letters page. It groups them by error and shows when each first and last occurred. */
 import { call } from "../../api/call.ts";
 import type { Answer } from "../../api/call.ts";
 import type { DeadLetterError } from "../../api/schemas.ts";
@@ -173,7 +173,7 @@ function Letters({ error }: { readonly error: DeadLetterError }) {
 function NoneLeft({ topic }: { readonly topic: string | undefined }) {
   const { value: rates } = useRates(topic === undefined ? {} : { topic }, 7 * 86_400_000);
   const bin = rates?.died.findLastIndex((rate) => rate > 0) ?? -1;
-  // A bin is more than an hour, so only whole days are told.
+  // A bin spans more than an hour, so only whole days are shown.
   const days = rates && Math.floor(((rates.died.length - 1 - bin) * rates.stepMs) / 86_400_000);
   const last = days ? `${plural(days, "day")} ago` : "within the last day";
   return <Empty>No dead letters.{bin >= 0 && ` The last one occurred ${last}.`}</Empty>;

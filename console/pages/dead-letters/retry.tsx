@@ -1,4 +1,4 @@
-/** Delivers the dead letters of one error again, or purges them. */
+/** The dialogs that redeliver or purge the dead letters with one error. */
 import { call } from "../../api/call.ts";
 import type { DeadLetterError } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
@@ -12,7 +12,7 @@ import { useAnswer } from "../../state/poll.ts";
 import { distance } from "../../text/times.ts";
 import { JobDialog } from "../server/job-dialog.tsx";
 
-/** An error that was seen so lately is still going on. */
+/** An error that occurred within this period is considered ongoing. */
 export const STILL_MS = 120_000;
 
 interface Props {

@@ -1,4 +1,4 @@
-/** One document. Its id is JSON. */
+/** Shows, edits and inserts a single document. Document ids are passed as JSON text. */
 import { call, JsonText } from "../../api/call.ts";
 import { Button } from "../../parts/button.tsx";
 import { askFirst, Dialog, open } from "../../parts/dialog.tsx";
@@ -19,7 +19,9 @@ interface Props {
   readonly id: string;
 }
 
-/** The id comes from the address, so it must be one value and no operator. */
+/**
+ * Builds a filter on _id. The id comes from the URL, so $eq stops it from acting as an operator.
+ */
 function filterOf(id: string, conditions: readonly (readonly [string, string])[] = []): string {
   if (!isJson(id)) throw new Error(`The id ${id} is not JSON`);
   return objectOf([["_id", `{"$eq":${id}}`], ...conditions]);

@@ -27,7 +27,7 @@ const { value } = fc.letrec<{ value: unknown }>((tie) => ({
 const canonical = (text: string): string =>
   printExtendedJson(parseExtendedDocument(text), { isCanonical: true });
 
-test("typedText() is read back with every type, and is no change in the editor", () => {
+test("typedText() preserves every type, and saving it unedited changes nothing", () => {
   fc.assert(
     fc.property(value, (v) => {
       const stored = canonical(JSON.stringify({ _id: 1, v }));
@@ -38,7 +38,7 @@ test("typedText() is read back with every type, and is no change in the editor",
   );
 });
 
-test("updateOf() makes valid JSON of any edit", () => {
+test("updateOf() produces valid JSON for any edit", () => {
   fc.assert(
     fc.property(value, value, (...both) => {
       const [old = "", edited = ""] = both.map((v) =>

@@ -4,7 +4,7 @@ import { encoded } from "../../../test/support/documents-fixture.ts";
 import { decodeWrites, encodeWrites } from "./prepared-changes.ts";
 import { UnwatchedWrites } from "./recent-changes.ts";
 
-test("prepared writes come back in their order, or as too many", () => {
+test("prepared writes are decoded in order, or marked as exceeding the limit", () => {
   const place = { namespace: "shop", bucket: "orders", uuid: Buffer.alloc(16, 7) };
   const first = encoded({ _id: 1 });
   const second = encoded({ _id: 1, n: 2 });

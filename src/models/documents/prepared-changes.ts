@@ -1,4 +1,7 @@
-/** The unwatched writes of a statement in a prepared transaction, as the argument of one call. */
+/**
+ * Serializes the unwatched writes of a statement in a prepared transaction, so that they can be
+ * recorded when the transaction finishes.
+ */
 import { readDocument } from "../../bson/read.ts";
 import { documentOf } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
@@ -8,11 +11,11 @@ import { UnwatchedWrites } from "./recent-changes.ts";
 
 interface Head extends Omit<ChangedPlace, "uuid"> {
   readonly uuid?: string;
-  /** Absent: there were more writes than memory keeps. */
+  /** The comma-separated kinds of the writes. It is absent if they exceeded the memory limit. */
   readonly kinds?: string;
 }
 
-/** A stored document has an _id, so the empty one can stand for none. */
+/** The encoding of "no document". It is unambiguous because every stored document has an _id. */
 const none = encodeDocument(new Map());
 
 export function encodeWrites(place: ChangedPlace, { fits, written }: UnwatchedWrites): Buffer {

@@ -6,7 +6,7 @@ import { plannedBucket } from "../../../test/support/planned-bucket.ts";
 
 const expression = { a: 1, $expr: { $gt: ["$n", 5] } };
 
-// What the transaction reads, and what another client does to document 0 meanwhile.
+// Each case has the transaction's read and another client's concurrent write to document 0.
 const cases = [
   ["count", {}, { n: "longer than before" }, "commits"],
   ["count", { n: { $lt: 5 } }, { n: 1 }, "commits"],
@@ -39,7 +39,7 @@ test("a write conflicts with a query only if it can change the result", async (t
   }
 });
 
-test("arrays that two transactions bring into different indexes are both noted", async (t) => {
+test("multikey flags that two transactions set on different indexes are both kept", async (t) => {
   const { engine, documents, session, ids } = await plannedBucket(t, [{ a: 1 }, { b: 1 }], [{}]);
   const writers = [engine.openSession(), engine.openSession()];
   for (const [_id, writer] of writers.entries()) {

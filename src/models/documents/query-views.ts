@@ -1,7 +1,7 @@
 /**
- * Views for reading documents in an interactive transaction. Through them, another transaction's
- * write conflicts only if it can change what the reader has learnt: see shard/query-reads.ts.
- * Outside of a transaction they are the views that they were given.
+ * Views for reading documents in an interactive transaction. With these views, another
+ * transaction's write is a conflict only if it can change the reader's result (see
+ * shard/query-reads.ts). Outside a transaction, the functions return the given view unchanged.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -19,15 +19,15 @@ import { documentsHead, entriesHead, HEAD_BYTES, idKeyAt, rangeOf } from "./rows
 
 export interface FilteredRead {
   readonly bucketId: number;
-  /** Undefined: all documents match. */
+  /** The filter, or undefined if all documents match. */
   readonly filter: Filter | undefined;
-  /** The reader learns only how many documents match. */
+  /** Whether the reader only counts the matching documents. */
   readonly isCount?: boolean | undefined;
 }
 
 const entryKind = entriesHead(0).slice(0, 2);
 
-/** For finding the documents of a bucket that match a filter, by any plan. */
+/** Returns a view for finding the documents that match a filter. It works with any plan. */
 export function viewForFilter(view: CheckedView, read: FilteredRead): ReadView {
   if (view.forQuery === undefined) return view;
   const { bucketId, filter, isCount = false } = read;
@@ -46,15 +46,16 @@ export function viewForFilter(view: CheckedView, read: FilteredRead): ReadView {
   return view.forQuery({ affects, scope: rangeOf(head) });
 }
 
-/** Undefined: it is no entry, or one that came and went. */
+/** Returns the id key in an index entry, or undefined if `key` is not an entry in either state. */
 function idKeyInEntry(key: Key, { before, after }: QueryStates): Key | undefined {
   const value = key.startsWith(entryKind) ? (after.get(key) ?? before.get(key)) : undefined;
   return value && key.slice(idKeyAt(key, value));
 }
 
 /**
- * Whether a document matches; undefined: not known. A commit cannot pause, so it runs no
- * expressions: it checks the conditions beside them, and only those that no collation affects.
+ * Returns a match test that yields undefined when it cannot decide. A commit cannot pause, so
+ * expressions are not evaluated. If the filter has any, only its other comparisons are checked, and
+ * only if no collation affects them.
  */
 function quickTestOf(filter: Filter | undefined): (document: Buffer) => boolean | undefined {
   if (filter === undefined) return () => true;
@@ -82,7 +83,10 @@ function cheapPart(node: FilterNode): FilterNode {
   return node.kind === "compare" && isPlain(node.value) ? node : { kind: "always" };
 }
 
-/** For the number of all documents of a bucket, which is stored with their bytes. */
+/**
+ * Returns a view for reading a bucket's document count. The same row stores the total size, whose
+ * changes are not conflicts.
+ */
 export function viewForCount(view: CheckedView, bucketId: number): ReadView {
   const affects = (_: Key, { before, after }: QueryStates): boolean => {
     return figuresOf(before, bucketId).documents !== figuresOf(after, bucketId).documents;
@@ -91,8 +95,8 @@ export function viewForCount(view: CheckedView, bucketId: number): ReadView {
 }
 
 /**
- * A writer notes in the definition that an index has met an array or a long key. That concerns the
- * plans of others, but neither their results nor their entries.
+ * Ignores changes to the multikey and long-key flags of a definition. These flags affect the plans
+ * of other transactions, but neither their results nor the entries that they write.
  */
 const definitionQuery: Query = {
   guidesPlans: true,
@@ -101,12 +105,12 @@ const definitionQuery: Query = {
   },
 };
 
-/** For the definitions of buckets. */
+/** Returns a view for reading bucket definitions. */
 export function viewForDefinitions(view: CheckedView): ReadView {
   return view.forQuery?.(definitionQuery) ?? view;
 }
 
-/** Whether two rows differ at most in the arrays and long keys that writers have noted. */
+/** Returns whether two stored definitions are equal apart from multikey and long-key flags. */
 export function isSameDefinition(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
   return sameBytes(withoutShape(a), withoutShape(b));
 }

@@ -1,10 +1,10 @@
 /**
- * The states of an index that is built again, because its entries have another folding
- * (stored-collation.ts) or version (search/entries-version.ts). In the first two states queries do
- * not read its entries.
+ * An index is rebuilt if its entries were written with another version of the collation keys
+ * (stored-collation.ts) or of the text and geo keys (search/entries-version.ts). It passes through
+ * the states below. Queries do not read its entries until it is ready.
  *
  *   stale ──▶ rebuilding ──▶ ready
- *                        └─▶ ready, with duplicates: `error` names one. New ones are refused.
+ *                        └─▶ ready, with duplicates: `error` names one. New ones are rejected.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -38,7 +38,7 @@ export function hasDuplicates({ state, isUnique, error }: Index): boolean {
   return state === "ready" && isUnique && error !== undefined;
 }
 
-/** Where the build of an index is; undefined: at its beginning. */
+/** Returns the stored position of an index build, or undefined if it has made no progress. */
 export function reachedBy(
   view: Pick<ReadView, "get">,
   { id }: Pick<Index, "id">,

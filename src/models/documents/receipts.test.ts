@@ -20,7 +20,7 @@ const session = writeSession("s");
 const name = { session, number: 5n, statement: 0 };
 const of = encoded({ _id: "ann", a: 1 });
 
-test("a receipt says what was done, to those who ask for the same number", async () => {
+test("a receipt returns the outcome to a retry with the same command number", async () => {
   const { shard } = await openTestShard();
   const answer = encoded({ a: 1 });
   for (const given of [undefined, null, answer]) {
@@ -34,7 +34,7 @@ test("a receipt says what was done, to those who ask for the same number", async
   await shard.close();
 });
 
-test("an answer that has no room in the operation follows in a row of its own", async () => {
+test("a reply document that does not fit in the operation is stored in a separate row", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 64 * 1024 * 1024 });
   const answer = encoded({ _id: "ann", text: "x".repeat(16_000_000) });
   const isWhole = shard.run((tx) => {
@@ -48,7 +48,7 @@ test("an answer that has no room in the operation follows in a row of its own", 
   await shard.close();
 });
 
-test("findInserted() has what one command inserted from a statement on", async () => {
+test("findInserted() returns the inserts of one command from a given statement onwards", async () => {
   const { shard } = await openTestShard();
   shard.run((tx) => {
     putInserted(tx, { ...name, number: 4n, statement: 9 }, 1);
@@ -61,7 +61,7 @@ test("findInserted() has what one command inserted from a statement on", async (
   await shard.close();
 });
 
-test("receipts go with their session, or after half an hour", async () => {
+test("receipts are deleted with their session or after half an hour", async () => {
   const { shard, clock } = await openTestShard();
   const put = (each: string, count: number): void =>
     shard.run((tx) => {

@@ -1,18 +1,18 @@
 /**
- * Receipts: what a write did whose client may send it again, because answers can get lost. They are
- * written with the write itself: rows of kind 11, one for each statement that wrote something. The
- * next command of the session replaces them.
+ * A receipt records the outcome of a retryable write, which a client resends if the reply is lost.
+ * Receipts are written atomically with the write, as one row of kind 11 for each statement that
+ * changed something. The session's next command overwrites them.
  *
  *   0   6  shard time when it was written, little-endian
  *   6   8  number of the command in its session
- *   14  1  what was done: see receiptKinds
- *   15  1  what the answer has of the document: see ANSWER
- *   16  n  of an insert: u32, how many documents from this statement on; or 0, and
- *          the statements as u32 each, for a part of a divided bucket
- *          else {_id: …} in BSON, and the document of the answer
+ *   14  1  kind of write: see `receiptKinds`
+ *   15  1  whether and where the reply's document is stored: see `ANSWER`
+ *   16  n  insert: u32, the number of documents from this statement on; in a divided
+ *          bucket instead 0, followed by the statement numbers as u32 each
+ *          other kinds: {_id: …} in BSON, followed by the reply's document
  *
- * A document for which the operation had no room follows in a row of its own: the first 14 bytes,
- * and the document.
+ * If the reply's document does not fit in the operation, it is written afterwards to a separate
+ * row, which has the first 14 bytes and the document.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { assert } from "../../base/assert.ts";
@@ -30,7 +30,7 @@ import { rangeOf, receiptKind } from "./rows.ts";
 /** How long a client may wait before it sends a write again. */
 export const RECEIPT_KEPT_MS = 30 * 60 * 1000;
 const SESSION_BYTES = 16;
-/** Rows that prune() looks at in one operation. */
+/** The maximum number of rows that pruneReceipts() examines in one operation. */
 const PRUNED_MAX = 1_000;
 const PRUNED_BYTES = 1024 * 1024;
 
@@ -42,19 +42,19 @@ const ANSWER = { absent: 0, none: 1, here: 2, apart: 3 } as const;
 const receiptKinds = ["insert", "update", "upsert", "delete"] as const;
 const INSERT = receiptKinds.indexOf("insert");
 
-/** A statement of a command that may be sent again. */
+/** Identifies one statement of a retryable command. */
 export interface WriteName {
   /** The client's session: see writeSession(). */
   readonly session: Key;
-  /** Grows from command to command. */
+  /** The number of the command, which increases within a session. */
   readonly number: bigint;
-  /** Place of the statement in the command. */
+  /** The position of the statement in the command. */
   readonly statement: number;
 }
 
 /**
- * A session as it stands in names of writes. It is the key of the session's first row: who keeps it
- * spares its writes the work of making one.
+ * Converts a session id to the form used in `WriteName`, which is the key of the session's first
+ * receipt row. Callers can cache the result to avoid hashing on every write.
  */
 export function writeSession(id: string): Key {
   return joinKey(receiptKind, sha256(id).slice(0, SESSION_BYTES));
@@ -62,15 +62,20 @@ export function writeSession(id: string): Key {
 
 export interface Receipt {
   readonly kind: (typeof receiptKinds)[number];
-  /** Documents that were inserted, each by a statement of its own; else 1. */
+  /** The number of inserted documents, one per statement. It is 1 for other kinds of writes. */
   readonly count: number;
-  /** Of the document that it was about; an insert has none here. */
+  /** The _id of the affected document. It is undefined for inserts. */
   readonly id: BsonValue | undefined;
-  /** The document in the answer of findAndModify, null if there was none; other writes: absent. */
+  /**
+   * The document that findAndModify returned, or null if none. It is undefined for other writes.
+   */
   readonly answer: Buffer | null | undefined;
 }
 
-/** Notes so many inserted documents from the named statement on, or those of these statements. */
+/**
+ * Writes the receipt of an insert. `inserted` is either the number of consecutive statements
+ * starting at `name`, or a list of statement numbers.
+ */
 export function putInserted(
   tx: Transaction,
   name: WriteName,
@@ -85,14 +90,17 @@ export function putInserted(
   row.writeUInt32LE(count, HEAD_BYTES);
 }
 
-/** What was done to one document, of which `of` is any state. */
+/** A write to one document. `of` is any version of that document and supplies the _id. */
 export interface Written {
   readonly kind: Exclude<Receipt["kind"], "insert">;
   readonly of: Buffer;
   readonly answer?: Receipt["answer"];
 }
 
-/** Returns false if there was no room for the document of the answer: putApart() is to follow. */
+/**
+ * Writes the receipt of an update, upsert or delete. Returns false if the reply's document did not
+ * fit, in which case the caller must store it with putApart().
+ */
 export function putWritten(tx: Transaction, name: WriteName, written: Written): boolean {
   try {
     put(tx, name, written);
@@ -126,7 +134,7 @@ function put(tx: Transaction, name: WriteName, { kind, of, answer }: Told): void
   of.copy(row, HEAD_BYTES + 4, 4, first.end);
   row[HEAD_BYTES + first.end] = 0;
   document?.copy(row, HEAD_BYTES + idBytes);
-  // A full disk takes what frees space.
+  // Deletes must work on a full disk.
   if (kind === "delete") tx.useReserve(FURTHER_BYTES + length);
 }
 
@@ -141,7 +149,10 @@ function writeHead(row: Buffer, now: number, number: bigint): void {
   row.writeBigInt64LE(number, 6);
 }
 
-/** What a statement did; undefined: nothing yet. Throws if its session has gone on since. */
+/**
+ * Returns the receipt of a statement, or undefined if it has not been applied. Throws if the
+ * session has since run a newer command.
+ */
 export function findReceipt(view: ReadView, name: WriteName): Receipt | undefined {
   const bytes = view.get(keyOf(name));
   if (bytes === undefined) return undefined;
@@ -157,7 +168,10 @@ export function findReceipt(view: ReadView, name: WriteName): Receipt | undefine
   return number < name.number ? undefined : decode(view, name, row);
 }
 
-/** What was inserted from a statement on: how many documents, by the place of the first there. */
+/**
+ * Finds the inserts already applied among `count` statements starting at `name`. Returns a map from
+ * the relative position of each run of inserts to its length.
+ */
 export function findInserted(
   view: ReadView,
   name: WriteName,
@@ -179,7 +193,7 @@ export function findInserted(
   return found;
 }
 
-/** Forgets a session that its client has ended. Of a very long command some is left to time. */
+/** Deletes the receipts of an ended session. Rows beyond PRUNED_MAX are left to expire. */
 export function dropReceipts(tx: Transaction, session: Key): void {
   const { start, end } = rangeOf(session);
   const keys = Array.from(tx.range(start, end, { limit: PRUNED_MAX }), ([key]) => key);
@@ -198,7 +212,7 @@ export function hasReceipts(view: ReadView): boolean {
   return first !== undefined;
 }
 
-/** Deletes some that are too old, from a key on. Returns where to go on; undefined: at the end. */
+/** Deletes a batch of expired receipts. Returns the key to resume from, or undefined when done. */
 export function pruneReceipts(tx: Transaction, from: Key = receiptKind): Key | undefined {
   const old: Key[] = [];
   let count = 0;
@@ -228,7 +242,7 @@ function decode(view: ReadView, name: WriteName, row: Buffer): Receipt {
   const state = row[ANSWER_AT];
   if (state === ANSWER.absent) return { kind, count: 1, id, answer: undefined };
   if (state === ANSWER.none) return { kind, count: 1, id, answer: null };
-  // The row's bytes belong to the store.
+  // Copy the document, because the row's bytes belong to the store.
   const answer = Buffer.from(state === ANSWER.here ? row.subarray(end) : apart(view, name));
   return { kind, count: 1, id, answer };
 }
@@ -247,7 +261,7 @@ function numberIn(row: Buffer): bigint {
   return row.readBigInt64LE(6);
 }
 
-/** Of the keys of a session's first statement, and of further ones. */
+/** The key lengths for the first statement of a command and for later statements. */
 const FIRST_BYTES = receiptKind.length + SESSION_BYTES;
 const FURTHER_BYTES = FIRST_BYTES + 4;
 

@@ -7,7 +7,7 @@ import { RECENT_MAX, RecentChanges, RING_BYTES, UnwatchedWrites } from "./recent
 const place = { namespace: "n", bucket: "b" };
 
 for (const size of [0, 1000, RING_BYTES / 7]) {
-  test(`RecentChanges has every change after the lost ones, of ${size} bytes`, () => {
+  test(`RecentChanges retains every change newer than the last lost change (${size} bytes each)`, () => {
     const recent = new RecentChanges();
     const count = size > 1000 ? 30 : 2 * RECENT_MAX + 3;
     const documentAt = (_id: number) => encoded({ _id, text: `${_id % 10}`.repeat(size) });

@@ -1,10 +1,12 @@
 /**
- * The latest changes of buckets that nobody watches, in memory, so that a feed can start a moment
- * in the past although its changes were not stored. For older changes, only the time of the newest
- * one of each bucket is known: a feed that starts at or before that time has lost history.
+ * Keeps the latest changes of unwatched buckets in memory, so that a change feed can start slightly
+ * in the past even though the changes were not stored. After eviction, only the time of each
+ * bucket's newest evicted change is known. A feed that starts at or before that time has lost
+ * history.
  *
- * Documents are copied into one ring of bytes, because references would keep whole messages and
- * memtables alive. Each takes: kind u8, length before u32, length after u32, both documents.
+ * Documents are copied into a ring buffer, because references would keep whole messages and
+ * memtables alive. Each change is stored as: kind u8, length before u32, length after u32, both
+ * documents.
  */
 import { Elements, readField, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -16,14 +18,14 @@ import type { WatchedScope } from "./change-scope.ts";
 import type { ChangedPlace, StoredChange } from "./changes.ts";
 
 export const RING_BYTES = 4 * 1024 * 1024;
-/** They are stored in one operation, which must be short. */
+/** The maximum number of changes in memory. A new watch stores them in one short operation. */
 export const RECENT_MAX = 5_000;
-/** Buckets whose time is known; beyond that one time stands for all. */
+/** The most buckets with their own time of loss. Beyond this, a single time covers all buckets. */
 const LOST_MAX = 10_000;
 const HEADER_BYTES = 9;
 const kinds = ["insert", "update", "replace", "delete"] as const;
 
-/** What one operation wrote to a bucket, as long as the ring has room for it. */
+/** Collects one operation's writes to a bucket, and discards them if they outgrow the ring. */
 export class UnwatchedWrites {
   readonly written: WrittenDocument[] = [];
   count = 0;
@@ -45,9 +47,9 @@ interface Entry {
   readonly place: ChangedPlace;
   readonly time: number;
   count: number;
-  /** Counts all bytes that the ring has ever taken. */
+  /** The offset in the ring. It grows without wrapping, so it is used modulo RING_BYTES. */
   readonly start: number;
-  /** A change that has no documents. */
+  /** The change itself if it has no documents and is therefore not stored in the ring. */
   readonly other: StoredChange | undefined;
 }
 
@@ -55,15 +57,15 @@ export class RecentChanges {
   #ring: Buffer | undefined;
   #end = 0;
   #entries: Entry[] = [];
-  /** Entries before it were evicted. */
+  /** The index of the oldest entry that has not been evicted. */
   #first = 0;
   #count = 0;
-  /** The bytes of the last entry end where the next ones begin. */
+  /** Whether the last entry ends at the ring's write position, so that it can be extended. */
   #isLastAtEnd = false;
   readonly #lost = new Map<WatchedScope, number>();
   #allLostAt = -1;
 
-  /** Forgets everything: any bucket may have been changed at or before this time. */
+  /** Discards all changes and treats everything up to and including `time` as lost. */
   reset(time: number): void {
     this.#entries = [];
     this.#first = this.#count = 0;
@@ -95,7 +97,7 @@ export class RecentChanges {
     }
   }
 
-  /** A change without documents. Its `bytes` count against the ring, to limit its memory. */
+  /** Adds a change without documents. Its `bytes` count against the ring to bound memory use. */
   addOther(change: StoredChange, time: number, bytes: number): void {
     const start = this.#end;
     this.#end += bytes;
@@ -103,7 +105,7 @@ export class RecentChanges {
     this.#makeRoom(1);
   }
 
-  /** Feeds that `changed` concerns cannot start at or before this time. */
+  /** Marks the changes in `changed` as lost up to `time`. Affected feeds must start later. */
   lose(changed: WatchedScope, time: number): void {
     if (time > (this.#lost.get(changed) ?? this.#allLostAt)) this.#lost.set(changed, time);
     if (this.#lost.size <= LOST_MAX) return;
@@ -115,7 +117,7 @@ export class RecentChanges {
     this.#allLostAt = Math.max(this.#allLostAt, time);
   }
 
-  /** The time of the newest change in the scope that is not here; or -1. */
+  /** Returns the time of the newest lost change in the scope, or -1 if none was lost. */
   lostAt(scope: WatchedScope): number {
     let newest = this.#allLostAt;
     for (const [changed, time] of this.#lost) {
@@ -124,12 +126,14 @@ export class RecentChanges {
     return newest;
   }
 
-  /** The time of the newest change in the scope that is here and not after `until`; or -1. */
+  /**
+   * Returns the time of the scope's newest retained change up to `until`, or -1 if there is none.
+   */
   newestAt(scope: WatchedScope, until = Number.POSITIVE_INFINITY): number {
     return this.#within(scope).findLast(({ time }) => time <= until)?.time ?? -1;
   }
 
-  /** The changes in the scope from a time on. Their documents are valid until the next write. */
+  /** Yields the scope's changes from `time` on. Their documents are valid until the next write. */
   *from(scope: WatchedScope, time: number): Iterable<StoredChange> {
     for (const entry of this.#within(scope)) {
       if (entry.time < time) continue;
@@ -138,7 +142,7 @@ export class RecentChanges {
     }
   }
 
-  /** The scope is watched: its changes were stored, or are known to be lost. */
+  /** Removes the changes of a newly watched scope, once they have been stored or marked as lost. */
   remove(scope: WatchedScope): void {
     const removed = new Set(this.#within(scope));
     for (const { count } of removed) this.#count -= count;
@@ -154,8 +158,9 @@ export class RecentChanges {
   }
 
   /**
-   * The last entry, if it is of the same bucket and millisecond. An entry for each operation would
-   * cost more in garbage collection than the copies do. They would be lost together anyway.
+   * Returns the last entry if it has the same bucket and millisecond and can be extended. One entry
+   * per operation would cost more in garbage collection than copying the documents does, and
+   * changes of the same millisecond are lost together anyway.
    */
   #joinable({ namespace, bucket, uuid }: ChangedPlace, time: number): Entry | undefined {
     const last = this.#entries.length > this.#first ? this.#entries.at(-1) : undefined;
@@ -198,7 +203,7 @@ export class RecentChanges {
   }
 }
 
-/** The description of an update is not kept, since few of them are ever needed. */
+/** Reconstructs an update description. Descriptions are not retained, since few are ever needed. */
 function compare(before: Buffer, after: Buffer): UpdateDescription {
   const described = describeDifference(before, after);
   if (described !== undefined) return described;

@@ -3,7 +3,7 @@ import { decodeChange, encodeChange } from "./changes.ts";
 import type { StoredChange } from "./changes.ts";
 
 export interface RecentPart {
-  /** Encoded, oldest first. */
+  /** The encoded changes, oldest first. */
   readonly rows: readonly Buffer[];
   /** The time of the newest change that is missing, or -1. */
   readonly lostAt: number;
@@ -15,7 +15,7 @@ export function happenedAt(change: StoredChange): number {
   return change.happenedAt ?? 0;
 }
 
-/** The newest changes that fit into `bytesMax`. */
+/** Encodes the newest changes that fit in `bytesMax` and marks older changes as lost. */
 export function encodePart(all: StoredChange[], lostAt: number, bytesMax: number): RecentPart {
   const rows: Buffer[] = [];
   let bytes = 0;
@@ -27,14 +27,17 @@ export function encodePart(all: StoredChange[], lostAt: number, bytesMax: number
   return { rows: rows.toReversed(), lostAt: Math.max(lostAt, missing?.happenedAt ?? -1) };
 }
 
-/** The changes of all parts, oldest first. */
+/** Decodes the changes from all shards and returns them oldest first. */
 export function decodeParts(parts: readonly RecentPart[]): StoredChange[] {
   const all = parts.flatMap(({ rows }) => rows.map((row) => decodeChange(0, row)));
   all.sort((a, b) => a.time - b.time);
   return all.map((change) => ({ ...change, happenedAt: change.time }));
 }
 
-/** By time. Within a millisecond, documents are written after a creation and before a removal. */
+/**
+ * Merges local and remote changes by time. Within one millisecond, remote document writes come
+ * after the creation of a bucket and before its removal.
+ */
 export function* merged(
   own: Iterable<StoredChange>,
   others: readonly StoredChange[],

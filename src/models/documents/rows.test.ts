@@ -14,7 +14,7 @@ import {
   shortKey,
 } from "./rows.ts";
 
-test("keys say what they were made of", () => {
+test("row keys decode to their components", () => {
   assert.deepEqual(readBucketKey(bucketKey(7, "café")), { namespaceId: 7, name: "café" });
   assert.equal(readChangeKey(changeKey(2 ** 40 + 5)), 2 ** 40 + 5);
 });
@@ -26,7 +26,7 @@ test("the id key of an entry is found whatever its length", () => {
   }
 });
 
-test("shortKey() keeps the beginning, and different keys different", () => {
+test("shortKey() preserves the prefix and keeps distinct keys distinct", () => {
   const long = "a".repeat(2_000);
   const keys = [long, `${long}b`].map((key) => shortKey(key, FIELDS_BYTES_MAX));
   assert.notEqual(keys[0], keys[1]);

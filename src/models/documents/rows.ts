@@ -1,5 +1,5 @@
 /**
- * The rows of documents. Every row key starts with "D" and the number of its kind.
+ * The row layout of the document model. Every row key starts with "D" and the number of its kind.
  *
  *   kind          row key after "D" + kind                        value
  *   0  next id    nothing                                         u32: the next id
@@ -7,17 +7,17 @@
  *   2  document   bucket id u32, id key                           the document, BSON
  *   3  entry      index id u32, fields, id key                    nothing, or the length of the id
  *                                                                 key, u16, if that is not 13
- *   4  figures    bucket id u32                                   u48 documents, u48 bytes
+ *   4  totals     bucket id u32                                   u48 documents, u48 bytes
  *   5  change     number u48                                      BSON (changes.ts)
- *   6  next       nothing                                         u48: the next number of a change
- *   7  watched    nothing                                         BSON: what changes are kept of
+ *   6  next       nothing                                         u48: the next change number
+ *   7  watched    nothing                                         BSON: the watched scopes
  *   8  build      index id u32                                    id key that a build has reached;
- *                                                                 then ff, and the fields of an
+ *                                                                 later ff, and the fields of an
  *                                                                 entry (index-builder.ts)
  *   9  vector     index id u32, id key                            f32 for each dimension
  *   10 binding    namespace id u32, name                          BSON (bindings.ts)
- *   11 receipt    session, 16 bytes; from the second statement    what a write did (receipts.ts)
- *                 on its place u32
+ *   11 receipt    session, 16 bytes; statement number u32,        outcome of a write (receipts.ts)
+ *                 omitted for the first statement
  *   12 order      bucket id u32, position u48                     id key (capped.ts)
  *   13 position   bucket id u32, id key                           u48; without an id key, the state
  *   14 removed    index id u32, fields, id key                    nothing (index-fill.ts)
@@ -25,10 +25,10 @@
  *   16 collected  shard u8                                        u48 time, u48 number of its last
  *                                                                 change that shard 0 has stored
  *
- * Integers are big-endian in keys, little-endian in values; names are UTF-8. Buckets and indexes
- * take their ids from one number; an id is never used again. An id key is orderedKey() of the _id,
- * the fields of an entry are those of the index, each as orderedKey() or its opposite: see
- * bson/ordered-key.ts. Keys that are too long have a hash in the place of their end (shortKey()).
+ * Integers are big-endian in keys and little-endian in values; names are UTF-8. Buckets and indexes
+ * take their ids from one counter, and an id is never reused. An id key is the orderedKey() of the
+ * _id. Each field of an entry is encoded with orderedKey(), and inverted if it is descending (see
+ * bson/ordered-key.ts). Keys that are too long are truncated and end in a hash (shortKey()).
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -66,16 +66,16 @@ const removedKind: Key = `D${keyU8(14)}`;
 const batchKind: Key = `D${keyU8(15)}`;
 const collectedKind: Key = `D${keyU8(16)}`;
 
-/** Bytes before an id key, or before the fields of an entry. */
+/** The length of the row prefix ("D", kind and id) before an id key or an entry's fields. */
 export const HEAD_BYTES = 6;
 const HASH_BYTES = 32;
-/** Bytes of id keys and of the fields of an entry that rows hold as they are. */
+/** The maximum lengths of an id key and of an entry's fields. Longer keys are truncated. */
 export const ID_KEY_BYTES_MAX = 900;
 export const FIELDS_BYTES_MAX = 990;
-/** Of what is longer, so many stand in the key, before the hash. */
+/** The number of bytes that a truncated key keeps before its hash. */
 export const ID_BEGIN_BYTES = ID_KEY_BYTES_MAX - HASH_BYTES;
 export const FIELDS_BEGIN_BYTES = FIELDS_BYTES_MAX - HASH_BYTES;
-/** The id key of an ObjectId. */
+/** The length of the id key of an ObjectId. */
 const USUAL_ID_BYTES = 13;
 
 assert(
@@ -83,13 +83,13 @@ assert(
   "Entries of indexes must fit into keys",
 );
 
-/** Rows from `start` to before `end`. */
+/** The range of row keys from `start` (inclusive) to `end` (exclusive). */
 export interface RowRange {
   readonly start: Key;
   readonly end: Key;
 }
 
-/** A key of at most `bytesMax`: a longer one is cut, and a hash of all of it stands at the end. */
+/** Limits a key to `bytesMax`. A longer key is truncated and ends in a hash of the whole key. */
 export function shortKey(key: Key, bytesMax: number): Key {
   return key.length <= bytesMax ? key : key.slice(0, bytesMax - HASH_BYTES) + sha256(key);
 }
@@ -98,11 +98,11 @@ export function bucketKey(namespaceId: number, name: string): Key {
   return bucketKind + keyU32(namespaceId) + nameKey(name);
 }
 
-/** Every query looks for its bucket: names that were asked for are kept as keys. */
+/** The number of encoded bucket names that are cached, since every query looks up its bucket. */
 const NAMES_MAX = 1_000;
 const nameKey = memoize(NAMES_MAX, (name) => keyFromBytes(Buffer.from(name, "utf8")));
 
-/** Bounds of the buckets of a namespace; without one, of all. */
+/** Returns the row range of the bucket definitions in one namespace or in all namespaces. */
 export function bucketsOf(namespaceId?: number): RowRange {
   return rangeOf(namespaceId === undefined ? bucketKind : bucketKind + keyU32(namespaceId));
 }
@@ -112,22 +112,22 @@ export function readBucketKey(row: Key): { readonly namespaceId: number; readonl
   return { namespaceId: bytes.readUInt32BE(0), name: bytes.toString("utf8", 4) };
 }
 
-/** What the rows of a bucket's documents begin with. */
+/** Returns the row key prefix of a bucket's documents. */
 export function documentsHead(bucketId: number): Key {
   return documentKind + keyU32(bucketId);
 }
 
-/** What the entries of an index begin with. */
+/** Returns the row key prefix of an index's entries. */
 export function entriesHead(indexId: number): Key {
   return entryKind + keyU32(indexId);
 }
 
-/** What the rows of a vector index begin with. */
+/** Returns the row key prefix of a vector index. */
 export function vectorsHead(indexId: number): Key {
   return vectorKind + keyU32(indexId);
 }
 
-/** What the rows begin with that have the documents of a capped bucket in their order. */
+/** Returns the prefix of the rows that list a capped bucket's documents in insertion order. */
 export function orderHead(bucketId: number): Key {
   return orderKind + keyU32(bucketId);
 }
@@ -136,14 +136,14 @@ export function positionsHead(bucketId: number): Key {
   return positionKind + keyU32(bucketId);
 }
 
-/** All rows that begin so. */
+/** Returns the range of all rows with the prefix `start`. */
 export function rangeOf(start: Key): RowRange {
   return { start, end: keyAfterPrefix(start) as Key };
 }
 
 const none = Buffer.alloc(0);
 
-/** The value of an entry: how long the id key at its end is. */
+/** Returns the value of an index entry, which encodes the length of the id key in its row key. */
 export function entryValue(idKey: Pick<Key, "length">): Buffer {
   if (idKey.length === USUAL_ID_BYTES) return none;
   const value = Buffer.allocUnsafe(2);
@@ -151,7 +151,7 @@ export function entryValue(idKey: Pick<Key, "length">): Buffer {
   return value;
 }
 
-/** Where the id key begins in the row key of an entry. */
+/** Returns the offset of the id key in the row key of an index entry. */
 export function idKeyAt(row: Key, value: Uint8Array): number {
   if (value.length === 0) return row.length - USUAL_ID_BYTES;
   return row.length - ((value[0] as number) | ((value[1] as number) << 8));
@@ -161,7 +161,7 @@ export function figuresKey(bucketId: number): Key {
   return figuresKind + keyU32(bucketId);
 }
 
-/** Undefined: it is a row of another kind. */
+/** Returns the bucket id of a totals row, or undefined for any other kind of row. */
 export function bucketOfFigures(row: Key): number | undefined {
   return row.startsWith(figuresKind) ? readKeyU32(row, figuresKind.length) : undefined;
 }
@@ -178,17 +178,17 @@ export function readChangeKey(row: Key): number {
   return readKeyU48(row, 2);
 }
 
-/** Bounds of all changes. */
+/** The row range of all stored changes. */
 export const changes: RowRange = rangeOf(changeKind);
 
-/** Begins the row of a build that has all entries, and looks for duplicates. No id key does. */
+/** The prefix of a build's position while it checks for duplicates. No id key starts with it. */
 export const CHECKING: Key = "\xff";
 
 export function buildKey(indexId: number): Key {
   return buildKind + keyU32(indexId);
 }
 
-/** What the rows begin with that name entries which were removed during the build of an index. */
+/** Returns the prefix of the rows that mark entries removed during an index build. */
 export function removedHead(indexId: number): Key {
   return removedKind + keyU32(indexId);
 }

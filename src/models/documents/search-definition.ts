@@ -1,4 +1,4 @@
-/** What queries must know of the text and geo indexes of a bucket. */
+/** Describes a bucket's text and geo indexes in the form that the query language needs. */
 import { toDouble } from "../../bson/arithmetic.ts";
 import { isNumeric } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -9,8 +9,8 @@ import type { Index } from "./bucket.ts";
 import { givenWeights, isTextKey } from "./text-definition.ts";
 
 /**
- * The indexes that searches need. Hidden ones do not count, nor new ones before they are ready.
- * While an index is rebuilt, its searches scan the documents.
+ * Returns the text and geo indexes that queries may use, excluding hidden indexes and new indexes
+ * that are not ready. While an index is being rebuilt, its searches scan the documents.
  */
 export function searchIndexesOf(indexes: readonly Index[]): SearchIndexes {
   const usable = indexes.filter(({ isHidden, state, isRebuilding }) => {
@@ -42,7 +42,7 @@ export function geoIndexesOf({ key }: Index): readonly GeoIndex[] {
   });
 }
 
-/** The coordinates that a 2d index with these options accepts. */
+/** Returns the range of coordinates that a 2d index with these options accepts. */
 export function planeInterval(others: BsonDocument | undefined): Interval {
   const bound = (name: string, usual: number): number => {
     const value = others?.get(name);

@@ -1,9 +1,10 @@
 /**
- * The collation of an index as its definition stores it: with `folding`, which names the code that
- * made its entries. Entries of another folding cannot be looked up, so the index must be rebuilt.
+ * Stores an index's collation with an extra field, `folding`, which identifies the version of the
+ * code that converted strings to index keys. Entries from another version cannot be looked up, so
+ * the index must then be rebuilt.
  *
- * The field is inside the collation because earlier versions refuse unknown fields there. So they
- * return errors for the bucket, instead of reading or writing entries that they fold differently.
+ * The field is inside the collation because earlier versions reject unknown fields there. They
+ * therefore return errors for the bucket instead of reading or writing incompatible entries.
  */
 import type { BsonDocument } from "../../bson/types.ts";
 import { FOLD_VERSION } from "../../mql/collation-fold.ts";
@@ -11,12 +12,12 @@ import { unicodeRuntime } from "../../ports/unicode-runtime.ts";
 
 const FIELD = "folding";
 const currentFolding = `${FOLD_VERSION}, ${unicodeRuntime}`;
-/** Of entries that may be mixed: no process takes them for its own. */
+/** Marks an index whose entries may come from several versions. It matches no version. */
 const NO_FOLDING = "";
 
 export interface StoredCollation {
   readonly collation: BsonDocument;
-  /** The entries were not made by the folding of this process. */
+  /** Whether the entries were written with a different folding version than this process uses. */
   readonly isStale: boolean;
 }
 

@@ -4,7 +4,7 @@ import { documentOf, plain } from "../../../test/support/documents-fixture.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { checkTextIndex, storedDefinition } from "./text-definition.ts";
 
-test("storedDefinition() has the fields of a text index among its weights", () => {
+test("storedDefinition() moves the fields of a text index into its weights", () => {
   const others = documentOf({ weights: { title: 10, more: 2.5 }, default_language: "none" });
   const { key, others: options } = storedDefinition({
     key: documentOf({ a: 1, title: "text", body: "text" }),
@@ -33,7 +33,7 @@ const refused: readonly (readonly [key: object, options: object, code: number])[
   [{ _fts: "text", _ftsx: 1 }, {}, 67],
 ];
 
-test("checkTextIndex() refuses options that MongoDB refuses", () => {
+test("checkTextIndex() rejects the options that MongoDB rejects", () => {
   for (const [key, options, code] of refused) {
     const check = () => {
       checkTextIndex({ key: documentOf({ ...key }), others: documentOf({ ...options }) });

@@ -1,6 +1,6 @@
 /**
- * Text indexes as MongoDB stores them: { _fts: "text", _ftsx: 1 } in the place of their fields,
- * which are among the weights.
+ * Validates text index definitions and normalizes them to MongoDB's stored form, in which the text
+ * fields move to `weights` and { _fts: "text", _ftsx: 1 } replaces them in the key pattern.
  */
 import { toDouble } from "../../bson/arithmetic.ts";
 import { isDocument, isNumeric, typeName } from "../../bson/types.ts";
@@ -14,14 +14,14 @@ interface Definition {
   readonly others: BsonDocument | undefined;
 }
 
-/** Weights are more than 0 and less. */
+/** The exclusive upper bound of a field weight. */
 const WEIGHT_MAX = 100_000;
 
 export function isTextKey(key: BsonDocument): boolean {
   return [...key.values()].includes("text");
 }
 
-/** The definition of a text index in its stored form; others are as they were. */
+/** Normalizes a text or 2dsphere index definition for storage. Other definitions are unchanged. */
 export function storedDefinition({ key, others }: Definition): Definition {
   if (!isTextKey(key)) return { key, others: withGeoVersion(key, others) };
   const stored = new Map<string, BsonValue>();
@@ -53,7 +53,7 @@ function withGeoVersion(
   return new Map([...(others ?? []), [version, 3]]);
 }
 
-/** Whole numbers by path. */
+/** Returns the `weights` option as a map from paths to integers. */
 export function givenWeights(others: BsonDocument | undefined): BsonDocument {
   const weights = others?.get("weights");
   if (typeof weights === "string") return new Map([[weights, 1]]);
@@ -74,7 +74,7 @@ const optionTypes: Readonly<Record<string, string>> = {
   language_override: "a string",
 };
 
-/** Throws for options of a text index that MongoDB refuses. */
+/** Throws if MongoDB would reject the text index definition. */
 export function checkTextIndex({ key, others }: Definition): void {
   const places = [...key.values()].flatMap((kind, at) => (kind === "text" ? [at] : []));
   if ((places.at(-1) as number) - (places[0] as number) >= places.length) {

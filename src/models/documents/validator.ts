@@ -12,7 +12,7 @@ import { fieldOf } from "../../mql/mql-document.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
 import type { Bucket } from "./bucket.ts";
 
-/** Null: the document is accepted. An error comes from an expression, such as a division by 0. */
+/** The result of validation: null if accepted, a mismatch, or an error from an expression. */
 type Outcome = Mismatch | Error | null;
 
 export class Validator {
@@ -35,7 +35,7 @@ export class Validator {
 
   readonly matches = (document: Buffer): boolean => this.#filter.matches(document);
 
-  /** Does the work of check() for the same buffers. It can be interrupted: see mql/pauses.ts. */
+  /** Precomputes the result of check() for these buffers. It can pause (see mql/pauses.ts). */
   prepare(document: Buffer, before?: Buffer): void {
     this.#prepared.set(document, this.#evaluate(document, before));
   }

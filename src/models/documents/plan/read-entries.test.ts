@@ -4,7 +4,7 @@ import { numbered } from "../../../../test/support/documents-database.ts";
 import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
 import { BsonDate } from "../../../bson/types.ts";
 
-test("entries that fail a later field are sought past, in both directions", async (t) => {
+test("a scan seeks past entries that fail the bounds of a later field, in both directions", async (t) => {
   const rows = numbered(1_000, (id) => ({ a: id % 5, b: Math.floor(id / 5) }));
   const { ids, cost } = await plannedBucket(t, [{ a: 1, b: -1 }], rows);
   const filter = { a: { $gt: 1 }, b: 100 };
@@ -19,7 +19,7 @@ test("a descending key that ends with ff can be followed by another field", asyn
   assert.deepEqual(await ids({ at, b: 1 }), [0]);
 });
 
-test("entries with a value that fails a test are sought past, in both directions", async (t) => {
+test("a scan seeks past entries whose value fails a predicate, in both directions", async (t) => {
   const rows = numbered(1_000, (id) => ({ a: id < 3 ? 2 * id + 1 : 2 * (id % 4) }));
   const filter = { a: { $mod: [2, 1] } };
   for (const direction of [1, -1]) {

@@ -1,4 +1,4 @@
-/** Reads the entries on an access path. */
+/** Scans the index entries of an access path, seeking past entries that cannot match. */
 import type { Key } from "../../../base/key.ts";
 import { partitionPoint } from "../../../base/partition-point.ts";
 import { invertedKey } from "../../../bson/ordered-key.ts";
@@ -9,10 +9,10 @@ import type { RowRange } from "../rows.ts";
 import type { AccessPath, EntryCheck } from "./access-path.ts";
 import { after } from "./key-ranges.ts";
 
-/** Starting a new cursor costs about as much as reading so many rows. */
+/** Opening a new cursor costs about as much as reading this many rows. */
 const SEEK_ROWS = 8;
 
-/** What was read, for explain. */
+/** The numbers of index keys and documents examined, which explain reports. */
 export interface ReadCounts {
   keys: number;
   documents: number;
@@ -26,17 +26,19 @@ export interface Reading {
 
 export interface Entry {
   readonly idKey: Key;
-  /** Keys are in the order of the sort; undefined: the entry lacks some of its fields. */
+  /**
+   * A key that compares in sort order. It is undefined if not requested or a sort field is missing.
+   */
   readonly sortKey: Key | undefined;
 }
 
 /**
- * Each item stands for about one row that was read: undefined for one that leads to no document.
- * The reader decides when others have a turn.
+ * A stream of index entries with about one item per row read. An item is undefined if its row
+ * yields no candidate, which lets the consumer count the work and decide when to pause.
  */
 export type Entries = Iterable<Entry | undefined>;
 
-/** `hasSortKeys`: the entries will be merged or sorted. */
+/** Yields the entries of an access path. Set `hasSortKeys` if they will be merged or sorted. */
 export function* entriesOn(path: AccessPath, reading: Reading, hasSortKeys = false): Entries {
   const { rules, ranges, order, checks } = path;
   const head = rules === undefined ? documentsHead(reading.bucketId) : entriesHead(rules.index.id);
@@ -59,7 +61,7 @@ export function* entriesOn(path: AccessPath, reading: Reading, hasSortKeys = fal
   }
 }
 
-/** The rows in one range of a path, unchecked. */
+/** Returns the rows in one range of an access path, without applying its entry checks. */
 export function rowsIn(
   path: AccessPath,
   span: RowRange & Pick<RangeOptions, "where">,
@@ -74,8 +76,8 @@ export function rowsIn(
 }
 
 /**
- * The rows that pass the checks. It seeks past long stretches of rows that cannot, and to the bound
- * that is passed to next().
+ * Yields the rows that pass the entry checks, and seeks past long runs of rows that cannot pass.
+ * The consumer can also seek by passing a key to next().
  */
 export function* checkedRows(
   path: AccessPath,
@@ -104,7 +106,7 @@ export function* checkedRows(
   }
 }
 
-/** Whether an entry passes; or, if it does not, the bound of the rows that may come next. */
+/** Returns true if the entry passes the checks, and otherwise the key to continue the scan from. */
 function check(row: Key, { fields, checks, order }: AccessPath): true | Key {
   let from = HEAD_BYTES;
   let at = 0;
@@ -126,7 +128,9 @@ function check(row: Key, { fields, checks, order }: AccessPath): true | Key {
   return true;
 }
 
-/** True: the key is in a range. Otherwise the next range in the direction of reading, if any. */
+/**
+ * Returns true if the key is in a range, and otherwise the next range in scan direction, if any.
+ */
 function nextRange(
   key: Key,
   { ranges }: EntryCheck,
@@ -139,7 +143,7 @@ function nextRange(
   return isReversed ? ranges[at - 1] : range;
 }
 
-/** Where each field of an entry begins, and where the last one ends. */
+/** Returns the start offset of each field of an entry, followed by the end of the last field. */
 export function fieldStarts(row: Key, { fields }: AccessPath): readonly number[] {
   const starts = [HEAD_BYTES];
   for (const [at, { isDescending }] of fields.entries()) {

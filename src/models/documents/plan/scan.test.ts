@@ -7,7 +7,7 @@ import { BucketCatalog } from "../catalog.ts";
 import { choosePlan } from "./choose-plan.ts";
 import { documentsOf, idKeysOf } from "./scan.ts";
 
-test("scans pause, and have each document once", async () => {
+test("scans pause and return each document once", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert(...numbered(1_000, (id) => ({ a: [id, id + 1, id + 2] })));

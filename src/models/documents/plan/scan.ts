@@ -1,6 +1,6 @@
 /**
- * Reads the documents that a plan leads to, in steps. Entries of indexes are read first, then their
- * documents; the filter is checked on each.
+ * Executes a read plan incrementally. It reads index entries, fetches their documents and checks
+ * the filter on each document.
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { must } from "../../../base/assert.ts";
@@ -25,18 +25,18 @@ import type { Source } from "./source.ts";
 export type { ReadCounts } from "./read-entries.ts";
 
 export interface Scan extends Reading, FilteredRead {
-  /** For a plan with a sort, which may have to sort some documents after all. */
+  /** Sorts documents. A sorted plan falls back to this if it gives up on index order. */
   readonly sort?: ((documents: Steps<Buffer>) => Steps<Buffer>) | undefined;
 }
 
-/** One document, one source of candidates, or several sources to choose from. */
+/** How a query reads: by id, from one source, from competing sources, or by distance. */
 export type ReadPlan =
   | { readonly kind: "document"; readonly idKey: Key }
   | Source
   | RacePlan
   | NearPlan;
 
-/** The documents, each once. */
+/** Yields each document that matches the scan exactly once. */
 export function documentsOf(plan: ReadPlan, given: Scan): Steps<Buffer> {
   const scan = asQuery(given);
   if (plan.kind === "race") return raceOf(plan, scan).documents();
@@ -56,7 +56,9 @@ export function documentsOf(plan: ReadPlan, given: Scan): Steps<Buffer> {
   return documentsWith(idKeysOf(plan, scan), scan);
 }
 
-/** In a transaction, its reads conflict only with writes of documents that match. */
+/**
+ * Returns a scan whose reads, in a transaction, conflict only with writes of matching documents.
+ */
 export function asQuery(scan: Scan): Scan {
   const view = viewForFilter(scan.view, scan);
   return view === scan.view ? scan : { ...scan, view };
@@ -69,7 +71,7 @@ export function raceOf(plan: RacePlan, scan: Scan): Race {
 
 const none: Steps<Buffer> = [];
 
-/** The document with this id, if there is one and it matches. */
+/** Yields the document with this id key if it exists and matches the filter. */
 export function examine(idKey: Key, { view, bucketId, filter, counts }: Scan): Steps<Buffer> {
   const value = view.get(documentsHead(bucketId) + idKey);
   if (value === undefined) return none;
@@ -98,7 +100,7 @@ function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
   const head = documentsHead(scan.bucketId);
   const { filter, counts } = scan;
   let steps = 0;
-  /** What where() has found out about the row that the view has passed on. */
+  /** The result of where() for the row that the view has just returned. */
   let outcome: boolean | typeof unfinished | undefined;
   let isPauseDue = false;
   const where = (value: Uint8Array): boolean => {
@@ -123,7 +125,7 @@ function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
   }
 }
 
-/** The documents with these ids that match. */
+/** Yields the documents that have these id keys and match the filter. */
 export function* documentsWith(ids: Steps<Key>, scan: Scan): Steps<Buffer> {
   for (const idKey of ids) {
     if (idKey === undefined) yield undefined;
@@ -131,7 +133,7 @@ export function* documentsWith(ids: Steps<Key>, scan: Scan): Steps<Buffer> {
   }
 }
 
-/** The id keys of a source's candidates, each once. No document is looked at. */
+/** Yields the distinct id keys of a source's candidates without reading any document. */
 export function* idKeysOf(source: Source, reading: Reading): Steps<Key> {
   const seen = hasDoubles(source) ? new Set<Key>() : undefined;
   let steps = 0;

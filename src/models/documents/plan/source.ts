@@ -1,6 +1,6 @@
 /**
- * Sources of candidates. Every document that a filter matches is among the candidates of each of
- * its sources; a source may have a document several times.
+ * A source is a way to enumerate candidate documents from indexes. Each source of a filter yields
+ * every matching document, and may yield a document more than once.
  */
 import { Fifo } from "../../../base/fifo.ts";
 import { Heap } from "../../../base/heap.ts";
@@ -10,18 +10,18 @@ import type { AccessPath } from "./access-path.ts";
 import { entriesOn } from "./read-entries.ts";
 import type { Entries, Entry, Reading } from "./read-entries.ts";
 
-/** Entries that are read ahead in each source for a document that was read in vain. */
+/** The number of entries read ahead in each source for every non-matching document. */
 export const LOOK_AHEAD_ENTRIES = 6;
-/** Entries of one source that are held in memory: about 20 MB. */
+/** The maximum number of entries that are buffered per source (about 20 MB). */
 export const HELD_ENTRIES_MAX = 100_000;
-/** A source whose checks reject most of its rows is read so far in search of its next entries. */
+/** The maximum number of rows read ahead in a source whose checks reject most rows. */
 export const SPARSE_ROWS_MAX = 4_096;
-/** Rows of such a source that are read for each document that it may save. */
+/** The number of index rows that are worth reading to avoid fetching one document. */
 const ROWS_PER_SAVED_DOCUMENT = 16;
 
 interface Progress {
   readonly rows: number;
-  /** The rows that passed the checks. */
+  /** The number of rows that passed the checks. */
   readonly found: number;
 }
 
@@ -33,19 +33,19 @@ export function mayBeShorter({ rows, found }: Progress, ended: Progress): boolea
 
 export type Source =
   | { readonly kind: "path"; readonly path: AccessPath }
-  /** The branches of an "or", one after the other. */
+  /** Concatenates the sources of the branches of an $or. */
   | { readonly kind: "union"; readonly parts: readonly Source[] }
-  /** Paths that are each in the order of the sort, merged. */
+  /** Merges access paths that are each in sort order. */
   | { readonly kind: "merge"; readonly paths: readonly AccessPath[] }
-  /** Several sources for one branch, the most promising first. */
+  /** Uses the shortest of several sources for one branch. The most promising is listed first. */
   | { readonly kind: "shortest"; readonly parts: readonly Source[] };
 
-/** Whether its entries come in the order of the sort. */
+/** Returns whether the source yields its entries in sort order. */
 export function isInOrder(source: Source): boolean {
   return source.kind === "merge" || (source.kind === "path" && source.path.order !== undefined);
 }
 
-/** The sort, if at least some of its entries have the fields for it. */
+/** Returns the sort fields if at least some entries of the source contain them. */
 export function sortIn(source: Source): readonly SortField[] | undefined {
   if (source.kind === "path") return sortOf(source.path);
   const all = source.kind === "merge" ? source.paths.map(sortOf) : source.parts.map(sortIn);
@@ -63,7 +63,7 @@ export function hasSortKeys(source: Source): boolean {
   return sortIn(source) !== undefined;
 }
 
-/** Whether all its candidates match. */
+/** Returns whether all candidates of the source are known to match the filter. */
 export function isCovered(source: Source): boolean {
   if (source.kind === "path") return source.path.isCovered;
   if (source.kind === "merge") return source.paths.every((path) => path.isCovered);
@@ -122,8 +122,8 @@ function* merged(parts: readonly Entries[]): Entries {
 }
 
 /**
- * The entries of the part that has the fewest. Until a part ends it passes on a few of the part
- * that has found the fewest, so that a query with a limit need not wait for the end of a long race.
+ * Yields the entries of the shortest part. Until a part ends, it yields a few entries from the part
+ * with the fewest so far, so that a query with a limit need not wait for a long race.
  */
 function* shortestOf(parts: readonly Entries[]): Entries {
   const racing = parts.map((part) => {

@@ -1,13 +1,14 @@
 /**
- * The definition of a text or geo index names the code that made its entries. If that differs from
- * this process, or is missing as in releases that stored no entries, the index is rebuilt.
+ * The definition of a text or geo index records the version of the code that wrote its entries. The
+ * index is rebuilt if that version differs from the running code or is missing, as in releases that
+ * stored no entries.
  */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { CELLS_VERSION } from "../../../mql/filter/geo/cell-space.ts";
 import { WORDS_VERSION } from "../../../mql/filter/text/words.ts";
 import { unicodeVersion } from "../../../ports/unicode-runtime.ts";
 
-/** Undefined: the key is that of another kind of index. */
+/** Returns the current version for a text or geo key pattern, or undefined for other indexes. */
 export function entriesVersionOf(key: BsonDocument): string | undefined {
   const kinds = [...key.values()];
   if (kinds.includes("text")) return `words ${WORDS_VERSION}, unicode ${unicodeVersion}`;

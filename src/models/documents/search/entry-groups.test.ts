@@ -19,7 +19,7 @@ function read(condition: unknown, hasCollation = false): readonly number[] | und
   );
 }
 
-test("EntryGroups leads to the documents with a value, and to those with arrays", () => {
+test("EntryGroups selects the documents with the given value and the documents with arrays", () => {
   assert.deepEqual(
     [read(1n), read(null), read({ $in: [1, "x"] })],
     [

@@ -1,10 +1,11 @@
 /**
- * The fields of a compound index before its text or geo field, as in {shop: 1, name: "text"}. They
- * divide the entries into groups, and a search that has values for them reads only their groups.
+ * Handles the fields that precede the text or geo field of a compound index, such as `shop` in
+ * {shop: 1, name: "text"}. These prefix fields partition the entries into groups. A search that
+ * specifies their values reads only the matching groups.
  *
- *   00            all documents: for an index without such fields, and for geo searches without
- *                 values
- *   01            documents that have an array or `undefined` there: every search reads it
+ *   00            all documents; used by indexes without prefix fields, and by geo searches that
+ *                 do not specify their values
+ *   01            documents with an array or `undefined` in a prefix field; every search reads it
  *   02, u32       documents whose values have this hash. Filters are checked on the documents, so a
  *                 collision only costs time
  */
@@ -20,10 +21,10 @@ export const ALL_GROUP: Key = "\x00";
 const IRREGULAR_GROUP: Key = "\x01";
 const HASHED_GROUP: Key = "\x02";
 
-/** Groups that one search reads. */
+/** The maximum number of groups that one search reads. */
 const GROUPS_MAX = 100;
 
-/** What a filter demands of every document. */
+/** The conditions that every matching document satisfies. */
 export interface SearchConditions {
   readonly conjuncts: readonly FilterNode[];
   readonly hasCollation: boolean;
@@ -44,7 +45,9 @@ export class EntryGroups {
     return keys.includes(undefined) ? IRREGULAR_GROUP : hashedGroup(keys.join(""));
   }
 
-  /** The groups of the documents that can match; undefined: any group. */
+  /**
+   * Returns the groups that can contain matches, or undefined if the conditions do not limit them.
+   */
   groupsFor(conditions: SearchConditions): readonly Key[] | undefined {
     if (this.#paths.length === 0) return [ALL_GROUP];
     let keys: readonly Key[] = [""];
@@ -57,7 +60,7 @@ export class EntryGroups {
   }
 }
 
-/** Undefined: the document is irregular. */
+/** Returns the key of the value at a path, or undefined if the path has an array or `undefined`. */
 function keyAt(document: Buffer, names: readonly Buffer[]): Key | undefined {
   let at = 0;
   for (const [depth, name] of names.entries()) {
@@ -89,7 +92,7 @@ function isCollated(value: BsonValue): boolean {
   return isDocument(value) || isArray(value) || ["string", "symbol"].includes(typeName(value));
 }
 
-/** FNV-1a with 32 bits. */
+/** Returns the group of a key, using the 32-bit FNV-1a hash. */
 function hashedGroup(key: Key): Key {
   let hash = 0x81_1c_9d_c5;
   for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x1_00_01_93);

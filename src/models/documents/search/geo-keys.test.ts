@@ -37,7 +37,7 @@ test("a point finds the larger shapes around it, in each geo field of an index",
   await engine.close();
 });
 
-test("a new geo index is refused if a document has no valid place", async () => {
+test("creating a geo index fails if a document has an invalid geometry", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert({ at: "nowhere" });
   const index = { key: documentOf({ at: "2dsphere" }) };

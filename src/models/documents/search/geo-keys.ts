@@ -1,10 +1,10 @@
 /**
- * The keys of a 2dsphere or 2d index: one for each cell of a document's places.
+ * Computes the keys of a 2dsphere or 2d index: one for each cell that covers a document's geometry.
  *
  *   number of the geo field u8, group (entry-groups.ts), cell id u64, 01 if the document has
  *   several cells in this field and otherwise 00
  *
- * In a compound index each cell is both in the document's own group and in that of all documents.
+ * In a compound index, each cell is stored both in the document's group and in `ALL_GROUP`.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32, keyU8 } from "../../../base/key.ts";
@@ -26,7 +26,7 @@ import { ALL_GROUP, EntryGroups } from "./entry-groups.ts";
 import type { SearchConditions } from "./entry-groups.ts";
 import { sameFieldsTest } from "./same-fields.ts";
 
-/** Like CELLS_MAX, for the cells of lines and polygons, which take much longer to find. */
+/** The most line and polygon cells per document. They are much slower to compute than points. */
 const SHAPE_CELLS_MAX = 160;
 const LEAF_LEVEL = 30;
 
@@ -77,13 +77,15 @@ export class GeoKeys {
     for (const each of this.#checks) each.check(document, before);
   }
 
-  /** What the keys begin with that a search in this field must read. */
+  /** Returns the key prefixes that a search on this geo field must read. */
   headsFor({ head }: GeoField, conditions: SearchConditions): readonly Key[] {
     const groups = this.#groups.groupsFor(conditions) ?? [ALL_GROUP];
     return groups.map((group) => head + group).sort();
   }
 
-  /** For conditions that have an area; nearest-documents.ts has the order of $near. */
+  /**
+   * Returns the key ranges that cover a condition's area. nearest-documents.ts handles $near order.
+   */
   rangesFor(conditions: SearchConditions): readonly RowRange[] | undefined {
     for (const node of conditions.conjuncts) {
       if (node.kind !== "geo") continue;
@@ -110,7 +112,7 @@ function areaOf(shape: BsonDocument): Area | undefined {
 
 function cellsOf(document: Buffer, { space, placesOf }: GeoField): readonly CellId[] {
   const cells = new Set<CellId>();
-  // Repeated cells count, because they take as long as new ones.
+  // Duplicate cells are counted, because they take as long to compute as new cells.
   let count = 0;
   let shapeCells = 0;
   for (const place of placesOf(document)) {
@@ -127,12 +129,12 @@ export function cellKey(cell: CellId): Key {
   return keyU32(Number(cell >> 32n)) + keyU32(Number(BigInt.asUintN(32, cell)));
 }
 
-/** The keys of a cell itself. */
+/** Returns the key range of the cell itself, excluding its descendants. */
 export function ownRange(cell: CellId): RowRange {
   return { start: cellKey(cell), end: cellKey(cell + 1n) };
 }
 
-/** The keys of a cell and of all cells within it. */
+/** Returns the key range of a cell and all its descendants. */
 export function innerRange(cell: CellId): RowRange {
   const { cellid } = loadS2();
   return { start: cellKey(cellid.rangeMin(cell)), end: cellKey(cellid.rangeMax(cell) + 1n) };
@@ -142,10 +144,10 @@ export function isLeaf(cell: CellId): boolean {
   return loadS2().cellid.level(cell) === LEAF_LEVEL;
 }
 
-/** The keys of all cells that are within these cells or contain one, joined where they touch. */
+/** Returns the merged key ranges of these cells, their descendants and their ancestors. */
 function overlappingRanges(cells: readonly CellId[], space: CellSpace): readonly RowRange[] {
   const { cellid } = loadS2();
-  // Roots also list what is in no cell at all.
+  // The root cell also holds geometries that lie in no cell.
   const larger = new Set(space.roots.length === 1 ? space.roots : []);
   for (const cell of cells) {
     const last = Math.min(cellid.level(cell) - 1, space.shapeLevelMax);

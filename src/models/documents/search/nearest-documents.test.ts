@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentsDatabase, numbered } from "../../../../test/support/documents-database.ts";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
 
-test("$near returns each document once, by its nearest place and then by its id", async () => {
+test("$near returns each document once, ordered by its nearest location and then by id", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ at: "2d" }) }]);
   await insert(...numbered(40, () => ({ at: [2, 0] })), {

@@ -1,10 +1,11 @@
 /**
- * The documents of a geo index in the order of their distance, for $near and $geoNear.
+ * Reads the documents of a geo index in order of distance, for $near and $geoNear.
  *
- * One heap holds cells, by the least distance that anything in them can have, and documents, by
- * their distance. A document at the top is the next result. A cell at the top is replaced by its
- * documents if they are few, and otherwise by its children. So the work depends on the number of
- * results, whatever the density of the places, and the heap holds only the edge of the search.
+ * This is a best-first search. One heap holds cells, keyed by their minimum possible distance, and
+ * documents, keyed by their actual distance. A document at the top is the next result. A cell at
+ * the top is replaced by its documents if they are few, and otherwise by its children. The work
+ * thus depends on the number of results rather than the density of the data, and the heap holds
+ * only the frontier of the search.
  */
 import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
@@ -20,12 +21,12 @@ import type { RowRange } from "../rows.ts";
 import { innerRange, isLeaf, ownRange, SEVERAL_CELLS } from "./geo-keys.ts";
 import type { GeoField } from "./geo-keys.ts";
 
-/** A cell with more entries is divided. */
+/** A cell with more entries than this is split into its children. */
 const CELL_ENTRIES_MAX = 16;
 
 export interface NearSearch {
   readonly field: GeoField;
-  /** What the row keys begin with, up to the cell. */
+  /** The row key prefixes to search. The cell id follows each prefix. */
   readonly heads: readonly Key[];
   readonly near: Near;
   readonly reach: (cell: CellId) => Reach;
@@ -34,13 +35,13 @@ export interface NearSearch {
 export interface NearScan {
   readonly view: ReadView;
   readonly bucketId: number;
-  /** The document if it matches; before that, pauses that the filter needs. */
+  /** Yields the document if it matches, after any pauses that the filter needs. */
   readonly examine: (idKey: Key) => Steps<Buffer>;
   readonly distanceOf: (document: Buffer) => number | undefined;
   readonly counts: { keys: number };
 }
 
-/** A cell with the head of its keys, or a document with its id key. */
+/** A heap item: either a cell with its key prefix, or a document with its id key. */
 interface Item {
   readonly distance: number;
   readonly key: Key;
@@ -55,7 +56,7 @@ class NearReader {
   readonly #search: NearSearch;
   readonly #scan: NearScan;
   readonly #heap = new Heap<Item>(isBefore);
-  /** Of the documents that have several cells. */
+  /** The id keys already visited. Only documents with several cells are tracked. */
   readonly #seen = new Set<Key>();
 
   constructor(search: NearSearch, scan: NearScan) {
@@ -117,7 +118,7 @@ class NearReader {
   }
 }
 
-/** Cells first, so that documents at the same distance come in the order of their ids. */
+/** Orders by distance. On a tie, cells come first, so equidistant documents are in id order. */
 function isBefore(a: Item, b: Item): boolean {
   if (a.distance !== b.distance) return a.distance < b.distance;
   if ((a.cell === undefined) !== (b.cell === undefined)) return a.cell !== undefined;

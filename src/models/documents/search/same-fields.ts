@@ -1,7 +1,7 @@
-/** Whether an update has left some fields unchanged. */
+/** Detects whether an update has left the indexed fields unchanged. */
 import { findElement } from "../../../bson/read.ts";
 
-/** Compares the bytes of the top-level fields that these paths begin with. */
+/** Returns a function that compares two documents bytewise on the top-level fields of `paths`. */
 export function sameFieldsTest(paths: readonly string[]): (a: Buffer, b: Buffer) => boolean {
   if (paths.some((path) => path.includes("$**"))) return () => false;
   const names = [...new Set(paths.map((path) => path.split(".", 1)[0] as string))];
@@ -11,7 +11,10 @@ export function sameFieldsTest(paths: readonly string[]): (a: Buffer, b: Buffer)
 
 const missing = Buffer.alloc(0);
 
-/** With its type and name. A document may repeat a name: then all from the first one counts. */
+/**
+ * Returns the bytes of a field, including its type and name. If the name is repeated, the result
+ * spans from its first to its last occurrence.
+ */
 function bytesOf(document: Buffer, name: Buffer): Buffer {
   const found = findElement(document, 0, name);
   if (found === undefined) return missing;

@@ -20,8 +20,8 @@ function hexKeys(key: Fields, document: Fields): string {
   return keys.map((each) => keyToBytes(each).toString("hex")).join(" ");
 }
 
-// If one of these changes, increase WORDS_VERSION or CELLS_VERSION.
-test("the keys of text and geo indexes have their stored form", () => {
+// If any expected key changes, increase WORDS_VERSION or CELLS_VERSION.
+test("the stored format of text and geo keys is unchanged", () => {
   const line = {
     type: "LineString",
     coordinates: [
@@ -44,7 +44,7 @@ test("the keys of text and geo indexes have their stored form", () => {
   for (const [key, document, keys] of cases) assert.equal(hexKeys(key, document), keys);
 });
 
-test("a document with very many terms or places has few keys", () => {
+test("a document with very many terms or locations has few keys", () => {
   const many = Array.from({ length: TERMS_MAX + 1 }, (_, at) => at);
   assert.equal(hexKeys({ t: "text" }, { t: many.join(" ") }), "000001");
   const places = encoded({ at: many.map((at) => [at / 100, 0]) });

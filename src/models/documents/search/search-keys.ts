@@ -1,4 +1,4 @@
-/** The keys of text and geo indexes: what the rest of the model knows of both kinds. */
+/** The common interface through which the document model uses text and geo indexes. */
 import type { Key } from "../../../base/key.ts";
 import type { Index } from "../bucket.ts";
 import type { RowRange } from "../rows.ts";
@@ -9,20 +9,22 @@ import { GeoKeys } from "./geo-keys.ts";
 import { TextKeys } from "./text-keys.ts";
 
 export interface SearchKeys {
-  /** Never throws: a document from before the index may have anything. */
+  /**
+   * Returns the document's keys. It never throws, as documents older than the index may be invalid.
+   */
   keysOf(document: Buffer): readonly Key[];
-  /** Throws for a document that the index refuses. `before` is its stored version. */
+  /** Throws if the index rejects the document. `before` is the document's stored version. */
   check(document: Buffer, before?: Buffer): void;
   /** Whether the fields that the keys come from are the same in both documents. */
   hasSameSource(a: Buffer, b: Buffer): boolean;
   /**
-   * Ranges of keys, in order, in which every document that matches has an entry, and perhaps
-   * several. Undefined: the index does not help.
+   * Returns sorted key ranges in which every matching document has at least one entry, or undefined
+   * if the index cannot help.
    */
   rangesFor(conditions: SearchConditions): readonly RowRange[] | undefined;
 }
 
-/** Undefined: the index is of another kind. */
+/** Returns the key extractor for a text or geo index, or undefined for other indexes. */
 export function searchKeysOf(index: Index): SearchKeys | undefined {
   if (entriesVersionOf(index.key) === undefined) return undefined;
   return isTextKey(index.key) ? new TextKeys(index) : new GeoKeys(index);

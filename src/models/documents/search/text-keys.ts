@@ -1,10 +1,10 @@
 /**
- * The keys of a text index: one for each term of a document.
+ * Computes the keys of a text index: one for each term of a document.
  *
- *   group (entry-groups.ts), the first 64 bytes of the term in UTF-8, escaped and ended
+ *   group (entry-groups.ts), the first 64 bytes of the term in UTF-8, escaped and terminated
  *
- * A document with too many terms has only the empty one, which every search reads. Scores are not
- * stored: they are computed from the documents, which are read anyway.
+ * A document with too many terms is indexed only under the empty term, which every search reads.
+ * Scores are not stored. They are computed from the documents, which are read anyway.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyBytes } from "../../../base/key.ts";
@@ -20,7 +20,7 @@ import type { SearchConditions } from "./entry-groups.ts";
 import { sameFieldsTest } from "./same-fields.ts";
 
 const TERM_BYTES_MAX = 64;
-/** So that the entries of a document take a few megabytes and tens of milliseconds at most. */
+/** The most terms indexed per document. This many take a few megabytes and tens of milliseconds. */
 export const TERMS_MAX = 10_000;
 const TOO_MANY = "";
 
@@ -62,7 +62,7 @@ export class TextKeys {
 
 const beyondAscii = /[^\0-\x7f]/;
 
-/** Different ones, although long terms may begin alike. */
+/** Encodes terms as keys and removes the duplicates that truncating long terms can produce. */
 function termKeys(terms: Iterable<string>): readonly Key[] {
   const keys: Key[] = [];
   let isCut = false;

@@ -1,5 +1,5 @@
 /**
- * How alike two vectors are: a score, of which larger is more alike.
+ * Computes the similarity score of two vectors. A higher score means more similar.
  *
  *   cosine        (1 + cos) / 2       0 to 1; the length does not matter, and must not be 0
  *   dot_product   (1 + a·b) / 2       0 to 1 for vectors of length 1
@@ -9,24 +9,30 @@ export const vectorDistances = ["cosine", "euclidean", "dot_product"] as const;
 
 export type VectorDistance = (typeof vectorDistances)[number];
 
-/** The vector as it is stored and compared; undefined: it has no direction. */
+/**
+ * Returns the vector in the form that is stored and compared. With cosine distance it is
+ * normalized, and a zero vector yields undefined.
+ */
 export function prepared(distance: VectorDistance, vector: Float32Array): Float32Array | undefined {
   if (distance !== "cosine") return vector;
   const length = Math.sqrt(dot(vector, vector, 0));
   return length > 0 ? vector.map((value) => value / length) : undefined;
 }
 
-/** The score of a vector and another one, which begins at a place in `others`. */
+/** Scores `vector` against the vector that starts at offset `at` in `others`. */
 export type Score = (vector: Float32Array, others: Float32Array, at: number) => number;
 
-/** For prepared vectors. They are as exact as the numbers of vectors: equal ones have 1. */
+/**
+ * The score functions for vectors from prepared(). They round to float32, the precision of the
+ * vectors, so that equal vectors score 1.
+ */
 export const scores: Readonly<Record<VectorDistance, Score>> = {
   cosine: (a, b, at) => Math.fround(Math.min(Math.max((1 + dot(a, b, at)) / 2, 0), 1)),
   dot_product: (a, b, at) => Math.fround((1 + dot(a, b, at)) / 2),
   euclidean: (a, b, at) => Math.fround(1 / (1 + squaredDistance(a, b, at))),
 };
 
-/** Four sums at a time: the processor does not have to wait for one before it begins the next. */
+/** Computes a dot product with four independent sums, which the processor can pipeline. */
 function dot(a: Float32Array, b: Float32Array, from: number): number {
   const { length } = a;
   const last = length - (length % 4);

@@ -1,7 +1,8 @@
 /**
- * Search indexes of type vectorSearch, as Atlas defines them. Each is stored as ordinary indexes,
- * its parts: a vector index for each vector field, and an ascending one for each filter field. A
- * part has the name of its search index in `others`; the first one also has the definition.
+ * Implements Atlas search indexes of type vectorSearch. Each is stored as several ordinary indexes,
+ * called its parts: a vector index for each vector field and an ascending index for each filter
+ * field. Every part stores the search index's name in `others`, and the first part also stores the
+ * definition.
  */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
@@ -11,7 +12,7 @@ import { showValue } from "../../../mql/show-value.ts";
 import type { VectorDistance } from "./distance.ts";
 import { DIMENSIONS_MAX, searchIndexOf, vectorIndexRequest } from "./vector-index.ts";
 
-/** Further filter fields get no index: a bucket has at most 64. */
+/** The maximum number of filter fields that get an index, since a bucket has at most 64 indexes. */
 const FILTER_INDEXES_MAX = 8;
 
 const similarities: ReadonlyMap<BsonValue | undefined, VectorDistance> = new Map([
@@ -26,7 +27,9 @@ export interface SearchIndexPart {
   readonly others: BsonDocument;
 }
 
-/** Throws for a definition that is not valid. */
+/**
+ * Returns the ordinary indexes that make up a search index. Throws if the definition is invalid.
+ */
 export function partsOfSearchIndex(
   name: string,
   definition: BsonDocument,

@@ -17,14 +17,14 @@ test("scores are 1 for equal vectors and less for others", () => {
   assert.equal(prepared("cosine", new Float32Array(3)), undefined);
 });
 
-test("scores of cosine do not depend on lengths", () => {
+test("cosine scores do not depend on vector length", () => {
   const [a, b] = [1, 7].map((length) => {
     return prepared("cosine", Float32Array.of(length, 2 * length)) as Float32Array;
   }) as [Float32Array, Float32Array];
   assert.equal(scores.cosine(a, b, 0), 1);
 });
 
-test("Best keeps the items with the best scores", () => {
+test("the top-k collector keeps the items with the highest scores", () => {
   const best = new Best<number>(10);
   const all = Array.from({ length: 1_000 }, (_, at) => (at * 617) % 1_000);
   for (const score of all) best.add(score, score);

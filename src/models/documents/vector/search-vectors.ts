@@ -1,15 +1,16 @@
 /**
- * The documents whose vectors are most like a given one. Nothing is missed, and only ids and scores
- * are held until the results are known. With a filter there are two methods:
+ * Finds the documents whose vectors are most similar to a query vector. The search is exact, and
+ * holds only ids and scores until the results are known. A filter is applied in one of two ways:
  *
- *   by similarity   compares all vectors, and tests the documents of the best ones. Few documents
- *                   are read if many match, but the best ones may not contain enough matches
- *   by the filter   compares the vectors of the candidates that the planner finds
+ *   post-filtering   compares all vectors and tests the documents of the best ones. It reads few
+ *                    documents if many match, but the best vectors may include too few matches
+ *   pre-filtering    compares only the vectors of the candidates that the planner finds
  *
- * If an index serves the filter, the second method starts, and pauses when it has cost about as
- * much as the first would. If the first then finds too few, the second goes on to its end.
+ * If an index serves the filter, pre-filtering starts, and pauses once it has cost about as much as
+ * post-filtering would. If post-filtering then finds too few results, pre-filtering runs to its
+ * end.
  *
- * With `candidatesMax` only the first is used, with so many vectors: there may be fewer results.
+ * With `candidatesMax`, that many vectors are post-filtered, so there may be fewer results.
  */
 import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
@@ -29,11 +30,11 @@ import type { VectorBlock } from "./vector-image.ts";
 import { vectorIn } from "./vector-index.ts";
 import type { VectorDefinition } from "./vector-index.ts";
 
-/** Vectors that are compared before others have a turn. */
+/** The number of vectors that are compared before yielding to other work. */
 const STEP_VECTORS = 256;
-/** Costs, in comparisons of vectors that are in memory. */
+/** Estimated costs, relative to one comparison of in-memory vectors. */
 const costs = { scannedRow: 4, row: 10, document: 50 } as const;
-/** Documents that are tested by similarity: so many for each result, and some more. */
+/** Post-filtering tests this many documents per requested result, plus CANDIDATES_MIN. */
 const CANDIDATES_PER_RESULT = 10;
 const CANDIDATES_MIN = 500;
 
@@ -46,26 +47,26 @@ export interface VectorSearch {
   readonly bucketId: number;
   readonly indexId: number;
   readonly definition: VectorDefinition;
-  /** False while the index is being built: the vectors are taken from the documents. */
+  /** Whether the index rows are complete. During a build, vectors are read from the documents. */
   readonly hasRows: boolean;
-  /** As prepared() makes it. */
+  /** The query vector, as returned by prepared(). */
   readonly vector: Float32Array;
   readonly count: number;
-  /** Lowest score. */
+  /** The minimum score of a result. */
   readonly scoreMin: number;
   readonly filter?: Filter | undefined;
-  /** For the documents that the filter matches. */
+  /** The plan that finds the documents matching the filter. */
   readonly plan: ReadPlan;
   readonly counts: { keys: number; documents: number };
   readonly candidatesMax?: number | undefined;
-  /** The vectors that the view has, if they are in memory. */
+  /** The in-memory copy of the view's vectors, if available. */
   readonly blocks?: readonly VectorBlock[] | undefined;
 }
 
 type Take = (score: number, idKey: Key) => void;
 type Results = readonly Scored<Key>[];
 
-/** The best ones, best first. */
+/** Yields the most similar documents, best first. */
 export function* searchVectors(view: ReadView, search: VectorSearch): Steps<VectorMatch> {
   if (search.count === 0) return;
   for (const { score, item } of yield* bestIds(view, search)) {
@@ -144,11 +145,11 @@ function readsAll(plan: ReadPlan): boolean {
   return plan.kind === "path" && plan.path.rules === undefined && plan.path.boundFields === 0;
 }
 
-/** The second method. */
+/** Implements pre-filtering: it scores only the candidates of the filter's plan. */
 class FilterSearch {
   readonly best: Best<Key>;
   readonly steps: Working<void>;
-  /** So far: see `costs`. */
+  /** The cost spent so far, in the units of `costs`. */
   cost = 0;
   readonly #search: VectorSearch;
   readonly #scan: Scan;
@@ -162,7 +163,7 @@ class FilterSearch {
     this.steps = isSource && hasRows && !readsAll(plan) ? this.#byIds(plan) : this.#byDocuments();
   }
 
-  /** Reads only the documents that would be among the results. */
+  /** Scores each candidate first, and reads its document only if the score is high enough. */
   *#byIds(source: Source): Working<void> {
     for (const idKey of idKeysOf(source, this.#scan)) {
       this.cost += costs.row;
@@ -194,7 +195,7 @@ class FilterSearch {
     return row && floatsIn(row);
   }
 
-  /** Undefined: it would not be among the results. */
+  /** Returns the vector's score, or undefined if it is too low for the results. */
   #scoreOf(other: Float32Array | undefined): number | undefined {
     if (other === undefined) return undefined;
     const { definition, vector, scoreMin, counts } = this.#search;
@@ -236,7 +237,7 @@ function* compareRows(
 ): Steps<never> {
   const { start, end } = rangeOf(vectorsHead(indexId));
   const scoreOf = scores[distance];
-  // Rows lie anywhere in memory, but numbers are read only where they are aligned.
+  // Each row is copied here, because a Float32Array needs aligned memory.
   const other = new Float32Array(vector.length);
   const bytes = new Uint8Array(other.buffer);
   let compared = 0;
@@ -254,9 +255,9 @@ interface Scored<T> {
   readonly item: T;
 }
 
-/** The items with the best scores. */
+/** Collects the `count` items with the highest scores. */
 export class Best<T> {
-  /** The worst one is at the top. */
+  /** A min-heap, so the lowest score is at the top. */
   readonly #heap = new Heap<Scored<T>>((a, b) => a.score < b.score);
   readonly #count: number;
 
@@ -264,7 +265,7 @@ export class Best<T> {
     this.#count = count;
   }
 
-  /** Whether an item with this score would be among them. */
+  /** Returns whether an item with this score would be kept. */
   takes(score: number): boolean {
     return this.#heap.size < this.#count || score > (this.#heap.peek() as Scored<T>).score;
   }
@@ -275,7 +276,7 @@ export class Best<T> {
     else this.#heap.replace({ score, item });
   }
 
-  /** Takes them out, best first. */
+  /** Removes and returns all items, best first. */
   inOrder(): readonly Scored<T>[] {
     const heap = this.#heap;
     return Array.from({ length: heap.size }, () => heap.pop() as Scored<T>).toReversed();

@@ -11,7 +11,7 @@ function contentsOf(blocks: readonly VectorBlock[]): Readonly<Record<string, num
   return Object.fromEntries(found) as Readonly<Record<string, number>>;
 }
 
-test("VectorImage shows a search the vectors that there were when it began", () => {
+test("a search sees the vectors that existed when it began", () => {
   const image = new VectorImage(2);
   const set = (key: string, value: number): void => image.set(key, Float32Array.of(value, 0));
   set("a", 1);
@@ -25,7 +25,7 @@ test("VectorImage shows a search the vectors that there were when it began", () 
   assert.deepEqual(contentsOf(image.blocks()), { a: 3, c: 4 });
 });
 
-test("VectorImage uses the places of deleted vectors again", () => {
+test("the positions of deleted vectors are reused", () => {
   const image = new VectorImage(2);
   for (let round = 0; round < 10; round++) {
     for (let key = 0; key < 500; key++) image.set(`${round}-${key}`, Float32Array.of(key, 0));

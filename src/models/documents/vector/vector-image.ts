@@ -1,9 +1,9 @@
 /**
- * The vectors of an index in memory, one behind the other: comparing them there takes a tenth of
- * the time that reading their rows does.
+ * Keeps the vectors of an index contiguously in memory, where comparing them takes a tenth of the
+ * time needed to read their rows.
  *
- * A search goes through blocks() as they are when it begins. What changes meanwhile is written to a
- * copy of the block, so a search sees one state however long it takes.
+ * Blocks are copy-on-write. A search iterates over the result of blocks() and sees a consistent
+ * snapshot, however long it takes.
  */
 import type { Key } from "../../../base/key.ts";
 
@@ -11,15 +11,15 @@ const BLOCK_VECTORS = 256;
 const FLOAT_BYTES = 4;
 
 export interface VectorBlock {
-  /** One vector behind the other. */
+  /** The vectors of the block, stored back to back. */
   readonly vectors: Float32Array;
-  /** Id keys; undefined: the place is free. */
+  /** The id key of each vector, or undefined for a free position. */
   readonly idKeys: readonly (Key | undefined)[];
 }
 
 interface OwnBlock extends VectorBlock {
   readonly idKeys: (Key | undefined)[];
-  /** Searches that began since then do not know it. */
+  /** The generation in which the block was created. Older blocks may be in use by a search. */
   readonly generation: number;
 }
 
@@ -38,7 +38,7 @@ export class VectorImage {
     return this.#blocks.length * BLOCK_VECTORS * this.#dimensions * FLOAT_BYTES;
   }
 
-  /** The vectors as they are now. */
+  /** Returns a snapshot of the vectors. */
   blocks(): readonly VectorBlock[] {
     this.#generation++;
     return [...this.#blocks];
@@ -75,7 +75,7 @@ export class VectorImage {
     for (let at = BLOCK_VECTORS - 1; at >= 0; at--) this.#free.push(first + at);
   }
 
-  /** The block, or a copy in its place if a search may go through it. */
+  /** Returns a block for writing. It is copied first if a search may be reading it. */
   #writable(index: number): OwnBlock {
     const block = this.#blocks[index] as OwnBlock;
     if (block.generation === this.#generation) return block;

@@ -8,7 +8,7 @@ import { vectorIn, vectorIndexOf, vectorIndexRequest } from "./vector-index.ts";
 
 const definition = { name: "v", field: "a.e", dimensions: 2, distance: "euclidean" } as const;
 
-test("vectorIndexOf() gives back what vectorIndexRequest() was asked for", () => {
+test("vectorIndexOf() is the inverse of vectorIndexRequest()", () => {
   assert.deepEqual(vectorIndexOf(vectorIndexRequest(definition)), definition);
   assert.equal(vectorIndexOf({ name: "a_1", key: new Map([["a", 1]]) }), undefined);
   assert.throws(() => vectorIndexRequest({ ...definition, dimensions: 100_000 }), /at most 16384/);
@@ -27,7 +27,7 @@ test("vectorIn() reads arrays of any numbers, and packed vectors", () => {
   for (const none of ["{}", '{"a": 1}', '{"a": {"e": null}}']) assert.equal(read(none), undefined);
 });
 
-test("vectorIn() refuses what cannot be compared", () => {
+test("vectorIn() rejects values that are not valid vectors", () => {
   const cases: readonly (readonly [value: string, message: RegExp])[] = [
     ['"x"', /must be an array of numbers/],
     ['[1, "x"]', /must be an array of numbers/],

@@ -1,6 +1,6 @@
 /**
- * Vector indexes: an index whose key is {field: "vector"}, with what it takes in `others`. A
- * document has a vector if the field is an array of numbers, or a vector as BSON has it.
+ * Defines vector indexes, which have the key pattern {field: "vector"} and their options in
+ * `others`. A document has a vector if the field is an array of numbers or a BSON binary vector.
  */
 import { Elements, findElement, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
@@ -13,10 +13,10 @@ import type { Index } from "../bucket.ts";
 import { prepared, vectorDistances } from "./distance.ts";
 import type { VectorDistance } from "./distance.ts";
 
-/** Largest number of dimensions: a row of 64 KB. */
+/** The maximum number of dimensions, which makes a row of 64 KB. */
 export const DIMENSIONS_MAX = 16_384;
 
-/** What stands in the key of an index in the place of a direction. */
+/** The value that marks a vector field in a key pattern, instead of a direction. */
 export const vectorKind = "vector";
 
 export interface VectorDefinition {
@@ -24,7 +24,9 @@ export interface VectorDefinition {
   readonly field: string;
   readonly dimensions: number;
   readonly distance: VectorDistance;
-  /** As in Atlas, a search index leaves out other values, instead of refusing their documents. */
+  /**
+   * Whether invalid values are skipped, as in Atlas search indexes, instead of failing the write.
+   */
   readonly skipsInvalid?: boolean;
 }
 
@@ -47,7 +49,7 @@ export function vectorIndexRequest({ name, field, dimensions, distance }: Vector
   };
 }
 
-/** Throws unless an index with a vector field has usable options, or none of them. */
+/** Throws if a vector index has invalid options. An index without vector options is accepted. */
 export function checkVectorIndex(index: Parameters<typeof vectorIndexOf>[0]): void {
   const { name, key, others } = index;
   if (others?.has("dimensions") !== true && others?.has("distance") !== true) return;
@@ -59,7 +61,7 @@ export function checkVectorIndex(index: Parameters<typeof vectorIndexOf>[0]): vo
   throw mqlError("CannotCreateIndex", `${text}: got ${showValue(key)} with ${showValue(others)}`);
 }
 
-/** Undefined: the index is of another kind. */
+/** Returns the definition of a vector index, or undefined for other indexes. */
 export function vectorIndexOf(
   index: Pick<Index, "key" | "name"> & { readonly others?: BsonDocument | undefined },
 ): VectorDefinition | undefined {
@@ -72,7 +74,7 @@ export function vectorIndexOf(
   return searchIndexOf(index) === undefined ? definition : { ...definition, skipsInvalid: true };
 }
 
-/** The name of the search index that an index is a part of: see search-index.ts. */
+/** Returns the name of the search index that this index belongs to, if any (search-index.ts). */
 export function searchIndexOf(index: {
   readonly others?: BsonDocument | undefined;
 }): string | undefined {
@@ -80,7 +82,7 @@ export function searchIndexOf(index: {
   return typeof name === "string" ? name : undefined;
 }
 
-/** The vector of a document, to be stored; undefined: it has none. */
+/** Returns the document's vector in stored form, or undefined if it has none. */
 export function vectorIn(document: Buffer, definition: VectorDefinition): Float32Array | undefined {
   const { name, field, skipsInvalid = false } = definition;
   const value = valueAt(document, field);
@@ -91,7 +93,7 @@ export function vectorIn(document: Buffer, definition: VectorDefinition): Float3
   throw mqlError("BadValue", `Vector index '${name}' cannot index the field '${field}': ${result}`);
 }
 
-/** The prepared vector, or what is wrong with it. */
+/** Returns the vector in stored form, or a message that explains why it is invalid. */
 function checked(
   vector: Float32Array | undefined,
   { dimensions, distance }: VectorDefinition,

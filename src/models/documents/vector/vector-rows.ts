@@ -1,4 +1,4 @@
-/** Keeps the rows of a vector index: one for each document that has a vector. */
+/** Maintains the rows of a vector index: one for each document that has a vector. */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Index } from "../bucket.ts";
@@ -6,7 +6,7 @@ import { vectorsHead } from "../rows.ts";
 import { isSameField, vectorIndexOf, vectorIn } from "./vector-index.ts";
 import type { VectorDefinition } from "./vector-index.ts";
 
-/** What happened to a row; undefined: there is no vector any more. */
+/** A change to a vector row. `vector` is undefined if the document now has no vector. */
 export interface VectorChange {
   readonly indexId: number;
   readonly idKey: Key;
@@ -22,7 +22,7 @@ export class VectorRows {
     this.#definition = definition;
   }
 
-  /** Those of the indexes that are for vectors. */
+  /** Returns an instance for each vector index whose build has not failed. */
   static of(indexes: readonly Index[]): readonly VectorRows[] {
     return indexes.flatMap((index) => {
       const definition = vectorIndexOf(index);
@@ -32,8 +32,8 @@ export class VectorRows {
   }
 
   /**
-   * Brings the row from what a document was to what it is; undefined: there is none. Returns what
-   * has changed.
+   * Updates the vector row for a document write. `before` is undefined for an insert, and `after`
+   * for a delete. Returns the change, or undefined if the field is unchanged.
    */
   change(
     tx: Transaction,
