@@ -1,6 +1,7 @@
 /**
- * What is due when. A bar is the rate in its bin. Done is grey, due is blue and hatched once it
- * waits, and dead letters hang below the line, so that no colour is needed to tell them apart.
+ * Draws events by due time as a bar chart, in which each bar is the rate in its bin. Finished
+ * events are grey, future events blue and waiting events hatched, and dead letters hang below the
+ * line, so the states can be distinguished without colour.
  */
 import { useSignal } from "@preact/signals";
 import { call } from "../api/call.ts";
@@ -42,7 +43,9 @@ export function useTimeline(
   return usePoll(["timeline", axis, more], may("getTimeline") ? load : undefined, 5000);
 }
 
-/** The labels above the lanes, with the clock at now. `hasScale`: they are above a Lane. */
+/**
+ * Renders the time labels and the current time. `hasScale` leaves space for a lane's rate scale.
+ */
 export function Ticks({ axis, hasScale }: { readonly axis: Axis; readonly hasScale?: boolean }) {
   const [element, width] = useWidth();
   const left = (distance: number) => ({ left: `${placeOf(axis, distance) * 100}%` });
@@ -64,7 +67,7 @@ interface LaneProps {
   readonly counts: Counts | undefined;
   readonly height: number;
   readonly selected?: Span | undefined;
-  /** By dragging, or a click on one bin. */
+  /** Called when the user drags across bins or clicks one bin. */
   readonly onSelect: (span: Span) => void;
 }
 
@@ -130,7 +133,7 @@ interface BarsProps extends Pick<LaneProps, "bins" | "height"> {
   readonly x: (time: number) => number;
 }
 
-/** Pixels: of the shortest bar, above the highest one, and that a label of the scale needs. */
+/** Sizes in pixels: the shortest bar, the space above the tallest bar, and a scale label. */
 const BAR_MIN = 2.5;
 const HEADROOM = 6;
 const LABEL_HEIGHT = 12;

@@ -1,4 +1,4 @@
-/** Buttons. One that has a key is pressed by it, too. */
+/** Buttons with optional keyboard shortcuts, and controls for choosing an option. */
 import type { ComponentChildren } from "preact";
 import { useShortcuts } from "../state/shortcuts.ts";
 
@@ -6,10 +6,10 @@ interface ButtonProps {
   readonly children: ComponentChildren;
   readonly onClick: () => unknown;
   readonly kind?: "primary" | "danger" | "link" | undefined;
-  /** The key, and what the foot of the page says of it. */
+  /** The shortcut key and its description in the footer. */
   readonly shortcut?: readonly [key: string, label: string] | undefined;
   readonly isPressed?: boolean;
-  /** For a button that has a sign in place of words, or stands in each row. */
+  /** The accessible name, for a button that shows only a symbol or is repeated in each row. */
   readonly label?: string;
 }
 
@@ -35,7 +35,7 @@ interface ChoiceProps<Value> {
   readonly onChange: (value: Value) => void;
 }
 
-/** One of a few. */
+/** A group of toggle buttons for choosing among a few options. */
 export function Choice<Value>({ label, options, value, onChange }: ChoiceProps<Value>) {
   return (
     <div class="choice" role="group" aria-label={label}>
@@ -48,7 +48,7 @@ export function Choice<Value>({ label, options, value, onChange }: ChoiceProps<V
   );
 }
 
-/** One of many. */
+/** A drop-down list for choosing among many options. */
 export function Select({ label, options, value, onChange }: ChoiceProps<string>) {
   return (
     <select

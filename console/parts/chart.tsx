@@ -1,4 +1,4 @@
-/** Lines over time. They differ in their dashes as well as in colour. */
+/** A line chart over time. Lines differ in dash pattern as well as in colour. */
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import { duration, measured, scaleLabels } from "../text/figures.ts";
@@ -8,7 +8,7 @@ import { useWidth } from "./use-width.ts";
 const dashes = [[], [8, 4], [2, 3], [10, 3, 2, 3], [4, 4]];
 const COLOURS = 6;
 const NEAR_PIXELS = 20;
-/** Pixels of a character of the scale, at most. */
+/** The maximum width of a character in an axis label, in pixels. */
 const CHARACTER_WIDTH = 7;
 const roundSeconds = [
   0.2, 0.5, 1, 5, 15, 30, 60, 120, 300, 900, 1800, 3600, 10_800, 21_600, 86_400, 604_800, 8_640_000,
@@ -16,7 +16,7 @@ const roundSeconds = [
 
 export interface Line {
   readonly label: string;
-  /** Unix ms, ascending. */
+  /** The timestamps in Unix ms, in ascending order. */
   readonly times: readonly number[];
   readonly values: readonly (number | null)[];
 }
@@ -25,13 +25,15 @@ export interface ChartProps {
   readonly label: string;
   readonly lines: readonly Line[];
   readonly height: number;
-  /** Times that the axis includes even if no line reaches them: the ends of the range asked for. */
+  /**
+   * Times that the axis must include even without data, such as the bounds of the queried range.
+   */
   readonly includes?: readonly number[];
-  /** Its values are durations, in seconds. */
+  /** Whether the values are durations in seconds. */
   readonly isDuration?: boolean;
 }
 
-/** New data keeps the zoom and the lines that were hidden. */
+/** Renders the chart. The zoom and the hidden lines are preserved when the data changes. */
 export function Chart(props: ChartProps) {
   const { label, lines, height, includes = [] } = props;
   const [element, width] = useWidth();
@@ -68,7 +70,9 @@ interface Kept {
   zoom: { min: number; max: number } | undefined;
 }
 
-/** A line without a point at the cursor's time shows one nearby, but not one from long before. */
+/**
+ * Returns the hover radius, so that a line with no point at the cursor only shows a nearby point.
+ */
 function nearness({ data }: uPlot, line: number, at: number): number | null {
   return data[line]?.[at] === undefined ? NEAR_PIXELS : null;
 }
@@ -95,7 +99,7 @@ function optionsOf({ lines, height, isDuration }: ChartProps, kept: Kept): uPlot
     stroke: colour(`line-${at % COLOURS}`),
     width: 1.5,
     dash: (dashes[at % dashes.length] ?? []).map((each) => each * devicePixelRatio),
-    // Undefined where only other lines have a point.
+    // The value is undefined at times where only other lines have a point.
     value: (_: uPlot, value?: number | null) => (typeof value === "number" ? format(value) : ""),
   }));
   const setSeries = (_: uPlot, at: number | null, { show }: uPlot.Series): void => {

@@ -1,4 +1,6 @@
-/** A form above the page. Its button says what will happen; what fails is told in it. */
+/**
+ * Modal dialogs with a form. The submit button names the action, and errors appear in the dialog.
+ */
 import { signal, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
@@ -9,7 +11,7 @@ import { Button } from "./button.tsx";
 import { Field } from "./fields.tsx";
 import { Problem } from "./layout.tsx";
 
-/** Changing more than so many needs their number typed. */
+/** To change more than this many items, the user must type the count as confirmation. */
 const CAREFUL_ABOVE = 100;
 
 export const dialog = signal<ComponentChildren>(undefined);
@@ -22,18 +24,18 @@ export function close(): void {
   dialog.value = undefined;
 }
 
-/** What was typed into the field of this name. */
+/** Returns the value of the form field with the given name. */
 export type Form = (name: string) => string;
 
 interface DialogProps {
   readonly title: string;
   readonly children?: ComponentChildren;
-  /** On the button; without it the dialog only tells. */
+  /** The label of the submit button. Without it, the dialog is only informational. */
   readonly action?: string | undefined;
   readonly isDanger?: boolean;
-  /** A name that must be typed first, or how many are changed. */
+  /** A name that the user must type to confirm, or the number of affected items. */
   readonly confirm?: string | number | undefined;
-  /** Resolves with what it has done; empty if the page shows that. */
+  /** Performs the action and resolves with a success message, or with "" to show none. */
   readonly onSubmit?: (form: Form) => Promise<string>;
 }
 
@@ -87,11 +89,11 @@ export function Dialog({ title, children, action, isDanger, confirm, onSubmit }:
 
 interface Question extends Pick<DialogProps, "title" | "confirm"> {
   readonly action: string;
-  /** What follows from it. */
+  /** A description of the action's consequences. */
   readonly text?: string;
 }
 
-/** For what cannot be undone. */
+/** Opens a confirmation dialog for an action that cannot be undone. */
 export function askFirst({ text, ...question }: Question, work: () => Promise<string>): void {
   open(
     <Dialog {...question} isDanger onSubmit={work}>

@@ -1,4 +1,4 @@
-/** Fields of forms, and the line that filters a list. */
+/** Form fields, parsers for their values, and the filter input of lists. */
 import { useSignal } from "@preact/signals";
 import type { Signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
@@ -16,15 +16,15 @@ interface FieldProps {
   readonly label: string;
   readonly name: string;
   readonly initial?: string | undefined;
-  /** For a form that follows what is typed. */
+  /** A signal bound to the field's value, for forms that react while the user types. */
   readonly text?: Signal<string>;
   readonly hint?: ComponentChildren;
   readonly isRequired?: boolean;
   readonly rows?: number;
-  /** The one of the user, or a new one for anybody. */
+  /** Makes this a password field with the given autocomplete hint. */
   readonly password?: "current-password" | "new-password";
   readonly suggestions?: readonly string[] | undefined;
-  /** Nothing else can be chosen. */
+  /** Makes this a drop-down list with the given [value, label] options. */
   readonly options?: readonly (readonly [string, string])[];
 }
 
@@ -77,7 +77,7 @@ export function Field(props: FieldProps) {
   );
 }
 
-/** Says how it has understood what is typed. */
+/** A time input whose hint shows how the text was interpreted. */
 export function TimeField(props: FieldProps & { readonly side?: "last" }) {
   const own = useSignal(props.initial ?? "");
   const text = props.text ?? own;
@@ -89,7 +89,7 @@ export function TimeField(props: FieldProps & { readonly side?: "last" }) {
   return <Field {...props} text={text} hint={hint} />;
 }
 
-/** Of a TimeField. Throws what is wrong with it. */
+/** Parses the value of a `TimeField`. Throws a user-facing error if it is invalid. */
 export function typedTime(text: string, side?: "last"): number {
   const time = parseTime(text, now(), side);
   if (time === undefined) throw new Error(`"${text}" is not a valid time: expected ${timeForms}`);
@@ -103,7 +103,7 @@ export function typedDuration(label: string, text: string): number {
   return ms;
 }
 
-/** Undefined if the field is empty. */
+/** Parses a number field. Returns undefined if it is empty, and throws if it is invalid. */
 export function typedNumber(label: string, text: string): number | undefined {
   const digits = text.replaceAll(/\s/g, "");
   if (digits === "") return undefined;
@@ -114,12 +114,12 @@ export function typedNumber(label: string, text: string): number | undefined {
 
 interface FilterProps {
   readonly label: string;
-  /** The parameter of the address that it sets. */
+  /** The URL parameter that stores the filter text. */
   readonly name: string;
   readonly example?: string;
-  /** Others that it changes. */
+  /** Other URL parameters to reset when the filter changes. */
   readonly resets?: Params;
-  /** The key f leads to another one. */
+  /** Whether this is a secondary filter, which does not get the "f" shortcut. */
   readonly isSecond?: boolean;
 }
 
@@ -152,7 +152,7 @@ export function Filter({ label, name, example, resets, isSecond }: FilterProps) 
   );
 }
 
-/** Whether one of the names has what is typed into the filter. */
+/** Returns whether any of the names contains the filter text, ignoring case. */
 export function isFound(typed: string | undefined, ...names: readonly string[]): boolean {
   return names.some((name) => name.toLowerCase().includes(typed?.trim().toLowerCase() ?? ""));
 }

@@ -1,4 +1,4 @@
-/** What pages are made of. */
+/** The basic layout components: headings, sections, tabs, and loading and error states. */
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import { NO_ANSWER } from "../api/request.ts";
@@ -9,11 +9,11 @@ import { Button } from "./button.tsx";
 
 interface Titled {
   readonly title: ComponentChildren;
-  /** What can be done. */
+  /** The action buttons of a page heading, or the content of a section. */
   readonly children?: ComponentChildren;
 }
 
-/** `name`: for the browser's tab and history, if the title is a sentence. */
+/** Renders the page heading. `name` overrides `title` in the browser tab and history. */
 export function Head({ title, name, children }: Titled & { readonly name?: string }) {
   const tab = name ?? String(title);
   useEffect(() => void (document.title = `${tab} · CronosDB`), [tab]);
@@ -60,7 +60,7 @@ export function Tabs({ label, tabs }: { readonly label: string; readonly tabs: r
   );
 }
 
-/** Those without a value are left out. */
+/** Renders a list of labelled values and omits the empty ones. */
 export function Facts({
   facts,
 }: {
@@ -91,7 +91,7 @@ export function Code({ children, kind }: { readonly children: string; readonly k
   );
 }
 
-/** The server's own words, in the part that has failed. */
+/** Shows an error message inline, with an optional retry button. */
 export function Problem({
   error,
   retry,
@@ -112,7 +112,10 @@ interface LoadedProps<T> {
   readonly children: (value: T) => ComponentChildren;
 }
 
-/** Old data stays while the server is silent; the head of the page says how old it is. */
+/**
+ * Renders a poll's value, or its loading or error state. Stale data stays visible while the server
+ * is unreachable, and the header shows for how long.
+ */
 export function Loaded<T>({ poll, children }: LoadedProps<T>) {
   const { value, error, load, refresh } = poll;
   if (load === undefined) return <Empty>You do not have permission to view this.</Empty>;

@@ -1,4 +1,4 @@
-/** A part whose code is loaded when it is first shown. */
+/** Wraps a component so that its code is loaded when it is first rendered. */
 import { signal } from "@preact/signals";
 import type { FunctionComponent } from "preact";
 import { ApiError } from "../api/request.ts";

@@ -1,4 +1,4 @@
-/** What the marks of a drawing mean, and the same drawing as a table. */
+/** Chart legends, and tables that present a chart's data as text. */
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import type { Timeline } from "../api/timeline-pages.ts";
@@ -11,7 +11,7 @@ import { Table } from "./table.tsx";
 import type { Column } from "./table.tsx";
 import { Time } from "./time.tsx";
 
-/** The words by the class of each mark. */
+/** Renders a legend. `marks` maps each CSS class to its label. */
 export function Legend({ marks }: { readonly marks: Readonly<Record<string, string>> }) {
   return (
     <ul class="legend">
@@ -49,7 +49,7 @@ export function AxisLegend() {
   );
 }
 
-/** Drawn only when it is opened. */
+/** A collapsible table view of a chart. Its content is rendered only while it is expanded. */
 export function AsTable({ children }: { readonly children: () => ComponentChildren }) {
   const isOpen = useSignal(false);
   return (

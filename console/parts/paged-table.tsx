@@ -1,4 +1,4 @@
-/** A table that reads on when its end comes into view. */
+/** A table that loads the next page when its end scrolls into view. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Pages } from "../state/paging.ts";
@@ -13,7 +13,7 @@ interface PagedProps<Row> extends Omit<TableProps<Row>, "rows"> {
   readonly pages: Pages<Row>;
   readonly keyOf: (row: Row) => string;
   readonly empty: ComponentChildren;
-  /** Names the list, if its first page is to be watched for new rows. */
+  /** If set, the first page is polled for new rows, with this value as the cache key. */
   readonly watched?: unknown;
 }
 
@@ -22,7 +22,7 @@ export function PagedTable<Row>({ pages, empty, watched, ...table }: PagedProps<
   const end = useRef<HTMLDivElement>(null);
   useEffect(() => {
     if (phase !== "idle" || next === undefined || error || end.current === null) return undefined;
-    // A busy page is told of several changes at once, and of none of them again.
+    // A busy page receives several intersection changes in one callback, so check all of them.
     const observer = new IntersectionObserver(
       (changes) => changes.some(({ isIntersecting }) => isIntersecting) && pages.more(),
       { rootMargin: "400px" },
@@ -31,7 +31,7 @@ export function PagedTable<Row>({ pages, empty, watched, ...table }: PagedProps<
     return () => observer.disconnect();
   }, [pages, next, phase]);
   if (phase === "first") return <Loading />;
-  // A row that has changed its state between two pages is on both.
+  // Remove duplicates: a row that changed state between two requests can appear on both pages.
   const rows = [...new Map(items.map((row) => [table.keyOf(row), row])).values()];
   return (
     <>
@@ -55,7 +55,7 @@ export function PagedTable<Row>({ pages, empty, watched, ...table }: PagedProps<
   );
 }
 
-/** New rows wait behind a button, unless there is nothing yet that they could move. */
+/** Shows a reload button when new rows arrive. An empty list reloads automatically. */
 function NewRows<Row>({
   pages,
   keyOf,

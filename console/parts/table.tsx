@@ -1,6 +1,6 @@
 /**
- * Tables. Rows have one height, so of a long one only those near the screen are drawn. On a narrow
- * screen a row becomes two lines.
+ * A virtualized table. All rows have the same height, so a long table renders only the rows near
+ * the viewport. On a narrow screen, each row wraps to two lines.
  */
 import { useSignal } from "@preact/signals";
 import type { Signal } from "@preact/signals";
@@ -8,18 +8,18 @@ import { Fragment } from "preact";
 import type { ComponentChildren, RefObject } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 
-/** Rows that are drawn at a time, and by how many that window moves. */
+/** The number of rows rendered at a time, and the step by which that window moves. */
 const WINDOW = 200;
 const STEP = 50;
 
 export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
-  /** number: to the right. wide: takes the room that is left. action: its title is not shown. */
+  /** "number" is right-aligned, "wide" takes the remaining width, and "action" hides its title. */
   readonly kind?: "number" | "wide" | "action";
-  /** Left out on a narrow screen. */
+  /** Whether the column is hidden on narrow screens. */
   readonly isSpare?: boolean;
-  /** In place of the title. */
+  /** Header content to show instead of the title. */
   readonly head?: ComponentChildren;
 }
 
@@ -30,12 +30,12 @@ export interface TableProps<Row> {
   readonly columns: readonly (Column<Row> | false)[];
   readonly rows: readonly Row[];
   readonly keyOf?: (row: Row) => string;
-  /** The keys of the rows that are ticked. */
+  /** The keys of the selected rows. If set, each row gets a checkbox. */
   readonly selection?: Selection | undefined;
   readonly isOpen?: (row: Row) => boolean;
-  /** Below the row that is open. */
+  /** Renders the details below an expanded row. */
   readonly details?: (row: Row) => ComponentChildren;
-  /** lanes: its wide column is a drawing. data: it stays a grid on a narrow screen. */
+  /** In "lanes", the wide column holds a chart. A "data" table stays a grid on narrow screens. */
   readonly kind?: "lanes" | "data";
 }
 
@@ -50,7 +50,8 @@ export function Table<Row>(props: TableProps<Row>) {
   const gap = (length: number) =>
     length > 0 && <tr aria-hidden="true" class="gap" style={{ height: `${length * height}px` }} />;
   return (
-    // A grid of data may be wider than the screen, and has no link for the keyboard to scroll by.
+    // A data grid may overflow and contain no links, so it must be focusable for keyboard
+    // scrolling.
     <div class="table" tabIndex={kind === "data" ? 0 : undefined}>
       <table class={kind} aria-label={label} aria-rowcount={rows.length + 1}>
         <thead>

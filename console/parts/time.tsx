@@ -1,4 +1,4 @@
-/** Times in the viewer's zone, with UTC under the pointer. */
+/** Displays times in the viewer's time zone, with UTC in the tooltip. */
 import { now, tick } from "../state/clock.ts";
 import { duration } from "../text/figures.ts";
 import { distance, isHeld, moment, written } from "../text/times.ts";
@@ -12,12 +12,12 @@ export function Time({ at }: TimeProps) {
   return at === undefined ? <None /> : <time title={titleOf(at)}>{moment(at, now())}</time>;
 }
 
-/** "in 18 min", "5 s ago" */
+/** Shows a relative time, such as "in 18 min" or "5 s ago". */
 export function Distance({ at }: TimeProps) {
   return at === undefined ? <None /> : <time title={titleOf(at)}>{distance(at, tick.value)}</time>;
 }
 
-/** Of the oldest event that waits. */
+/** Shows the time elapsed since `at`, highlighted if it exceeds LATE_MS. */
 export function Age({ at }: TimeProps) {
   if (at === undefined) return <None />;
   const ms = Math.max(tick.value - at, 100);

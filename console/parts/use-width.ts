@@ -1,4 +1,4 @@
-/** The width of an element, for what is drawn in pixels. */
+/** A hook that tracks an element's width, for charts that are laid out in pixels. */
 import { useSignal } from "@preact/signals";
 import type { RefObject } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";

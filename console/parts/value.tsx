@@ -1,4 +1,6 @@
-/** A payload or a value. It is always text: no link in it is opened, no markup is drawn. */
+/**
+ * Displays a payload or stored value. It is always shown as plain text, never as links or markup.
+ */
 import { useSignal } from "@preact/signals";
 import { download } from "../state/take-away.ts";
 import { bytesOf, hexDump } from "../text/bytes.ts";
@@ -15,9 +17,9 @@ type View = "JSON" | "Text" | "Hex";
 interface ValueProps {
   readonly title: string;
   readonly value: Bytes;
-  /** Of its file. */
+  /** The file name for downloading the value. */
   readonly name: string;
-  /** If `value` is only the beginning. */
+  /** The full size and a loader for the full value, if `value` is only a prefix. */
   readonly whole?: { readonly bytes: number; readonly load: () => Promise<Bytes> } | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The address is the state: the name of a page, and parameters. Pages are one level deep, so that
- * the same relative addresses hold on all of them.
+ * Client-side routing. The URL holds the view state as a page name and query parameters. All pages
+ * are one level deep, so the same relative URLs work on every page.
  */
 import { computed, signal } from "@preact/signals";
 
@@ -13,7 +13,7 @@ export function param(name: string): string | undefined {
   return address.value.searchParams.get(name) || undefined;
 }
 
-/** To a page, in the same namespace. */
+/** Returns the URL of a page in the current namespace. */
 export function link(name: string, params: Params = {}): string {
   return withParams(`./${name === "overview" ? "" : name}`, {
     namespace: param("namespace"),
@@ -21,7 +21,7 @@ export function link(name: string, params: Params = {}): string {
   });
 }
 
-/** To this page, with some parameters changed. What is behind # stays. */
+/** Returns the current URL with some parameters changed. The fragment is preserved. */
 export function here(changes: Params): string {
   const { searchParams, hash } = address.value;
   return link(page.value, { ...Object.fromEntries(searchParams), ...changes }) + hash;
@@ -34,13 +34,13 @@ export function go(href: string): void {
   if (page.peek() !== before) scrollTo(0, 0);
 }
 
-/** Without an entry in the history, as for each letter that is typed. */
+/** Navigates without adding a history entry, for example while the user types in a filter. */
 export function replace(href: string): void {
   history.replaceState(history.state, "", href);
   address.value = new URL(location.href);
 }
 
-/** Never out of the console. */
+/** Goes back in the history, unless that would leave the console. */
 export function goBack(): void {
   if (history.state !== null) history.back();
 }

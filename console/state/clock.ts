@@ -1,4 +1,6 @@
-/** The server's time: this machine's clock may be minutes off, and "late" is about seconds. */
+/**
+ * Tracks the server's time. The browser's clock may be minutes off, and lag is shown in seconds.
+ */
 import { signal } from "@preact/signals";
 
 let offsetMs = 0;
@@ -7,7 +9,7 @@ export function now(): number {
   return Date.now() + offsetMs;
 }
 
-/** The same for what is drawn again each second. */
+/** The server's time as a signal that updates every second. */
 export const tick = signal(now());
 
 export function setClock(serverNow: number): void {

@@ -1,4 +1,4 @@
-/** What an action has done, or why it has not. */
+/** Notifications that report the success or failure of a user action. */
 import { signal } from "@preact/signals";
 import { toApiError } from "../api/request.ts";
 import { changed } from "./poll.ts";
@@ -15,7 +15,7 @@ export function tell(text: string): void {
   setTimeout(() => notice.peek() === told && (notice.value = undefined), SHOWN_MS);
 }
 
-/** For a change that needs no dialog. An error stays until it is closed. */
+/** Awaits an action, shows its outcome and refreshes the page. An error stays until dismissed. */
 export async function act(work: Promise<unknown>, done: string): Promise<void> {
   try {
     await work;

@@ -1,4 +1,4 @@
-/** A list that is read page by page. What is shown does not move until the reader asks for it. */
+/** Loads a list page by page. Rows on screen do not change until the user asks for a reload. */
 import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { toApiError } from "../api/request.ts";
@@ -6,7 +6,7 @@ import type { ApiError } from "../api/request.ts";
 import { param } from "./address.ts";
 import { changes } from "./poll.ts";
 
-/** Pages that a search may go without filling the screen, before it asks whether to go on. */
+/** The most pages fetched to fill the screen before the user is asked whether to continue. */
 const SEARCH_PAGES = 10;
 const SCREEN_ROWS = 50;
 
@@ -23,7 +23,7 @@ export type LoadPage<Item> = (
 
 interface Listed<Item> extends Page<Item> {
   readonly scanned: number;
-  /** searched: it has looked for long and found little. */
+  /** The loading state. "searched" means that SEARCH_PAGES pages did not fill the screen. */
   readonly phase: "first" | "loading" | "idle" | "searched";
   readonly error?: ApiError | undefined;
 }
@@ -37,7 +37,7 @@ export class Pages<Item> {
     this.load = load;
   }
 
-  /** The rows stay until the new ones are there. */
+  /** Reloads from the first page. The old rows stay visible until the new rows arrive. */
   readonly restart = (): void => void this.#read({ items: [], scanned: 0 });
 
   readonly more = (): void => {
@@ -75,7 +75,7 @@ export class Pages<Item> {
   }
 }
 
-/** `key` names the list. It is read again after each change that is made from this page. */
+/** Returns the paged list identified by `key`. It reloads after each change that the user makes. */
 export function usePages<Item>(key: unknown, load: LoadPage<Item>): Pages<Item> {
   const pages = useMemo(() => new Pages(load), [JSON.stringify([param("namespace"), key])]);
   pages.load = load;

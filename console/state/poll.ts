@@ -1,6 +1,6 @@
 /**
- * Answers that are kept fresh. Parts of a page that ask the same share one request. A poll slows
- * down while nothing changes or its answers cost the server much, and stops while the page is
+ * Keeps server data fresh by polling. Components that need the same data share one request. A poll
+ * slows down while its data is unchanged or expensive to compute, and stops while the page is
  * hidden.
  */
 import { signal } from "@preact/signals";
@@ -14,17 +14,17 @@ import { may, session } from "./session.ts";
 
 const BUSY_MS = 2000;
 const IDLE_MS = 10_000;
-/** A frozen server accepts connections and never answers. */
+/** The request timeout. A frozen server accepts connections but never responds. */
 const PATIENCE_MS = 15_000;
-/** The wait after an answer, as a multiple of the time that the server took for it. */
+/** The delay after a response, as a multiple of the time that the server spent on it. */
 const REST = 160;
 const REST_MS_MAX = 20_000;
-/** Of pages that were left, so that going back shows them at once. */
+/** The number of unused polls that stay cached, so that going back shows a page immediately. */
 const KEPT_MAX = 40;
 
 type Load<T> = (signal: AbortSignal) => Promise<T>;
 
-/** The time of the network, as far as it is known. */
+/** The fastest response so far, which serves as an estimate of the network latency. */
 let fastestMs = Infinity;
 
 export class Poll<T> {
@@ -42,7 +42,7 @@ export class Poll<T> {
     this.#everyMs = everyMs;
   }
 
-  /** Stays when a later request fails. */
+  /** The last value received. It is kept if a later request fails. */
   get value(): T | undefined {
     return this.#value.value;
   }
@@ -80,7 +80,7 @@ export class Poll<T> {
     if (waitMs < Infinity) this.#timer = setTimeout(() => void this.#ask(), waitMs);
   }
 
-  /** Returns the wait until the next request. */
+  /** Stores a response and returns the delay until the next request. */
   #took(value: T, tookMs: number): number {
     const text = JSON.stringify(value);
     const isFirst = this.#text === undefined;
@@ -89,7 +89,7 @@ export class Poll<T> {
     this.#text = text;
     this.#error.value = undefined;
     fastestMs = Math.min(fastestMs, tookMs);
-    // The first one has waited behind all others of the page.
+    // Ignore the duration of the first request, which queued behind the page's other requests.
     const restMs = isFirst ? 0 : Math.min((tookMs - fastestMs) * REST, REST_MS_MAX);
     return Math.max(this.#everyMs, this.#unchanged >= 5 ? IDLE_MS : 0, restMs);
   }
@@ -97,7 +97,10 @@ export class Poll<T> {
 
 const polls = new Map<string, Poll<unknown>>();
 
-/** `key` names the question. Without `load` nothing is asked; with Infinity, only after changes. */
+/**
+ * Returns the shared poll identified by `key`. Without `load`, no request is sent. If `everyMs` is
+ * Infinity, the data is reloaded only on a refresh, such as after a user action.
+ */
 export function usePoll<T>(key: unknown, load: Load<T> | undefined, everyMs = BUSY_MS): Poll<T> {
   const name = JSON.stringify([session.value?.user, param("namespace"), key, !load, `${everyMs}`]);
   const poll = (polls.get(name) as Poll<T> | undefined) ?? new Poll<T>(everyMs);
@@ -114,7 +117,7 @@ export function usePoll<T>(key: unknown, load: Load<T> | undefined, everyMs = BU
   return poll;
 }
 
-/** Of an operation; nothing is asked that the user may not. */
+/** Polls an API operation. No request is sent if the user lacks permission for it. */
 export function useAnswer<Name extends OperationName>(
   name: Name,
   given: Given<Name>,

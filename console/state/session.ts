@@ -1,4 +1,6 @@
-/** Who is logged in, and what the server lets them do. What it does not is left off the pages. */
+/**
+ * Tracks the logged-in user and their permissions. Pages hide the controls that are not permitted.
+ */
 import { computed, effect, signal, untracked } from "@preact/signals";
 import { call, send } from "../api/call.ts";
 import type { Answer, OperationName } from "../api/call.ts";
@@ -10,7 +12,7 @@ import { setClock } from "./clock.ts";
 export type Session = Answer<"getSession">;
 export type Right = OperationName | "payloads" | `startJob:${string}`;
 
-/** Rights change while a page is open. */
+/** The interval for reloading the session, since permissions can change while a page is open. */
 const AGAIN_MS = 30_000;
 
 export const session = signal<Session | undefined>(undefined);
@@ -20,7 +22,7 @@ export function may(right: Right): boolean {
   return session.value?.may.includes(right) ?? false;
 }
 
-/** A command of the Redis protocol: "set", "acl|setuser". */
+/** Returns whether the user may run a Redis command, such as "set" or "acl|setuser". */
 export function mayRun(command: string): boolean {
   return session.value?.commands.includes(command) ?? false;
 }
@@ -54,7 +56,7 @@ export async function logIn(user: string, password: string): Promise<void> {
 
 export async function logOut(): Promise<void> {
   await send("deleteSession", {});
-  // Nothing of what this user has seen stays in memory.
+  // Reloading clears all of this user's data from memory.
   location.reload();
 }
 

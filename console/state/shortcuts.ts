@@ -1,19 +1,21 @@
-/** Keys of the keyboard. Each part names its own for as long as it is shown. */
+/** Keyboard shortcuts. Each component registers its shortcuts for as long as it is mounted. */
 import { signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 
 export interface Shortcut {
-  /** As KeyboardEvent.key; "g d" is one after the other. */
+  /** A KeyboardEvent.key value, or a two-key sequence such as "g d". */
   readonly key: string;
   readonly label: string;
   readonly run: () => void;
-  /** It is not named at the foot of the page. */
+  /** Whether the shortcut is omitted from the footer. */
   readonly isQuiet?: boolean;
 }
 
 export const shortcuts = signal<readonly Shortcut[]>([]);
 
-/** `layer`: whether they come before others with the same key, or give way to them. */
+/**
+ * Registers shortcuts. With "over" they override others on the same key; with "under" they yield.
+ */
 export function useShortcuts(given: readonly Shortcut[], layer: "over" | "under" = "over"): void {
   const latest = useRef(given);
   latest.current = given;

@@ -1,6 +1,6 @@
 /**
- * A stream that is open only while it is looked at: browsers have six connections to a server, for
- * all their tabs together.
+ * Keeps a streaming request open only while the page is visible, because browsers allow just six
+ * connections per server across all tabs.
  */
 import { signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
@@ -14,13 +14,13 @@ const isVisible = signal(!document.hidden);
 document.addEventListener("visibilitychange", () => (isVisible.value = !document.hidden));
 
 interface Stream<Item> {
-  /** Undefined: it is closed. */
+  /** Opens the stream. If undefined, the stream stays closed. */
   readonly open: ((signal: AbortSignal) => Promise<AsyncIterable<Item>>) | undefined;
-  /** Given what has come, a few times a second. */
+  /** Receives the new items in batches, a few times per second. */
   readonly take: (items: readonly Item[]) => void;
 }
 
-/** `key` names it. When it ends or fails, it is opened again. */
+/** Subscribes to the stream identified by `key`, and reconnects when it ends or fails. */
 export function useStream<Item>(
   key: string,
   stream: Stream<Item>,

@@ -1,8 +1,8 @@
-/** Text and files that leave the page. */
+/** Copies text to the clipboard and saves files as downloads. */
 import { tell } from "./notices.ts";
 
 export function copy(text: string, what: string): void {
-  // Browsers have no clipboard for pages that come without TLS from another machine.
+  // The clipboard API is unavailable on pages served from another machine without TLS.
   if (isSecureContext) {
     navigator.clipboard.writeText(text).then(
       () => tell(`${what} copied`),

@@ -1,4 +1,6 @@
-/** Keys, values and payloads: text if they are UTF-8. */
+/**
+ * Converts and formats binary data, which the API sends as a string if it is UTF-8, else as base64.
+ */
 
 export type Bytes = string | { readonly base64: string };
 
@@ -16,7 +18,7 @@ export function payloadOf(event: {
     : { base64: event.payloadBase64 };
 }
 
-/** In one line, with \xNN for what cannot be seen, as redis-cli writes it. */
+/** Formats bytes on one line, with \xNN for unprintable bytes, as redis-cli does. */
 export function escaped(value: Bytes): string {
   const [text, hidden] =
     typeof value === "string" ? [value, /[\p{Cc}\\]/gu] : [atob(value.base64), /[^ -[\]-~]/g];
@@ -26,7 +28,7 @@ export function escaped(value: Bytes): string {
   });
 }
 
-/** The other way. */
+/** Parses the output of escaped() back into bytes. */
 export function unescaped(text: string): Bytes {
   const parts = text.split(/(\\\\|\\x[\da-f]{2})/i).map((part, at) => {
     if (at % 2 === 0) return [...bytesOf(part)];

@@ -1,11 +1,11 @@
-/** Numbers as people read them. */
+/** Formats counts, sizes, durations and rates for display. */
 
-/** In groups of three, with a space that is the same in every language and does not break. */
+/** Formats an integer with narrow no-break spaces as locale-neutral thousands separators. */
 export function count(value: number): string {
   return String(Math.round(value)).replaceAll(/\B(?=(?:\d{3})+$)/g, "\u202F");
 }
 
-/** Two digits are enough of what is measured. */
+/** Formats a measurement: two significant digits below 10, and otherwise a rounded integer. */
 export function about(value: number): string {
   return Math.abs(value) >= 10 ? count(value) : String(Number(value.toPrecision(2)));
 }
@@ -26,7 +26,7 @@ const units = [
   ["s", 1000],
 ] as const;
 
-/** "14 min", "1 h 5 min", "0.4 s". */
+/** Formats a duration, for example as "14 min", "1 h 5 min" or "0.4 s". */
 export function duration(ms: number): string {
   if (ms < 99.5) return `${about(Math.max(ms, 0))} ms`;
   if (ms < 10_000) return `${about(ms / 1000)} s`;
@@ -48,18 +48,18 @@ const rateUnits = [
   ["d", 86_400],
 ] as const;
 
-/** The shortest unit of time that has at least one event, and its length in seconds. */
+/** Returns the shortest time unit in which the rate is at least 1, with its length in seconds. */
 export function rateUnit(perSecond: number): readonly [name: string, seconds: number] {
   return rateUnits.find(([, seconds]) => perSecond * seconds >= 0.995) ?? rateUnits[3];
 }
 
-/** "12/s", "3/min". */
+/** Formats a rate, for example as "12/s" or "3/min". */
 export function rate(perSecond: number): string {
   const [name, seconds] = perSecond === 0 ? rateUnits[0] : rateUnit(perSecond);
   return `${about(perSecond * seconds)}/${name}`;
 }
 
-/** A value of a chart: six significant digits, but every digit before the point. */
+/** Formats a chart value with six significant digits, or all integer digits if there are more. */
 export function measured(value: number): string {
   const magnitude = Math.abs(value);
   if (magnitude >= 1e5 && magnitude <= Number.MAX_SAFE_INTEGER) return count(value);
@@ -70,7 +70,7 @@ export function measured(value: number): string {
   return count(Number(whole)) + (fraction === undefined ? "" : `.${fraction}`);
 }
 
-/** The labels of evenly spaced values, with one unit and as many digits as tell them apart. */
+/** Formats evenly spaced axis values with a common unit and enough digits to distinguish them. */
 export function scaleLabels(values: readonly number[]): string[] {
   const most = Math.max(...values.map(Math.abs));
   const step = Math.abs((values[1] ?? 0) - (values[0] ?? 0)) || most;

@@ -1,6 +1,6 @@
 /**
- * The line that filters events: `id:welcome- region=eu refund`. That is the beginning of the id,
- * tags, and text to look for. Quotes keep spaces, and make text of anything.
+ * Parses and formats the event filter syntax. `id:welcome- region=eu refund` has an id prefix, a
+ * tag and search text. Quotes preserve spaces and make their content literal.
  */
 
 export interface LineFilter {
@@ -30,7 +30,7 @@ export function filterLine({ prefix, meta = {}, text }: LineFilter): string {
   return [prefix && `id:${plain(prefix)}`, ...tags, text && plain(text)].filter(Boolean).join(" ");
 }
 
-/** Of a field that takes only tags. Throws what is wrong with it. */
+/** Parses a list of name=value tags. Throws a user-facing error if it contains anything else. */
 export function parseTags(line: string): Readonly<Record<string, string>> {
   const { prefix, text = prefix, meta = {} } = parseFilterLine(line);
   if (text !== undefined) throw new Error(`Invalid tag "${text}": expected name=value`);

@@ -2,10 +2,10 @@
 
 export const WORKFLOW_PREFIX = "workflow.";
 
-/** The join of a batch has this tag, with the id of the batch. */
+/** The tag that holds the batch id on a batch's join event. */
 export const BATCH_TAG = "cronos.batch";
 
-/** Undefined: the topic does not belong to a workflow. */
+/** Returns the name of the workflow that uses the topic, or undefined for an ordinary topic. */
 export function workflowOfTopic(topic: string): string | undefined {
   return (topic.startsWith(WORKFLOW_PREFIX) && topic.slice(WORKFLOW_PREFIX.length)) || undefined;
 }

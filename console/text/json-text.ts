@@ -1,7 +1,7 @@
-/** JSON as text. Parsing it would round large numbers, and change the order of some fields. */
+/** Manipulates JSON as text, because parsing would round large numbers and reorder some fields. */
 
 const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
-/** Deeper levels are indented no further: the spaces would be more than the text. */
+/** The maximum indentation depth. Beyond it, the output would be mostly spaces. */
 const LEVELS_MAX = 40;
 
 export function isJson(text: string): boolean {
@@ -25,7 +25,7 @@ export function indented(json: string): string {
   return parts.join("");
 }
 
-/** The fields of an object, or the items of an array by their numbers, each without spaces. */
+/** Splits a JSON object or array into a map from field names or indexes to compact JSON text. */
 export function membersOf(json: string): Map<string, string> {
   const members = new Map<string, string>();
   let level = 0;
@@ -45,7 +45,7 @@ export function membersOf(json: string): Map<string, string> {
   return members;
 }
 
-/** Of values that are JSON already. */
+/** Builds the text of a JSON object from values that are already JSON text. */
 export function objectOf(members: Iterable<readonly [string, string]>): string {
   return `{${Array.from(members, ([name, json]) => `${JSON.stringify(name)}:${json}`).join(",")}}`;
 }

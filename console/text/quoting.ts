@@ -1,6 +1,6 @@
-/** Users' names and text inside statements and command lines. */
+/** Quotes user input for use in InfluxQL statements and shell commands. */
 
-/** Of InfluxQL. */
+/** Quotes an InfluxQL identifier. */
 export function identifier(name: string): string {
   return `"${name.replaceAll(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;
 }
@@ -9,7 +9,7 @@ export function literal(text: string): string {
   return `'${text.replaceAll(/['\\]/g, "\\$&").replaceAll("\n", "\\n")}'`;
 }
 
-/** A regular expression of InfluxQL that finds this text, in any letter case. */
+/** Returns an InfluxQL regular expression that matches the literal text, ignoring case. */
 export function containing(text: string): string {
   const plain = text.replaceAll(/[^\w\u0080-\uFFFF]/g, (each) => {
     return `\\x${each.charCodeAt(0).toString(16).padStart(2, "0")}`;

@@ -4,26 +4,26 @@
  */
 import { about, rateUnit } from "./figures.ts";
 
-/** Factors of ten between the bottom and the top of a lane. */
+/** The number of powers of ten between the bottom and the top of a lane. */
 const DECADES = 3;
 
 export interface RateScale {
-  /** Of events per second: 0 at the bottom, 1 at the top. */
+  /** Maps a rate in events per second to a height from 0 (bottom) to 1 (top). */
   readonly heightOf: (perSecond: number) => number;
-  /** One for each factor of ten, from the top. None if there are no events. */
+  /** A grid line for each power of ten, from the top down. It is empty if there are no events. */
   readonly marks: readonly { readonly height: number; readonly label: string }[];
 }
 
-/** Events per second. */
+/** Converts an event count in a time span to events per second. */
 export function rateIn(span: { readonly from: number; readonly to: number }, events: number) {
   return (events * 1000) / Math.max(span.to - span.from, 1);
 }
 
-/** Its top is the first power of ten that no rate exceeds. */
+/** Returns a scale whose top is the smallest power of ten that no rate exceeds. */
 export function rateScale(rates: readonly number[]): RateScale {
   const most = Math.max(0, ...rates);
   if (most === 0) return { heightOf: () => 0, marks: [] };
-  // A tenth, so that the lowest mark is no smaller than 0.1.
+  // Choose the unit for a tenth of the maximum, so that the lowest label is at least 0.1.
   const [unit, seconds] = rateUnit(most / 10);
   const top = Math.ceil(Math.log10(most * seconds));
   return {

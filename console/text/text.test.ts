@@ -13,7 +13,7 @@ import { seeds } from "../../test/support/torture.ts";
 const now = Date.UTC(2030, 0, 9, 12);
 const HOUR = 3_600_000;
 
-/** Calls `check` with makers of random texts; a failure names its seed. */
+/** Calls `check` with random text generators. A failure reports its seed. */
 function fuzz(
   parts: readonly string[],
   check: (text: () => string, random: SeededRandom) => void,
@@ -26,7 +26,7 @@ function fuzz(
   }
 }
 
-test("figures are short", () => {
+test("numbers are formatted compactly", () => {
   assert.deepEqual([0, 999, 1_234_567].map(count), ["0", "999", "1\u202F234\u202F567"]);
   assert.deepEqual([0.034, 1.44, 9.99, 212.4].map(about), ["0.034", "1.4", "10", "212"]);
   assert.deepEqual([0, 1536, 96 * 2 ** 30].map(size), ["0 B", "1.5 KB", "96 GB"]);
@@ -47,7 +47,7 @@ test("a value of a chart has no rounding noise, and all digits before the point"
   );
 });
 
-test("the labels of a scale are short, and differ", () => {
+test("axis labels are short and distinct", () => {
   const cases = [
     [[0.1, 0.2, 0.1 + 0.2], "0.1 0.2 0.3"],
     [[1000.1, 1000.2], "1000.1 1000.2"],
@@ -60,7 +60,7 @@ test("the labels of a scale are short, and differ", () => {
   for (const [values, labels] of cases) assert.equal(scaleLabels(values).join(" "), labels);
 });
 
-test("a tick of a chart is as exact as the distance to the next one", () => {
+test("the precision of a tick label matches the tick spacing", () => {
   const noon = Date.UTC(2030, 0, 9, 12);
   assert.deepEqual(
     [100, 5000, HOUR, 48 * HOUR, 2160 * HOUR].map((step) => tickLabel(noon, step, "UTC")),
@@ -134,7 +134,7 @@ test("times are read as people type them", () => {
   );
 });
 
-test("the filter line has an id, tags and text, and is written back as it is read", () => {
+test("an event filter with id, tags and text survives formatting and parsing", () => {
   const filter = parseFilterLine('id:welcome-  region=eu "a b"="c=d" late  refund "x=1"');
   assert.deepEqual(filter, {
     prefix: "welcome-",
@@ -177,7 +177,7 @@ test("JSON keeps its digits and its order", () => {
   });
 });
 
-test("any bytes can be shown in a line, and typed again", () => {
+test("any bytes survive escaping and unescaping", () => {
   assert.equal(escaped("ü\n\\"), String.raw`ü\x0a\\`);
   assert.equal(hexDump(bytesOf("A\0")), `000000  ${"41 00".padEnd(47)}  A.`);
   fuzz(["\\", "x", "41", "\0", "\u0085", "ü", "\uFEFF"], (text, random) => {
@@ -187,7 +187,7 @@ test("any bytes can be shown in a line, and typed again", () => {
   });
 });
 
-test("the axis has room for the next minute and the next month, and ticks that fit", () => {
+test("the axis shows both the next minute and the next month, and its ticks fit", () => {
   const middle = placeOf(logAxis, 0);
   const minute = placeOf(logAxis, 60_000);
   assert.ok(middle > 0.45 && middle < 0.5 && minute - middle > 0.05);
@@ -202,7 +202,7 @@ test("the axis has room for the next minute and the next month, and ticks that f
   assert.ok(ticksOf(logAxis, 1000).length > 9);
 });
 
-test("a time of day may have a day before it, and am or pm behind it", () => {
+test("a time of day may be preceded by a day and followed by am or pm", () => {
   const noon = new Date(2030, 0, 31, 12).getTime();
   assert.deepEqual(
     ["6pm", "12 am", "tomorrow 9:00", "today 9am", "13pm", "9"].map((text) =>

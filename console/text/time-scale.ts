@@ -1,12 +1,17 @@
-/** The time axis: now in the middle, and logarithmic both ways, so that seconds and weeks show. */
+/**
+ * The scale of the time axis. By default it is logarithmic on both sides of the current time, so
+ * that both seconds and weeks are visible.
+ */
 
-/** Closer to now than this it is nearly linear; the server makes its bins by the same curve. */
+/**
+ * Within this distance of now, the scale is nearly linear. The server's bins use the same curve.
+ */
 const NEAR_MS = 20_000;
 const MINUTE = 60_000;
 const HOUR = 3_600_000;
 const DAY = 86_400_000;
 
-/** Its ends are distances from now. */
+/** A time axis. `from` and `to` are offsets from the current time in milliseconds. */
 export interface Axis {
   readonly from: number;
   readonly to: number;
@@ -21,14 +26,14 @@ export interface Tick {
   readonly label: string;
 }
 
-/** Of a distance from now: 0 at the left end, 1 at the right. */
+/** Maps an offset from the current time to a position from 0 (left) to 1 (right). */
 export function placeOf({ from, to, scale }: Axis, distance: number): number {
   const bend = (ms: number): number =>
     scale === "log" ? Math.sign(ms) * Math.log1p(Math.abs(ms) / NEAR_MS) : ms;
   return (bend(distance) - bend(from)) / (bend(to) - bend(from));
 }
 
-/** As many as have room, the most telling first, and none under the clock in the middle. */
+/** Returns as many ticks as fit, in order of usefulness, avoiding the current time's label. */
 export function ticksOf(axis: Axis, width: number): Tick[] {
   const steps =
     axis.scale === "log"

@@ -1,7 +1,9 @@
-/** Documents as the text that the server has sent, so that no number is rounded on its way back. */
+/** Handles documents as JSON text without parsing them, so that numbers are never rounded. */
 import { isJson, objectOf } from "../../text/json-text.ts";
 
-/** The filter line: a filter of MongoDB as JSON, or words such as `city=Rome age>30`. */
+/**
+ * Converts the filter input to JSON. It accepts a MongoDB filter or terms like `city=Rome age>30`.
+ */
 export function filterOf(line: string): string {
   if (line.trimStart().startsWith("{")) return line;
   const operators: Readonly<Record<string, string>> = {
@@ -31,7 +33,7 @@ function valueOf(field: string, text: string): string {
   return isJson(text) ? text : JSON.stringify(text);
 }
 
-/** For a cell: a string without its quotes, an id or a date without its wrapper. */
+/** Formats a JSON value for a table cell, without quotes or Extended JSON wrappers. */
 export function shownValue(json = ""): string {
   const [, inner = json] = /^\{"\$(?:oid|date|number\w+)":("[^"]*")\}$/.exec(json) ?? [];
   return inner.startsWith('"') ? JSON.parse(inner) : inner;
@@ -41,9 +43,9 @@ export function shownValue(json = ""): string {
 const ISO_MS_MAX = Date.UTC(10_000, 0) - 1;
 
 /**
- * Canonical Extended JSON without the wrappers that a reader can do without: 5 is an Int32, and 5.0
- * a Double. Unlike the relaxed form it keeps that of an Int64, so every value is read back with its
- * type. No pattern matches inside a string, where quotes are escaped.
+ * Simplifies canonical Extended JSON without losing types: 5 is an Int32 and 5.0 is a Double.
+ * Unlike the relaxed form, it keeps the wrapper of an Int64. The patterns cannot match inside a
+ * string, because quotes are escaped there.
  */
 export function typedText(canonical: string): string {
   return canonical

@@ -13,7 +13,7 @@ test("an edit writes only the fields that were touched", () => {
   assert.throws(() => updateOf(old, '{"_id":2}'), /The _id is 2: expected 1/);
 });
 
-test("a plain number keeps the type of the one that it replaces", () => {
+test("a plain number keeps the type of the number that it replaces", () => {
   const cases = [
     ["5.0", "6", "6.0"],
     ["1e-7", "-0", "-0.0"],
@@ -32,7 +32,7 @@ test("a plain number keeps the type of the one that it replaces", () => {
   }
 });
 
-test("what paths cannot express is written whole, if it is unchanged in the database", () => {
+test("an edit that paths cannot express replaces the value, provided the stored value is unchanged", () => {
   const old = '{"_id":1,"a":[1],"o":{"x":1,"y":2}}';
   assert.deepEqual(updateOf(old, '{"_id":1,"a":[1, 2.0],"o":{"y":2,"x":1}}'), {
     update: '{"$set":{"a":[1,2.0],"o":{"y":2,"x":1}}}',

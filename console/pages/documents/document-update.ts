@@ -1,9 +1,10 @@
 /**
- * The update that an edit of a document's text means. It names only the values that were changed,
- * so all others keep their bytes, and what other clients have written meanwhile.
+ * Converts an edit of a document's text into an update. The update sets only the changed values, so
+ * all other values keep their exact bytes and any concurrent changes by other clients.
  *
- * An array, and an object that paths cannot bring into the edited form (fields in another order, a
- * name with a dot), is written whole, on the condition that the stored one still equals its text.
+ * An array is replaced as a whole, and so is an object whose edit cannot be expressed with paths
+ * (reordered fields, or a name with a dot). Such a replacement applies only if the stored value
+ * still equals the original text.
  */
 import { isJson, membersOf, objectOf } from "../../text/json-text.ts";
 
@@ -11,9 +12,9 @@ type Entry = readonly [path: string, json: string];
 type Members = ReadonlyMap<string, string>;
 
 export interface DocumentUpdate {
-  /** Update operators, or the whole document. */
+  /** The JSON text of the update operators or of a replacement document. */
   readonly update: string;
-  /** Fields for the filter, beside _id. */
+  /** The conditions to add to the filter besides _id. */
   readonly conditions: readonly Entry[];
 }
 
@@ -23,7 +24,7 @@ interface Changes {
   readonly conditions: Entry[];
 }
 
-/** Both are typedText(). Undefined: nothing has changed. */
+/** Returns the update between two texts in typedText() format, or undefined if nothing changed. */
 export function updateOf(old: string, edited: string): DocumentUpdate | undefined {
   if (!isJson(edited) || !edited.trimStart().startsWith("{"))
     throw new Error("The document is not a JSON object");
@@ -64,7 +65,10 @@ function collect(
   }
 }
 
-/** Whether $set and $unset give these fields in this order. $set appends, and sorts new fields. */
+/**
+ * Returns whether $set and $unset can produce the fields of `after` in the same order. $set appends
+ * new fields in sorted order.
+ */
 function hasPaths(before: Members, after: Members): boolean {
   const names = [...after.keys()];
   const kept = [...before.keys()].filter((name) => after.has(name));
@@ -76,7 +80,7 @@ function hasPaths(before: Members, after: Members): boolean {
   );
 }
 
-/** Not one that stands for a value, such as {"$oid": …}. A DBRef is an object. */
+/** Returns whether the JSON is an object (or DBRef) and not a type wrapper such as {"$oid": …}. */
 function isObject(json: string): boolean {
   return /^\{(?!"\$(?!ref"))/.test(json);
 }
@@ -96,7 +100,7 @@ function withOldType(old: string, json: string): string {
     return objectOf(withOldTypes(membersOf(old), membersOf(json)));
   if (isArray(old) && isArray(json)) {
     const [before, after] = [old, json].map((each) => [...membersOf(each).values()]);
-    // If items were added, removed or moved, a position does not tell which was replaced.
+    // If items were added, removed or moved, the position does not identify the replaced item.
     if (before === undefined || after?.length !== before.length) return json;
     const known = new Set(before);
     const items = after.map((item, at) =>

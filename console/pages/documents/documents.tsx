@@ -1,4 +1,4 @@
-/** The documents of a bucket, with their fields as columns. */
+/** The documents page, which lists the documents of a bucket with their fields as columns. */
 import { Button, Select } from "../../parts/button.tsx";
 import { open } from "../../parts/dialog.tsx";
 import { Filter } from "../../parts/fields.tsx";

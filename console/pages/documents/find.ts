@@ -1,4 +1,4 @@
-/** Finds documents, and leaves them text. */
+/** Queries documents and returns them as unparsed JSON text. */
 import { JsonText, send } from "../../api/call.ts";
 import { toApiError } from "../../api/request.ts";
 import type { Page } from "../../state/paging.ts";
@@ -7,7 +7,7 @@ import { typedText } from "./document-text.ts";
 
 type Fields = Readonly<Record<string, string>>;
 
-/** The fields of the request and `next` of the answer are JSON. */
+/** Runs a find request. The values of `fields` and the returned `next` are JSON text. */
 export async function find(
   bucket: string,
   fields: Fields,
@@ -23,8 +23,8 @@ export async function find(
 }
 
 /**
- * A page of a list. The server holds a query for a minute, and a reader may take longer to scroll:
- * then the query is made again without the documents that were read. `after` is "COUNT CURSOR".
+ * Fetches one page of documents. `after` has the form "COUNT CURSOR". The server keeps a cursor for
+ * a minute; if it has expired, the query is run again and skips the COUNT documents already read.
  */
 export async function findPage(
   bucket: string,

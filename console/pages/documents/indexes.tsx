@@ -1,4 +1,4 @@
-/** The indexes of a bucket. */
+/** Lists, creates and drops the indexes of a bucket. */
 import { call } from "../../api/call.ts";
 import type { Index } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";

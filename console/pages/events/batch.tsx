@@ -1,4 +1,4 @@
-/** The counts and children of a batch, on the page of its join. */
+/** Shows the progress and children of a batch on the page of its join event. */
 import { useEffect } from "preact/hooks";
 import { call } from "../../api/call.ts";
 import type { Batch, BatchChild } from "../../api/schemas.ts";
@@ -57,7 +57,7 @@ function Children({ id, batch }: { readonly id: string; readonly batch: Batch })
   );
   useEffect(() => {
     const { phase, items } = pages.state.peek();
-    // Reloading would take a reader who has scrolled further back to the first page.
+    // Reload only if one page is loaded, or a user who has scrolled would lose their position.
     if (phase === "idle" && items.length <= PAGE_ROWS) pages.restart();
   }, [unfinished]);
   const figures = { Unfinished: unfinished, Done: done, Dead: dead, Cancelled: cancelled };

@@ -1,4 +1,7 @@
-/** Moves and cancels events: some by their ids at once, all that match by a job on the server. */
+/**
+ * Dialogs that reschedule and cancel events. Events selected by id are changed immediately, and
+ * events selected by a filter are changed by a task on the server.
+ */
 import { call } from "../../api/call.ts";
 import type { JobFilter } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";

@@ -1,4 +1,4 @@
-/** What a list has, whole, as a file with one line of JSON for each row. */
+/** A button that downloads all pages of a list as newline-delimited JSON. */
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { Button } from "../../parts/button.tsx";
@@ -8,12 +8,12 @@ import type { Page } from "../../state/paging.ts";
 import { download } from "../../state/take-away.ts";
 import { count, plural } from "../../text/figures.ts";
 
-/** It is held in the browser's memory. */
+/** The size limit of a download, which is assembled in the browser's memory. */
 const CHARACTERS_MAX = 200_000_000;
 
 interface Props {
   readonly name: string;
-  /** Items that are text are JSON already. */
+  /** Loads one page. String items are taken to be JSON already. */
   readonly load: (after: string | undefined) => Promise<Page<unknown>>;
 }
 

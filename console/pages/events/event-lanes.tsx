@@ -1,4 +1,4 @@
-/** A lane for each group: how long the event waited, was with a worker, and paused. */
+/** Draws an event's timeline in each group: waiting, running and retry delays. */
 import type { EventHistory, Note } from "../../api/schemas.ts";
 import { ElapsedTicks } from "../../parts/elapsed-ticks.tsx";
 import { Section } from "../../parts/layout.tsx";
@@ -21,7 +21,7 @@ const marks = {
 
 type Row = EventHistory["groups"][number] & { readonly stretches: readonly Stretch[] };
 
-/** An attempt of a millisecond is drawn wider than it was, above its neighbours. */
+/** Sorts attempts last so they are drawn on top, since very short attempts are widened. */
 function attemptsLast(a: Stretch, b: Stretch): number {
   return Number(a.kind === "due") - Number(b.kind === "due");
 }

@@ -1,4 +1,4 @@
-/** Events that match a filter, and what can be done with many of them. */
+/** Lists the events that match a filter, with bulk actions on the selection. */
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo } from "preact/hooks";
@@ -27,18 +27,18 @@ import { chosenSpan, TimeRange } from "./time-range.tsx";
 const TAG_COLUMNS = 2;
 
 interface Props {
-  /** Undefined: all. */
+  /** The topic to list. If omitted, all topics are searched. */
   readonly topic?: string;
   readonly state?: string | undefined;
   readonly id?: string | undefined;
-  /** When there is no filter. */
+  /** The content to show if the unfiltered list is empty. */
   readonly empty: ComponentChildren;
 }
 
 export function EventList({ topic, state, id, empty }: Props) {
   const [line, from, to] = ["filter", "from", "to"].map(param);
   const key = JSON.stringify(["events", topic, state, id, line, from, to]);
-  // A token goes on only with the times that it began with.
+  // Resolve relative times once, because a page token is only valid for its original time range.
   const span = useMemo(chosenSpan, [key]);
   const filter = { state, id, ...span, ...parseFilterLine(line ?? "") };
   const query: Given<"searchEvents"> = {
@@ -108,7 +108,7 @@ function columnsOf(
   items: readonly FoundEvent[],
   { topic, state }: Pick<Props, "state"> & { readonly topic: string | undefined },
 ): (Column<FoundEvent> | false)[] {
-  // Of the first page, so that the columns stay as they are.
+  // Tag columns come from the first page only, so they do not change while scrolling.
   const tags = [...new Set(items.slice(0, 100).flatMap(({ meta }) => Object.keys(meta)))].slice(
     0,
     TAG_COLUMNS,

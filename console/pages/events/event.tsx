@@ -1,4 +1,4 @@
-/** One event: where is it, and why? */
+/** The page of a single event, with its state, history, payload and actions. */
 import { call, urlOf } from "../../api/call.ts";
 import type { EventHistory, EventLife } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
@@ -103,7 +103,7 @@ function Actions({ life }: { readonly life: Life }) {
   );
 }
 
-/** Publishes a copy that is due at once. */
+/** Returns a curl command that publishes a copy of the event, due immediately. */
 function asCurl({ topic, id, payload, payloadBase64, meta }: EventLife): string {
   const body = JSON.stringify({ id: `${id}-${now()}`, payload, payloadBase64, meta });
   const { href } = urlOf("publishEvent", { topic, body: { id } });
@@ -167,7 +167,7 @@ function LastError({ life: { topic, groups } }: { readonly life: Life }) {
   );
 }
 
-/** In this order, the first at its beginning. */
+/** Returns whether `text` starts with the first part and contains all parts in order. */
 function hasParts(text: string, parts: readonly string[]): boolean {
   let at = 0;
   return (

@@ -1,4 +1,4 @@
-/** What the handler of an event has reported: its result and its latest progress. */
+/** Shows the result and the latest progress that an event's handler has reported. */
 import { Value } from "../../parts/value.tsx";
 import { useAnswer } from "../../state/poll.ts";
 import type { EventName } from "./neighbours.ts";

@@ -26,7 +26,7 @@ const life: EventHistory = {
   ],
 };
 
-test("a life is waiting, work and pauses, one behind the other", () => {
+test("an event's timeline is a sequence of waits, attempts and retry delays", () => {
   const lanes = life.groups.map((group) =>
     stretchesOf(life, group, 12_000).map(({ kind, from, to }) => `${kind} ${from}-${to}`),
   );
@@ -36,7 +36,7 @@ test("a life is waiting, work and pauses, one behind the other", () => {
   ]);
 });
 
-test("the group in which it is worst off is told first", () => {
+test("the group with the worst state is described first", () => {
   assert.deepEqual(sentences(life, 12_000), [
     "Running on a worker of mailer for 3 s.",
     "Done in audit.",

@@ -1,4 +1,4 @@
-/** The life of an event, in words and as stretches of time. */
+/** Describes the lifecycle of an event as sentences and as intervals for a timeline. */
 import type { EventHistory, EventLife, Note, Notice } from "../../api/schemas.ts";
 import { duration, plural } from "../../text/figures.ts";
 import { BATCH_TAG, workflowOfTopic } from "../../text/job-names.ts";
@@ -18,15 +18,15 @@ export const stateNames = {
 type InGroup = EventHistory["groups"][number];
 
 export interface Stretch {
-  /** The classes of the time axis: waited for a worker, was with one, paused. */
+  /** The CSS class: "waiting" for a wait for a worker, "due" for an attempt, "done" for a delay. */
   readonly kind: "waiting" | "due" | "done";
   readonly from: number;
   readonly to: number;
-  /** Of an attempt that has ended. */
+  /** The history entry, if the interval is a finished attempt. */
   readonly note?: Note;
 }
 
-/** Where it is: the groups in which it is worst off come first. */
+/** Returns sentences that describe the event's state, starting with the worst group. */
 export function sentences(life: EventHistory, now: number): string[] {
   const { state, dueAt = now, groups, history } = life;
   if (state === "pending" && isHeld(dueAt)) return ["Held.", reasonForHold(life)];
@@ -93,7 +93,7 @@ export function noteText(note: Note | Notice): string {
   return texts[kind];
 }
 
-/** Of one group, in their order. */
+/** Returns the event's intervals in one group, in chronological order. */
 export function stretchesOf(life: EventHistory, inGroup: InGroup, now: number): Stretch[] {
   const stretches: Stretch[] = [];
   const { dueAt = now } = life;

@@ -1,4 +1,4 @@
-/** Why an event is not found, and those whose ids begin like it. */
+/** Explains why an event was not found, and suggests events with a similar id prefix. */
 import { Empty, Loading } from "../../parts/layout.tsx";
 import { link } from "../../state/address.ts";
 import { useAnswer } from "../../state/poll.ts";

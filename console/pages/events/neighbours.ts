@@ -1,4 +1,6 @@
-/** The list that an event was opened from, so that its page can go on to the next one. */
+/**
+ * Remembers the list that an event was opened from, for navigating to the next or previous event.
+ */
 
 export interface EventName {
   readonly topic: string;

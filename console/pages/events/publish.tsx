@@ -1,4 +1,4 @@
-/** Publishes an event by hand. */
+/** The button and dialog for publishing an event manually. */
 import { call } from "../../api/call.ts";
 import { Button } from "../../parts/button.tsx";
 import { Dialog, open } from "../../parts/dialog.tsx";
@@ -27,7 +27,7 @@ export function PublishButton({ topic, isPrimary }: Props) {
   );
 }
 
-/** Offers those that there are; any other name makes a new one. */
+/** A topic input that suggests existing topics. Any other name creates a new topic. */
 export function TopicField({ topic }: Props) {
   const names = useAnswer("listTopics", {}, Infinity)
     .value?.topics.slice(0, 200)

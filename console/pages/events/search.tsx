@@ -1,4 +1,4 @@
-/** Events of all topics. */
+/** The page that searches events across all topics. */
 import { Head } from "../../parts/layout.tsx";
 import { here, param } from "../../state/address.ts";
 import { filterLine } from "../../text/filter-line.ts";

@@ -1,4 +1,7 @@
-/** The span of time of a list: `from` and `to` of the address, Unix ms or such as -1h. */
+/**
+ * The time range picker. The range is stored in the URL parameters `from` and `to`, as Unix ms or
+ * as relative times such as -1h.
+ */
 import { Button } from "../../parts/button.tsx";
 import { Dialog, open } from "../../parts/dialog.tsx";
 import type { Form } from "../../parts/dialog.tsx";
@@ -21,7 +24,7 @@ export function chosenSpan(): {
   return { from, to };
 }
 
-/** The keys [ and ] move it by its length. */
+/** Shows the selected time range. The keys [ and ] shift the range by its own length. */
 export function TimeRange({ unset = "Any time" }: { readonly unset?: string }) {
   const { from, to } = chosenSpan();
   const shift = (side: 1 | -1) => (): void => {
@@ -61,7 +64,7 @@ function Edit() {
   const show = async (form: Form): Promise<string> => {
     const [from, to] = [form("from"), form("to")].map((text) => {
       const time = text.trim() === "" ? undefined : typedTime(text, "last");
-      // What is told from now on stays so in the address.
+      // Relative times stay relative in the URL.
       return time === undefined || /^\s*\d+[-:]/.test(text) ? time : text.trim();
     });
     replace(here({ from, to }));
@@ -87,7 +90,7 @@ function Edit() {
   );
 }
 
-/** With absolute times, so that it shows the same tomorrow. */
+/** Copies a link to this page with absolute times, so that it shows the same range later. */
 export function copyLink(span = chosenSpan()): void {
   copy(new URL(here(span), location.href).href, "Link");
 }

@@ -1,4 +1,4 @@
-/** The keys of an ordered group that wait behind a dead letter. */
+/** Lists the keys of an ordered group that are blocked by a dead letter. */
 import { call } from "../../api/call.ts";
 import type { BlockedKey, Group } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";

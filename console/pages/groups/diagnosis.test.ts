@@ -17,7 +17,7 @@ const group = {
 };
 const pace: Pace = { fired: 5, acknowledged: 10, failed: 0, died: 0 };
 
-test("the outlook is the backlog by what the group gains", () => {
+test("the catch-up time is the backlog divided by the net processing rate", () => {
   const paces = [pace, { ...pace, fired: 25 }, { ...pace, fired: 10 }];
   assert.deepEqual(
     paces.map((each) => outlook(group, each, now)),
@@ -26,7 +26,7 @@ test("the outlook is the backlog by what the group gains", () => {
   assert.equal(outlook({ ...group, oldestDueAt: now - 50 }, undefined, now), "now");
 });
 
-test("each cause of a backlog has its sentence", () => {
+test("each cause of a backlog has its own explanation", () => {
   const failing = { ...pace, acknowledged: 0, failed: 1.4 };
   const cases: readonly (readonly [Partial<Case>, RegExp])[] = [
     [{}, /catching up/],
@@ -48,7 +48,7 @@ test("each cause of a backlog has its sentence", () => {
   }
 });
 
-test("the overview names what is late, fails or is full, and nothing that is over", () => {
+test("the overview reports lag, failures and full disks, but not resolved problems", () => {
   const error = {
     topic: "t",
     group: "g",

@@ -1,11 +1,11 @@
-/** Whether a group catches up, and why not. */
+/** Estimates when a group will catch up, and explains why it has a backlog. */
 import type { Group } from "../../api/schemas.ts";
 import { about, duration, plural } from "../../text/figures.ts";
 
-/** The age of the oldest waiting event from which a group is called late. */
+/** A group counts as late when its oldest waiting event is older than this. */
 export const LATE_MS = 60_000;
 
-/** Events per second, lately. */
+/** The recent rates of a group, in events per second. */
 export interface Pace {
   readonly fired: number;
   readonly acknowledged: number;
@@ -23,7 +23,7 @@ export interface Case {
   readonly pace: Pace | undefined;
   readonly now: number;
   readonly isTopicPaused: boolean;
-  /** The newest one. */
+  /** The group's most recent error message. */
   readonly error: string | undefined;
 }
 

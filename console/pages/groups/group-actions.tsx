@@ -1,4 +1,4 @@
-/** Pauses a group, moves its position, or forgets it. */
+/** The controls that pause a group, move its position or delete it. */
 import { useSignal } from "@preact/signals";
 import { call } from "../../api/call.ts";
 import type { Group } from "../../api/schemas.ts";

@@ -1,4 +1,4 @@
-/** One group: how far behind, why, and its workers. */
+/** The page of a single group, with its lag, a diagnosis and its workers. */
 import { call } from "../../api/call.ts";
 import type { Group } from "../../api/schemas.ts";
 import { Choice } from "../../parts/button.tsx";
@@ -191,7 +191,7 @@ function Why({ group }: Props) {
   );
 }
 
-/** Of an event that waits for its next attempt, or else of the newest dead letter. */
+/** Returns the last error of an event that awaits a retry or, failing that, of a dead letter. */
 function useLastError({ topic, group, retrying, dead, pace }: PacedGroup): string | undefined {
   const load = async (signal: AbortSignal): Promise<{ readonly error: string | undefined }> => {
     const one = { topic, group, limit: 1, payloadBytesMax: 0 };

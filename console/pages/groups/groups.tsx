@@ -1,4 +1,4 @@
-/** Who is behind, by how much time, and is it getting better? */
+/** The list of consumer groups, with the lag and the estimated catch-up time of each. */
 import { serverUrl } from "../../api/request.ts";
 import { Filter, isFound } from "../../parts/fields.tsx";
 import { Code, Empty, Head, Loaded } from "../../parts/layout.tsx";

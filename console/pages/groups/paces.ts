@@ -1,4 +1,4 @@
-/** How fast groups work now, from the differences between the answers of the last minute. */
+/** Computes the current rates of groups from the counters polled during the last minute. */
 import { useMemo } from "preact/hooks";
 import { call } from "../../api/call.ts";
 import type { Group, Topic } from "../../api/schemas.ts";
@@ -8,7 +8,7 @@ import { may } from "../../state/session.ts";
 import type { Pace } from "./diagnosis.ts";
 
 const WINDOW_MS = 60_000;
-/** A rate is told after so long, or so many events: one event more must not double it. */
+/** A rate is shown only after this long or this many events, so that one event cannot double it. */
 const SURE_MS = 12_000;
 const SURE_EVENTS = 10;
 
@@ -26,7 +26,7 @@ export function keyOf({ topic, group }: Pick<Group, "topic" | "group">): string 
   return JSON.stringify([topic, group]);
 }
 
-/** Of one topic, or of all. */
+/** Polls the groups of one topic, or of all topics, and adds their rates. */
 export function useGroups(topic: string | undefined): Poll<PacedGroup[]> {
   const samples = useMemo<Sample[]>(() => [], [topic]);
   const load = async (signal: AbortSignal): Promise<PacedGroup[]> => {
@@ -63,7 +63,7 @@ function paced(
   return groups.map((group) => {
     const before = first?.totals.get(keyOf(group));
     const after = totalOf(group);
-    // Totals begin again with the server.
+    // The difference can be negative, because the counters reset when the server restarts.
     const rate = (name: keyof Pace): number =>
       Math.max(after[name] - (before?.[name] ?? 0), 0) / ((time - (first?.time ?? 0)) / 1000);
     const isSure =

@@ -14,7 +14,7 @@ export interface CollectionType {
   readonly load: (key: Bytes, after: string, signal: AbortSignal) => Promise<Page<Pair>>;
 }
 
-/** The first page is after "0". */
+/** The handlers for each Redis collection type. The cursor of the first page is "0". */
 export const collectionTypes: Readonly<Record<string, CollectionType>> = {
   hash: {
     nouns: ["field", "fields"],
@@ -25,7 +25,8 @@ export const collectionTypes: Readonly<Record<string, CollectionType>> = {
   list: {
     nouns: ["element", "elements"],
     title: "Elements",
-    // Indexes shift while a queue is in use, so a change could hit another element.
+    // Lists are read-only: indexes shift while a queue is in use, so an edit could hit another
+    // element.
     pairs: () => ({ noun: "Index" }),
     load: ranked<Bytes>(["LRANGE"], (value, index) => [String(index), value]),
   },
@@ -78,7 +79,7 @@ function pairsOf(flat: readonly Bytes[]): Pair[] {
   return flat.flatMap((name, at): Pair[] => (at % 2 === 0 ? [[name, flat[at + 1] ?? ""]] : []));
 }
 
-/** Like JSON, but a name may repeat. */
+/** Formats the fields of a stream entry like a JSON object, except that names may repeat. */
 function fieldsText(fields: readonly Bytes[]): string {
   const quoted = (each: Bytes) => JSON.stringify(typeof each === "string" ? each : escaped(each));
   return `{${pairsOf(fields)

@@ -1,4 +1,4 @@
-/** One key. Its name is written as escaped() writes it. */
+/** Shows and edits a single key. Key names are passed in the format of escaped(). */
 import { command } from "../../api/command.ts";
 import { Button } from "../../parts/button.tsx";
 import { askFirst, Dialog, open } from "../../parts/dialog.tsx";
@@ -21,7 +21,7 @@ interface Stored {
   readonly type: string;
   readonly expiresAt: number | undefined;
   readonly length?: number;
-  /** The beginning of a string. */
+  /** The first SHOWN_BYTES bytes of the value, if the key is a string. */
   readonly value?: Bytes;
 }
 
@@ -44,7 +44,7 @@ export function KeyDetails({ name }: { readonly name: string }) {
   const poll = usePoll(["key", name], (signal) => read(key, signal));
   const { type = "none", value, length = 0 } = poll.value ?? {};
   const collection = collectionTypes[type];
-  // Saving the beginning of a value would cut it.
+  // Only a fully loaded value is editable, since saving a partial value would truncate it.
   const isWhole = value !== undefined && bytesOf(value).length === length;
   const remove = async (): Promise<string> => {
     await command(["DEL", key]);

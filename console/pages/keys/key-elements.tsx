@@ -1,4 +1,4 @@
-/** The elements of a key, page by page. */
+/** Lists the elements of a hash, list, set, sorted set or stream in a paged table. */
 import { Button } from "../../parts/button.tsx";
 import { open } from "../../parts/dialog.tsx";
 import { Section } from "../../parts/layout.tsx";

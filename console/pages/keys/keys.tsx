@@ -1,4 +1,4 @@
-/** Keys: what is under this prefix? */
+/** The key browser, which lists the keys under a prefix like a directory. */
 import { call } from "../../api/call.ts";
 import type { Answer } from "../../api/call.ts";
 import { Button } from "../../parts/button.tsx";
@@ -22,7 +22,7 @@ import { KeyDetails, SetKey } from "./key-details.tsx";
 const SEPARATOR = ":";
 
 type Item = Answer<"listKeys">["items"][number];
-/** A level has no item. */
+/** A table row: either a key, which has an `item`, or a common prefix, which does not. */
 interface Row {
   readonly name: string;
   readonly item?: Item;
@@ -78,7 +78,7 @@ export function Keys() {
       next,
     };
   });
-  // A whole key that is typed comes first, and opens by itself.
+  // If the typed prefix is itself a key, open that key automatically.
   const key =
     param("key") ??
     pages.state.value.items.find(({ item }) => prefix !== "" && item?.key === prefix)?.name;

@@ -1,4 +1,4 @@
-/** The ordered map of the namespace: its pairs from a key on, both ways. */
+/** The page for browsing a key range of the namespace's ordered map in either direction. */
 import { command } from "../../api/command.ts";
 import { Button, Choice } from "../../parts/button.tsx";
 import { open } from "../../parts/dialog.tsx";
@@ -21,9 +21,9 @@ export function Maps() {
     const near = unescaped(after ?? from ?? "*");
     const far = unescaped(to ?? "*");
     const range = order === "up" ? [near, far] : [far, near, "REVERSE"];
-    // One more than is shown: the next page begins with it.
+    // Fetch one extra pair, which becomes the start of the next page.
     const found = await command<Pair[]>(["ZGETRANGE", ...range, "LIMIT", ROWS + 1], signal);
-    // The key * cannot begin a page, since it stands for an open end: the key before it does.
+    // "*" means an open bound, so a page cannot start at that key. Start one key earlier.
     const end = found[ROWS]?.[0] === "*" ? ROWS - 1 : ROWS;
     const next = found[end];
     return { items: found.slice(0, end), next: next && escaped(next[0]) };

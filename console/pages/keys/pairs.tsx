@@ -1,4 +1,4 @@
-/** Names with values, as collections and ordered maps have them. */
+/** Table columns and an edit dialog for the name-value pairs of collections and ordered maps. */
 import { command } from "../../api/command.ts";
 import type { Words } from "../../api/command.ts";
 import { Button } from "../../parts/button.tsx";
@@ -17,9 +17,9 @@ export type Pair = readonly [name: Bytes, value: Bytes];
 
 export interface Pairs {
   readonly noun: string;
-  /** Of the second column, if it is not a stored value. False: there is none. */
+  /** The title of the second column, which defaults to "Value". False hides the column. */
   readonly valueTitle?: string | false;
-  /** The words of the commands, up to the name. */
+  /** The commands that set and remove a pair, with the arguments that precede the pair's name. */
   readonly set?: readonly [string, ...Words];
   readonly remove?: readonly [string, ...Words];
 }
@@ -31,7 +31,7 @@ export function maySend(words: Pairs["set"]): boolean {
   return words !== undefined && mayRun(words[0].toLowerCase());
 }
 
-/** A member can be a whole document. */
+/** Truncates a name for display, since a set member can be as large as a whole document. */
 function shortName(name: Bytes): string {
   const text = escaped(name);
   return text.length > NAME_CHARACTERS ? `${text.slice(0, NAME_CHARACTERS)}…` : text;

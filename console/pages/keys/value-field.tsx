@@ -1,4 +1,4 @@
-/** The field for a value. One that a text area would change is written with escapes. */
+/** The form field for a value. Values that a text area would alter are edited in escaped form. */
 import type { Form } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/fields.tsx";
 import { escaped, unescaped } from "../../text/bytes.ts";

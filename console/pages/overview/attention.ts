@@ -1,4 +1,4 @@
-/** What needs attention, from a few rules. The worst comes first. */
+/** The rules that detect problems for the overview page, which lists the most serious first. */
 import type { DeadLetterError, Group, StoredSchedule, Topic, Webhook } from "../../api/schemas.ts";
 import { count, duration, plural, size, sum } from "../../text/figures.ts";
 import { moment } from "../../text/times.ts";
@@ -8,7 +8,7 @@ const HOUR_MS = 3_600_000;
 
 export interface Signs {
   readonly now: number;
-  /** Why the server should get no traffic. */
+  /** The reason why the server's readiness check fails. */
   readonly notReady?: string | undefined;
   readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
   readonly damagedReads?: number | undefined;
@@ -40,7 +40,7 @@ export interface Concern {
     | "Failing"
     | "Schedule";
   readonly text: string;
-  /** Users' own words. */
+  /** Text from the application, such as an error message, to show verbatim. */
   readonly quote?: string;
   readonly page: string;
   readonly params?: Readonly<Record<string, string>>;
@@ -79,7 +79,7 @@ export function headline(all: readonly Concern[]): string {
   return `${["Two", "Three", "Four", "Five"][all.length - 2] ?? all.length} things need attention`;
 }
 
-/** Topics whose due events nobody takes. No group is behind there, since there is none. */
+/** Reports topics that have due events but no group, which the rule for late groups would miss. */
 function unserved({ topics = [] }: Signs): Concern[] {
   return topics.flatMap(({ topic, groups, waiting = 0, oldestDueAt }) => {
     if (groups !== 0 || oldestDueAt === undefined) return [];

@@ -1,4 +1,4 @@
-/** Eight figures, each with its last hour. */
+/** The eight key metrics on the overview page, each with a sparkline of the last hour. */
 import { call } from "../../api/call.ts";
 import type { Answer } from "../../api/call.ts";
 import type { Topic } from "../../api/schemas.ts";
@@ -55,7 +55,7 @@ export function Figures({
       format: count,
     };
   };
-  // Events of a topic without groups are late for nobody.
+  // Topics without groups are ignored, since no consumer is behind on them.
   const ageMs = topics.reduce(
     (most, { groups, oldestDueAt = Infinity }) =>
       groups ? Math.max(most, now() - oldestDueAt) : most,

@@ -1,4 +1,4 @@
-/** Is anything wrong, and what comes next? */
+/** The overview page, which shows current problems, key metrics and upcoming load. */
 import { useSignal } from "@preact/signals";
 import { call } from "../../api/call.ts";
 import { NO_ANSWER, serverUrl, toApiError } from "../../api/request.ts";
@@ -23,7 +23,7 @@ import { Peaks } from "./peaks.tsx";
 
 const LINES_FIRST = 5;
 const LINES_MAX = 200;
-/** More would cost the server too much for a page that stays open. */
+/** The most schedules to check. Polling more would put too much load on the server. */
 const SCHEDULES_MAX = 1000;
 
 export function Overview() {
@@ -76,7 +76,7 @@ function UncheckedSchedules() {
   );
 }
 
-/** Undefined until enough is known to say that all is well. */
+/** Returns the current problems, or undefined while the data needed to detect them is loading. */
 function useConcerns(topics: Poll<{ readonly topics: readonly Topic[] }>): Concern[] | undefined {
   const groups = useAnswer("listGroups", {}, 4000);
   const errors = useAnswer("listDeadLetterErrors", {}, 4000);

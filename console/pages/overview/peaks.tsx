@@ -1,4 +1,4 @@
-/** The quarters of an hour in which most is due, of the next day. */
+/** Shows the 15-minute periods of the next 24 hours in which the most events are due. */
 import { call } from "../../api/call.ts";
 import { readTimeline } from "../../api/timeline-pages.ts";
 import { Empty, Loaded, Section } from "../../parts/layout.tsx";
@@ -14,16 +14,16 @@ import { about, plural, sum } from "../../text/figures.ts";
 const QUARTER_MS = 900_000;
 const BINS = 96;
 const SHOWN = 4;
-/** More would cost the server too much for a page that stays open. */
+/** The most topics to include. Polling more would put too much load on the server. */
 const TOPICS_MAX = 200;
 
 interface Peak {
   readonly from: number;
   readonly to: number;
   readonly due: number;
-  /** Against the mean of the day. */
+  /** The ratio of `due` to the average of all periods. */
   readonly factor: number;
-  /** The one that has most of them. */
+  /** The topic with the most events due in this period. */
   readonly topic: string;
 }
 

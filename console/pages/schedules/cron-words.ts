@@ -1,4 +1,6 @@
-/** A cron line in words. Only a help for reading: the server alone says when it runs. */
+/**
+ * Describes a cron expression in English. This is only for display; the server computes run times.
+ */
 import cronstrue from "cronstrue";
 
 export function inWords(line: string): string {

@@ -1,4 +1,7 @@
-/** When a cron line runs next, as the server computes it: in its zone, the viewer's, and UTC. */
+/**
+ * Shows the next runs of a cron expression, as computed by the server, in the schedule's time zone,
+ * the viewer's time zone and UTC.
+ */
 import { useEffect } from "preact/hooks";
 import type { Given } from "../../api/call.ts";
 import { Empty, Loaded } from "../../parts/layout.tsx";

@@ -23,7 +23,7 @@ export const runMarks = Object.fromEntries(
 export function RunLane({ axis, of }: { readonly axis: Axis; readonly of: Runs | undefined }) {
   const time = now();
   const x = (at: number): string => `${Math.min(Math.max(placeOf(axis, at - time), 0), 1) * 100}%`;
-  // What went wrong is drawn last, above its neighbours.
+  // Normal runs are drawn first, so that they do not cover problem runs.
   const runs =
     of?.runs.toSorted((a, b) => Number(a.outcome !== "ran") - Number(b.outcome !== "ran")) ?? [];
   const lastAt = Math.max(...runs.map(({ at }) => at));

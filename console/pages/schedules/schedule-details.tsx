@@ -1,4 +1,4 @@
-/** One schedule: its line, its runs, and what can be done with it. */
+/** Shows the settings, past and future runs, and actions of a single schedule. */
 import { call } from "../../api/call.ts";
 import type { StoredSchedule } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";

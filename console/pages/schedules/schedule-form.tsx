@@ -1,4 +1,4 @@
-/** Makes or changes a schedule, and shows its next runs while it is typed. */
+/** The dialog that creates or edits a schedule, with a live preview of its next runs. */
 import { useSignal } from "@preact/signals";
 import { call } from "../../api/call.ts";
 import { findSchedule } from "../../api/schedule-pages.ts";
@@ -40,7 +40,7 @@ async function save(form: Form, { old }: Props): Promise<string> {
     );
   }
   const { payloadBase64, priority } = old ?? {};
-  // A text area changes line ends.
+  // A text area normalizes line endings, which must not count as an edit.
   const isSame = form("payload") === old?.payload?.replaceAll(/\r\n?/g, "\n");
   const text = isSame ? old?.payload : form("payload");
   const payload = payloadBase64 === undefined ? { payload: text } : { payloadBase64 };
@@ -68,7 +68,7 @@ export function ScheduleForm({ topic, old }: Props) {
   const zone = useSignal(old?.timeZone ?? viewerZone);
   const start = useSignal(exactTime(old?.startAt));
   const end = useSignal(exactTime(old?.endAt));
-  // "in 2 h" counts from one moment, or the preview would be asked for anew all the time.
+  // Relative times such as "in 2 h" use a fixed base, or the preview would be refetched constantly.
   const opened = useSignal(tick.peek()).value;
   const [startAt, endAt] = [start, end].map(({ value }) => parseTime(value, opened));
   const { payloadBase64, jitterMs, overlap } = old ?? {};

@@ -1,4 +1,4 @@
-/** Schedules: what ran, and what runs next? */
+/** The list of schedules, with their past and upcoming runs on a time axis. */
 import { useSignal } from "@preact/signals";
 import { call } from "../../api/call.ts";
 import { NO_ANSWER } from "../../api/request.ts";
@@ -56,7 +56,7 @@ function useSchedules(topic: string | undefined) {
   return usePoll(["schedules", asked], may("listSchedules") ? load : undefined, 4000);
 }
 
-/** The schedule that a link opens, if it is on another page of the list. */
+/** Loads the schedule that the URL selects if it is not on the current page of the list. */
 function useLinked(listed: readonly StoredSchedule[] | undefined): StoredSchedule[] {
   const topic = param("of");
   const name = param("name");
@@ -169,7 +169,9 @@ function Selected({
   );
 }
 
-/** A quarter of it is the past; the keys [ and ] move it by quarters. */
+/**
+ * Returns the time axis, initially one quarter in the past. The keys [ and ] shift it by a quarter.
+ */
 function useAxis(): Axis {
   const days = Number(spans.find(([each]) => each === param("days"))?.[0] ?? 1);
   const shift = Math.min(Math.max(Math.trunc(Number(param("shift"))) || 0, -400), 400);
@@ -185,7 +187,7 @@ function useAxis(): Axis {
 interface LanesProps {
   readonly topic: string | undefined;
   readonly schedules: readonly StoredSchedule[];
-  /** The one among them that is not on this page of the list. */
+  /** The schedule that the URL selects, if it was added from another page of the list. */
   readonly linked: StoredSchedule | undefined;
   readonly selection: Selection;
 }

@@ -1,6 +1,6 @@
 /**
- * The runs of the schedules on a page. The server ends an answer when its time is up, which may be
- * after one schedule, so the answers are followed and each is drawn as it arrives.
+ * Loads the runs of the listed schedules. The server ends a response at a time limit, possibly
+ * after a single schedule, so the responses are paged and each is drawn as it arrives.
  */
 import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
@@ -14,13 +14,13 @@ import { changes } from "../../state/poll.ts";
 import type { Axis } from "../../text/time-scale.ts";
 
 const EVERY_MS = 15_000;
-/** The wait after a round, as a multiple of the time that it took. */
+/** The delay after a refresh, as a multiple of the time that the refresh took. */
 const REST = 20;
 
 type Query = Given<"listScheduleRuns"> & { readonly limit: number };
 
 interface Runs {
-  /** By keyOf(). */
+  /** The runs of each schedule, keyed by keyOf(). */
   readonly byKey: ReadonlyMap<string, ScheduleRuns>;
   readonly error?: ApiError;
 }

@@ -1,4 +1,4 @@
-/** The answer to a query as chart, table or JSON. */
+/** Shows the result of a time series query as a chart, a table or JSON. */
 import { useMemo } from "preact/hooks";
 import type { Value } from "../../api/series-answers.ts";
 import { Button, Choice } from "../../parts/button.tsx";
@@ -25,7 +25,7 @@ const cuts = {
 interface Props {
   readonly answer: Gathered;
   readonly outcome: Outcome;
-  /** Of a live query: the ends of its time range at this moment. */
+  /** Returns the current bounds of the time range. It is set only for live queries. */
   readonly liveEnds: (() => readonly number[]) | undefined;
 }
 
@@ -72,13 +72,13 @@ export function QueryAnswer({ answer, outcome, liveEnds }: Props) {
 }
 
 function AnswerChart({ lines, outcome, liveEnds }: Omit<Props, "answer"> & { lines: Line[] }) {
-  // A live chart moves on with the clock, also while no points arrive.
+  // A live chart scrolls with the clock even while no points arrive.
   const ends = useMemo(() => liveEnds?.() ?? outcome.ends ?? [], [outcome, liveEnds && tick.value]);
   const label = "Line chart of the result; the Table view has the exact values";
   return <Chart label={label} lines={lines} includes={ends} height={340} />;
 }
 
-/** A row on each line. */
+/** Formats series as JSON with one row per line, truncated to `lengthMax` characters. */
 function jsonOf(series: readonly Rows[], lengthMax: number): string {
   const parts = series.map(({ values, ...head }) => {
     const lines = values.slice(0, lengthMax / 8).map((row) => `    ${JSON.stringify(row)}`);

@@ -1,4 +1,7 @@
-/** What the editor offers: measurements after FROM, values after a tag, else fields and words. */
+/**
+ * Autocompletion for the query editor. It suggests measurements after FROM, tag values after a tag
+ * comparison, and otherwise fields, tags, functions and keywords.
+ */
 import type { Completion, CompletionContext, CompletionResult } from "@codemirror/autocomplete";
 import { param } from "../../state/address.ts";
 import { literal } from "../../text/quoting.ts";
@@ -34,7 +37,7 @@ export async function complete(context: CompletionContext): Promise<CompletionRe
     apply: written(name),
     detail,
   });
-  // Without names, for whatever reason, there are still words.
+  // Ignore failed schema lookups, so that keywords are still suggested.
   const none = (): never[] => [];
   if (isFrom(last)) {
     return {

@@ -1,4 +1,4 @@
-/** The names of the databases of time series. */
+/** Polls the names of the time series databases. */
 import { rows } from "../../api/influxql.ts";
 import { usePoll } from "../../state/poll.ts";
 import type { Poll } from "../../state/poll.ts";

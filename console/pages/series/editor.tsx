@@ -1,6 +1,6 @@
 /**
- * The editor of queries. It is in a shadow root: there CodeMirror sets its styles as objects, while
- * in the document it would write a style element, which the content security policy refuses.
+ * The query editor. It lives in a shadow root, where CodeMirror uses constructed style sheets. In
+ * the main document it would add a style element, which the content security policy blocks.
  */
 import { acceptCompletion, autocompletion, closeCompletion } from "@codemirror/autocomplete";
 import { history, historyKeymap } from "@codemirror/commands";
@@ -38,7 +38,7 @@ const colours = EditorView.decorations.compute(["doc"], ({ doc }) => {
 
 const setError = StateEffect.define<number | undefined>();
 
-/** Underlines the word that the server has stopped at, until the text changes. */
+/** Underlines the token at which the server reported an error, until the text changes. */
 const error = StateField.define({
   create: () => Decoration.none,
   update(marks, { docChanged, effects, newDoc }) {
@@ -62,8 +62,8 @@ function newLine(view: EditorView): boolean {
 }
 
 /**
- * Where the browser replaces or joins text itself, it writes style attributes to keep the colours,
- * and the content security policy refuses those too.
+ * Handles edits that replace a selection or join lines. The browser would add style attributes to
+ * keep the colours, and the content security policy blocks those.
  */
 const ownEditing = EditorView.domEventHandlers({
   beforeinput({ inputType, data, cancelable }, view) {
@@ -122,7 +122,7 @@ export function Editor({ text, errorAt, onRun }: Props) {
     ];
     const extensions = [
       [theme, colours, error, ownEditing, history(), EditorView.lineWrapping],
-      // The browser moves the cursor and deletes; the keymap for that would be 10 kB.
+      // Cursor movement and deletion are left to the browser; CodeMirror's keymap would add 10 kB.
       keymap.of([...keys, ...historyKeymap]),
       autocompletion({ override: [complete], icons: false }),
       placeholder("SELECT mean(usage) FROM cpu WHERE $range GROUP BY time($step), host"),

@@ -1,4 +1,4 @@
-/** The answer to a query, put together from its parts, and cut to what a page can show. */
+/** Accumulates the chunks of a query result, up to the amount that a page can display. */
 import type { Result, Series, Value } from "../../api/series-answers.ts";
 
 export const SERIES_MAX = 50;
@@ -10,7 +10,7 @@ export interface Rows extends Series {
 }
 
 export interface Streamed {
-  /** Rows before this time go. */
+  /** Rows older than this time are discarded. */
   readonly from: number;
   readonly hasWindows: boolean;
 }
@@ -19,7 +19,7 @@ export class Gathered {
   readonly #series = new Map<string, Rows>();
   readonly messages = new Set<string>();
   rows = 0;
-  /** What was left out. */
+  /** The limit that truncated the result, if any. */
   cut: "series" | "rows" | undefined;
 
   get series(): Rows[] {
@@ -35,7 +35,10 @@ export class Gathered {
     }
   }
 
-  /** Of a stream. A window that comes again takes the place of its row; points may share a time. */
+  /**
+   * Merges a result from a live query. A repeated time window replaces its earlier row, whereas raw
+   * points may share a timestamp.
+   */
   update(result: Result, { from, hasWindows }: Streamed): void {
     for (const { into, values } of this.#partsOf(result)) {
       const replaced = new Set(hasWindows ? values.map(([time]) => time) : []);
@@ -69,7 +72,7 @@ export function nameOf({ name, tags = {} }: Series): string {
     .join(" ");
 }
 
-/** One for each column of numbers. */
+/** Returns a chart line for each numeric column of each series. */
 export function linesOf(all: readonly Rows[]) {
   const timed = all.filter(({ columns }) => columns[0] === "time");
   const lines = timed.flatMap((series) => {
@@ -93,7 +96,7 @@ export function linesOf(all: readonly Rows[]) {
 
 type Point = readonly [time: number, value: number | null];
 
-/** The lowest and the highest of each stretch, so that no spike is lost. */
+/** Downsamples points to the minimum and maximum of each interval, which preserves spikes. */
 function thinned(points: readonly Point[]): readonly Point[] {
   if (points.length <= POINTS_MAX) return points;
   const length = Math.ceil(points.length / (POINTS_MAX / 2));

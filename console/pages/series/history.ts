@@ -1,4 +1,4 @@
-/** The last queries, newest first. They are kept in the browser, for each user and server. */
+/** Stores recent queries in the browser, newest first, separately for each user and server. */
 import { session } from "../../state/session.ts";
 
 const KEPT = 200;
@@ -22,6 +22,6 @@ export function remember(text: string): void {
       JSON.stringify([...new Set([text, ...recentQueries()])].slice(0, KEPT)),
     );
   } catch {
-    // The browser's storage is full or forbidden; the query runs all the same.
+    // Local storage is full or disabled. The query can still run.
   }
 }

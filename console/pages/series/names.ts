@@ -1,4 +1,4 @@
-/** The names in a database. They are asked for a few at a time: there may be millions. */
+/** Looks up measurements, keys and tag values. Each query has a limit, as there may be millions. */
 import { rows } from "../../api/influxql.ts";
 import { containing, identifier } from "../../text/quoting.ts";
 import { keywords } from "./statement.ts";
@@ -16,7 +16,7 @@ interface Place {
   readonly signal?: AbortSignal;
 }
 
-/** In quotes only if it needs them. */
+/** Returns a name as an InfluxQL identifier, quoted only if necessary. */
 export function written(name: string): string {
   const isPlain =
     /^[a-z_][a-z\d_]*$/.test(name) &&
@@ -25,7 +25,7 @@ export function written(name: string): string {
   return isPlain ? name : identifier(name);
 }
 
-/** Keywords that are too rare to be offered. */
+/** Keywords that need quoting but are too rare to suggest in autocompletion. */
 const reserved = (
   "any destinations diagnostics every false for grants groups inf name password privileges read " +
   "shard shards stats subscription subscriptions true write"

@@ -1,4 +1,4 @@
-/** Runs the query of the editor. A new run ends the one before. */
+/** Runs the editor's query. Starting a new run cancels the previous run. */
 import { signal } from "@preact/signals";
 import { results } from "../../api/influxql.ts";
 import type { Result } from "../../api/series-answers.ts";
@@ -9,9 +9,11 @@ import { errorPosition } from "./statement.ts";
 import type { Expanded } from "./statement.ts";
 
 export interface Outcome {
-  /** Stays while the next run is under way, and when that fails. */
+  /**
+   * The last successful result. It is kept while the next run is in progress and if that run fails.
+   */
   readonly answer?: Gathered | undefined;
-  /** Of the time range that the answer is for. */
+  /** The bounds of the time range that the result covers. */
   readonly ends?: readonly number[] | undefined;
   readonly tookMs?: number | undefined;
   readonly isRunning?: boolean;
@@ -49,7 +51,7 @@ export class QueryRun {
     }
   }
 
-  /** Adds what a stream has sent. */
+  /** Merges results from a live query into the current outcome. */
   update(sent: readonly Result[], streamed: Streamed & Pick<Outcome, "ends">): void {
     const { answer = new Gathered(), tookMs } = this.outcome.peek();
     for (const result of sent) answer.update(result, streamed);

@@ -16,7 +16,7 @@ import {
 } from "./statement.ts";
 import { seeds } from "../../../test/support/torture.ts";
 
-test("only one statement that reads may run from a link", () => {
+test("only a single read-only statement may run from a link", () => {
   assert.ok(
     ["select v from m;", " SHOW MEASUREMENTS", "EXPLAIN SELECT a / 2 FROM m"].every(isOnlyReading),
   );
@@ -35,7 +35,7 @@ test("only one statement that reads may run from a link", () => {
   assert.ok(hasSecret("SET PASSWORD FOR a = 'b'") && hasSecret("DESTINATIONS ALL 'http://a:b@c'"));
 });
 
-test("variables are replaced outside of strings, and an error is found in what was typed", () => {
+test("variables are replaced outside strings, and error positions map back to the input", () => {
   const typed = "SELECT '$range' FROM m WHERE $range\nGROUP BY time($step) LIMTI 5";
   const query = expand(
     typed,
@@ -55,7 +55,7 @@ test("variables are replaced outside of strings, and an error is found in what w
   assert.deepEqual([stepOf(3_600_000, 400), stepOf(7 * 864e5, 400)], ["10s", "30m"]);
 });
 
-test("any name is found by what the console writes for it, and any text has tokens", async (t) => {
+test("any name is quoted correctly, and any text can be tokenized", async (t) => {
   const db = await open(":memory:");
   t.after(() => db.close());
   const series = db.series("d");
@@ -83,7 +83,7 @@ test("any name is found by what the console writes for it, and any text has toke
   }
 });
 
-test("an answer is put together from chunks, and cut after 50 series", () => {
+test("a result is assembled from chunks and truncated after 50 series", () => {
   const answer = new Gathered();
   const part = (host: number, time: number) => ({
     series: [
@@ -120,7 +120,7 @@ test("an answer is put together from chunks, and cut after 50 series", () => {
   );
 });
 
-test("a line has at most 1,000 points, and its spikes", () => {
+test("a line is downsampled to 1,000 points and keeps its spikes", () => {
   const values = Array.from({ length: 50_001 }, (_, time) => [
     time,
     time === 31_337 ? 99 : time % 2,

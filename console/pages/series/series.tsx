@@ -1,6 +1,6 @@
 /**
- * Time series: what do the points look like? The query is behind the # of the address, where no log
- * of a proxy has it and no limit cuts it.
+ * The time series page, with the query editor and its result. The query is stored in the URL
+ * fragment, so proxies neither log it nor limit its length.
  */
 import { useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
@@ -47,7 +47,7 @@ function streamedOf(text: string) {
   return { from, ends, hasWindows: /\btime\s*\(/i.test(text) };
 }
 
-/** A stream has no end. */
+/** Expands $range and $step. Live queries set `isOpenEnded` to omit the upper time bound. */
 function expanded(text: string, isOpenEnded = false): Expanded {
   const { from, to } = span();
   const range = isOpenEnded ? `time >= ${from}ms` : `(time >= ${from}ms AND time < ${to}ms)`;
@@ -60,7 +60,7 @@ function expanded(text: string, isOpenEnded = false): Expanded {
   );
 }
 
-/** The text of the editor, and its runs. */
+/** Manages the editor's text and the execution of its query. */
 function useQuery(database: string | undefined) {
   const linked = new URLSearchParams(address.value.hash.slice(1)).get("q") ?? "";
   const text = useSignal(linked);

@@ -1,4 +1,6 @@
-/** What the console needs to know of a text in InfluxQL. The server alone parses it. */
+/**
+ * Tokenizes, classifies and expands InfluxQL text for the editor. Only the server parses it fully.
+ */
 import { parseDuration } from "../../text/typed-times.ts";
 
 export const keywords = (
@@ -17,7 +19,7 @@ export const functions = (
 
 const patterns = {
   comment: /--.*|\/\*[^]*?(?:\*\/|$)/,
-  // Strings and regular expressions; elsewhere a slash divides.
+  // Matches strings and regular expressions. In any other position, a slash is a division.
   text: /'(?:[^'\\]|\\.)*'?|(?<=(?:[=!]~|\bFROM|[(,])\s{0,9})\/(?:[^/\\]|\\.)*\/?/,
   name: /"(?:[^"\\]|\\.)*"?/,
   variable: /\$\w+/,
@@ -43,8 +45,9 @@ export function tokensOf(text: string): Token[] {
 }
 
 /**
- * Only such a text runs because a link has it. It goes by the letters, not by tokens: where these
- * and the server's differ, a statement could hide in what looks like a string.
+ * Returns whether the text is a single read-only statement, the only kind that a link may run
+ * automatically. It checks raw text, not tokens: if this tokenizer differed from the server's, a
+ * statement could hide in an apparent string.
  */
 export function isOnlyReading(text: string): boolean {
   return /^\s*(?:SELECT|SHOW|EXPLAIN)\b[^;]*;?\s*$/i.test(text) && !/INTO\b/i.test(text);
@@ -56,7 +59,7 @@ export function isDestructive(text: string): boolean {
   );
 }
 
-/** It is kept neither in the address nor in the history. */
+/** Returns whether the query may contain a password and must stay out of the URL and history. */
 export function hasSecret(text: string): boolean {
   return /password|:\/\/[^\s'"]*@/i.test(text);
 }
@@ -65,14 +68,14 @@ const steps = "1s 2s 5s 10s 15s 30s 1m 2m 5m 10m 15m 30m 1h 2h 3h 6h 12h 1d 2d 7
   " ",
 );
 
-/** The shortest round one that gives no more than so many points. */
+/** Returns the shortest round interval that yields at most `points` points. */
 export function stepOf(spanMs: number, points: number): string {
   return steps.find((step) => spanMs / (parseDuration(step) ?? 0) <= points) ?? "365d";
 }
 
 /**
- * The ends of the time range that a query names relative to the present: those of `$range`, or of
- * conditions such as `time > now() - 1h`. Without an upper limit the range ends now.
+ * Returns the bounds of a query's relative time range, taken from `$range` or from conditions such
+ * as `time > now() - 1h`. Without an upper bound, the range ends now.
  */
 export function rangeEnds(
   typed: string,
@@ -100,7 +103,7 @@ export function rangeEnds(
   return [...narrowest(lower, Math.max), ...narrowest(upper, Math.min)].sort((a, b) => a - b);
 }
 
-/** `terms`: such as " - 1d + 2h". */
+/** Adds duration terms such as " - 1d + 2h" to a time. Returns undefined if a term is invalid. */
 function shifted(time: number, terms: string): number | undefined {
   let sum = time;
   for (const [, sign, length = ""] of terms.matchAll(/([+-]) (\w+)/g)) {
@@ -113,11 +116,11 @@ function shifted(time: number, terms: string): number | undefined {
 
 export interface Expanded {
   readonly text: string;
-  /** Where a position of it is in the text that was typed. */
+  /** Maps a position in the expanded text to the position in the user's text. */
   readonly typedAt: (position: number) => number;
 }
 
-/** With the values for `$range` and `$step`. */
+/** Replaces variables such as `$range` and `$step` with their values. */
 export function expand(typed: string, values: ReadonlyMap<string, string>): Expanded {
   let text = "";
   let done = 0;
@@ -137,7 +140,7 @@ export function expand(typed: string, values: ReadonlyMap<string, string>): Expa
   return { text: text + typed.slice(done), typedAt };
 }
 
-/** In the typed text, if the server's error names a line and a character. */
+/** Returns the position in the user's text that a server error refers to, if it names one. */
 export function errorPosition(message: string, { text, typedAt }: Expanded): number | undefined {
   const [, line, character] = /at line (\d+), char (\d+)/.exec(message) ?? [];
   if (line === undefined) return undefined;

@@ -1,4 +1,4 @@
-/** The measurements of a database with their fields and tags, and the last queries. */
+/** The sidebar that lists a database's measurements, their fields and tags, and recent queries. */
 import { useSignal } from "@preact/signals";
 import { Button } from "../../parts/button.tsx";
 import { Filter } from "../../parts/fields.tsx";

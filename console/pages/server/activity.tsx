@@ -1,4 +1,4 @@
-/** Jobs, and what operators have changed. */
+/** The activity page, which shows bulk tasks and the audit log. */
 import { call } from "../../api/call.ts";
 import type { Job } from "../../api/schemas.ts";
 import { Head, Section } from "../../parts/layout.tsx";

@@ -1,4 +1,4 @@
-/** Who did what. */
+/** Renders entries of the audit log. */
 import type { Answer } from "../../api/call.ts";
 import { Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
@@ -22,7 +22,7 @@ export const changeColumns: readonly Column<Change>[] = [
   },
 ];
 
-/** The latest of a topic, a group or an event; nothing if there is none. */
+/** Shows the latest audit entries of a topic, group or event, if there are any. */
 export function Changes(of: {
   readonly topic: string;
   readonly group?: string;

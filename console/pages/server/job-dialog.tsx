@@ -1,4 +1,6 @@
-/** Bulk work: the server counts what matches first, and does it at a pace. */
+/**
+ * The dialog that starts a bulk task. It previews the number of matches and offers a rate limit.
+ */
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
@@ -19,11 +21,11 @@ const COUNTING_MS = 400;
 
 interface Props {
   readonly title: string;
-  /** On the button: "Cancel" 1,377 "event"s. */
+  /** `verb` and `noun` form the button label: "Cancel" and "event" give "Cancel 12 events". */
   readonly verb: string;
   readonly noun: string;
   readonly job: JobRequest;
-  /** What its other fields add. */
+  /** Returns additional request fields from the form inputs in `children`. */
   readonly more?: (form: Form) => Partial<JobRequest>;
   readonly isDanger?: boolean;
   readonly children?: ComponentChildren;
@@ -34,7 +36,7 @@ export function JobDialog({ title, verb, noun, job, more, isDanger = false, chil
   const pace = useSignal("");
   const { state, matched = 0, scanned = 0, sample = [] } = preview ?? {};
   const start = async (form: Form): Promise<string> => {
-    // What has come since the count was not agreed to.
+    // Limit the task to the previewed matches, since the user has not confirmed any newer ones.
     const body = {
       ...job,
       ...more?.(form),

@@ -1,4 +1,4 @@
-/** Bulk work that the server does. */
+/** Shows and controls the bulk tasks that run on the server. */
 import { useEffect, useRef } from "preact/hooks";
 import { call } from "../../api/call.ts";
 import type { Job } from "../../api/schemas.ts";
@@ -42,7 +42,7 @@ interface Props {
   readonly actions?: readonly Job["action"][];
 }
 
-/** Those of a topic, of some actions, or all. */
+/** Shows the running and paused tasks, optionally filtered by topic and action. */
 export function OpenJobs({ topic, actions }: Props) {
   const all = useAnswer("listJobs", {}, 3000).value?.jobs ?? [];
   const jobs = all.filter(

@@ -1,4 +1,4 @@
-/** This server, and the nodes of its cluster. */
+/** The nodes page, which shows this server and the other nodes of its cluster. */
 import { call } from "../../api/call.ts";
 import type { Cluster, Shards } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";

@@ -1,4 +1,4 @@
-/** What is slow now, and how far standing queries are. */
+/** The queries page, which shows running time series queries and the lag of standing queries. */
 import type { Answer } from "../../api/call.ts";
 import { rows } from "../../api/influxql.ts";
 import type { Value } from "../../api/series-answers.ts";

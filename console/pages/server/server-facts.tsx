@@ -1,4 +1,4 @@
-/** Is the machine well? */
+/** Shows the server's health: disk, memory, event loop delay, connections and backups. */
 import { Facts, Loaded, Section } from "../../parts/layout.tsx";
 import { Distance } from "../../parts/time.tsx";
 import { useAnswer } from "../../state/poll.ts";

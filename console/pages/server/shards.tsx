@@ -1,4 +1,4 @@
-/** The shards of the database, if it has several. */
+/** Shows the table of shards if the database is sharded. */
 import { call } from "../../api/call.ts";
 import type { Shards } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";

@@ -1,4 +1,4 @@
-/** What fires and settles, as it happens. Looking takes no event from a worker. */
+/** Shows a topic's events live as they fire and finish. Watching does not consume any events. */
 import { useSignal } from "@preact/signals";
 import { send } from "../../api/call.ts";
 import { messagesOf } from "../../api/request.ts";

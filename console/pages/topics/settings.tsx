@@ -1,4 +1,4 @@
-/** The settings of a topic. */
+/** Shows and edits the settings of a topic. */
 import { call } from "../../api/call.ts";
 import type { Topic } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";

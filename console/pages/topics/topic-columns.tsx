@@ -1,4 +1,4 @@
-/** What tables tell of a topic. */
+/** The columns and the sort order that all tables of topics share. */
 import type { Topic } from "../../api/schemas.ts";
 import type { Column } from "../../parts/table.tsx";
 import { Age, None } from "../../parts/time.tsx";
@@ -7,7 +7,7 @@ import { now } from "../../state/clock.ts";
 import { count } from "../../text/figures.ts";
 import { LATE_MS } from "../groups/diagnosis.ts";
 
-/** Late ones, then those with dead letters, and else by name. */
+/** Sorts late topics first, then topics with dead letters, and otherwise by name. */
 export function worstFirst(a: Topic, b: Topic): number {
   const trouble = ({ groups, oldestDueAt = Infinity, dead }: Topic): number =>
     groups && now() - oldestDueAt > LATE_MS ? 2 : dead ? 1 : 0;

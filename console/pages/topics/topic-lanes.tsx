@@ -1,4 +1,4 @@
-/** Every topic as a row on the time axis. */
+/** Draws the overview timeline, with one row per topic. */
 import type { Topic } from "../../api/schemas.ts";
 import type { Timeline } from "../../api/timeline-pages.ts";
 import { chosenAxis, Lane, Ticks, useTimeline } from "../../parts/axis.tsx";
@@ -31,7 +31,7 @@ export function TopicLanes({
   const after = param("after");
   const { value: timeline, error, refresh } = poll;
   const countsOf = new Map(timeline?.topics.map((each) => [each.topic, each]));
-  // On a busy server a page may have fewer than ROWS.
+  // A busy server may return fewer than ROWS topics per page.
   const isPaged = topics.length > ROWS || (after ?? timeline?.next) !== undefined;
   const rows = isPaged ? topics.filter(({ topic }) => countsOf.has(topic)) : topics;
   const lane = ({ topic }: Topic) => {

@@ -1,4 +1,4 @@
-/** One topic: what is due when, and which events? */
+/** The page of a single topic, with its timeline and tabs for events, groups and settings. */
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 import { call } from "../../api/call.ts";
@@ -78,7 +78,7 @@ function TopicTabs({ topic }: { readonly topic: Topic }) {
     ["schedules", "Schedules", undefined, () => <ScheduleList topic={name} />],
     ["settings", "Settings", undefined, () => <Settings topic={topic} />],
   ] as const;
-  // Chosen once: the tab must not change under the reader.
+  // The default tab is chosen once, so that it does not switch while the user is reading.
   const first = useMemo(() => (pending === 0 && waiting ? "waiting" : "due"), []);
   const [openKey, , , content] = tabs.find(([key]) => key === (param("tab") ?? first)) ?? tabs[0];
   const kept = { topic: name, filter: param("filter"), axis: param("axis") };

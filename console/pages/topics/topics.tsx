@@ -1,4 +1,4 @@
-/** All topics. */
+/** The page that lists all topics. */
 import type { Topic } from "../../api/schemas.ts";
 import { Filter, isFound } from "../../parts/fields.tsx";
 import { Empty, Head, Loaded } from "../../parts/layout.tsx";

@@ -1,4 +1,4 @@
-/** The API keys of a database of time series. */
+/** Lists, creates and revokes the API keys of a time series database. */
 import { call } from "../../api/call.ts";
 import type { ApiKey } from "../../api/schemas.ts";
 import { Button, Select } from "../../parts/button.tsx";

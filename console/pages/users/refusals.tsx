@@ -1,4 +1,4 @@
-/** What the server has refused lately. */
+/** Shows the logins and requests that the server has recently denied. */
 import { command } from "../../api/command.ts";
 import { Empty, Loaded, Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inWords, parseUser } from "./rules.ts";
 
-test("a user's rules are told in words, and passwords are left out", () => {
+test("a user's rules are described in words, without passwords", () => {
   const ann = parseUser(
     "user ann off #$scrypt$x ~shop:* %R~log:* resetchannels resetnamespaces ns:global " +
       "-@all +@read +set -acl|log",

@@ -1,10 +1,10 @@
-/** A line of ACL LIST, in words. */
+/** Parses a line of ACL LIST and describes its rules in English. */
 
 export interface UserRules {
   readonly name: string;
   readonly isOn: boolean;
   readonly hasPassword: boolean;
-  /** Without the name, the state and the passwords. */
+  /** The ACL rules, excluding the name, the on/off state and the passwords. */
   readonly rules: readonly string[];
 }
 

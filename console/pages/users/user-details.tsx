@@ -1,4 +1,4 @@
-/** One user: the rules as they are written, whether they allow something, and changes. */
+/** Shows a user's ACL rules, with a permission checker and dialogs for editing the user. */
 import { useSignal } from "@preact/signals";
 import { command } from "../../api/command.ts";
 import type { Words } from "../../api/command.ts";
@@ -26,7 +26,7 @@ const roles = [
   ["+@all ~* &* allnamespaces", "Everything"],
 ] as const;
 
-/** The words for ACL DRYRUN, by what is asked. */
+/** Maps each action in the permission checker to the command that ACL DRYRUN tests. */
 const questions: Readonly<Record<string, (name: string) => Words>> = {
   "publish to the topic": (topic) => ["EVENT.PUBLISH", topic, "id", "IN", 0, ""],
   "consume the topic": (topic) => ["EVENT.SUBSCRIBE", topic],
@@ -82,7 +82,7 @@ function Actions({ user }: { readonly user: User }) {
       return `Deleted ${name}`;
     });
   };
-  // Nobody shuts themselves out by a slip.
+  // Users cannot restrict, disable or delete themselves, which prevents an accidental lockout.
   const isOther = name !== session.value?.user;
   return (
     <>
@@ -125,7 +125,7 @@ function NewPassword({ name }: { readonly name: string }) {
 
 function EditRules({ user: { name, rules } }: { readonly user: User }) {
   const save = async (form: Form): Promise<string> => {
-    // "reset" would take the passwords too.
+    // The "reset" rule is not used, because it would also remove the passwords.
     const anew = "-@all resetkeys resetchannels resetnamespaces resethome clearselectors";
     await setUser(name, wordsOf(`${anew} ${form("rules")}`));
     return `Saved the rules of ${name}`;

@@ -1,4 +1,4 @@
-/** Who may do what? Users of ACL and of time series are one list. */
+/** The users page. It merges ACL users and time series users into one list. */
 import { command } from "../../api/command.ts";
 import { rows } from "../../api/influxql.ts";
 import { Button } from "../../parts/button.tsx";

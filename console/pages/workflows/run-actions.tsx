@@ -1,4 +1,4 @@
-/** Starts, signals, cancels and retries a run. */
+/** The controls that start, signal, cancel and retry a workflow run. */
 import { call, JsonText } from "../../api/call.ts";
 import type { WorkflowRun } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
@@ -89,7 +89,7 @@ function typedJson(text: string): string {
   throw new Error("The value is not valid JSON. Put text in double quotes");
 }
 
-/** The values are JSON text. */
+/** Builds a request body from fields whose values are already JSON text. */
 function bodyOf(fields: Readonly<Record<string, string>>) {
   return JsonText.of(objectOf(Object.entries(fields)));
 }

@@ -1,4 +1,4 @@
-/** The state of a run and of its steps, in words. */
+/** Describes the state of a workflow run and of its steps in English. */
 import type { WorkflowRun, WorkflowStep } from "../../api/schemas.ts";
 import { duration, plural } from "../../text/figures.ts";
 import { distance, isHeld, moment } from "../../text/times.ts";

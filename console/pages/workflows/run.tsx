@@ -1,4 +1,4 @@
-/** One run of a workflow. */
+/** The page of a single workflow run. */
 import type { WorkflowRun } from "../../api/schemas.ts";
 import { Code, Empty, Facts, Head, Loaded, Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";

@@ -1,6 +1,6 @@
 /**
- * The steps of a run on a time line. It ends now or with the run, so a distant timeout does not
- * compress the steps that have run.
+ * Draws the steps of a run on a timeline. The timeline ends now or when the run ended, so that a
+ * distant timeout does not compress the finished steps.
  */
 import type { WorkflowRun, WorkflowStep } from "../../api/schemas.ts";
 import { ElapsedTicks } from "../../parts/elapsed-ticks.tsx";

@@ -1,4 +1,4 @@
-/** The runs of one workflow. */
+/** The page that lists the runs of one workflow. */
 import { call } from "../../api/call.ts";
 import type { WorkflowRunSummary } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";

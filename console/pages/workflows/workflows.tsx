@@ -1,4 +1,4 @@
-/** All workflows. */
+/** The page that lists all workflows. */
 import type { Workflow } from "../../api/schemas.ts";
 import { Filter, isFound } from "../../parts/fields.tsx";
 import { Empty, Head, Loaded } from "../../parts/layout.tsx";
