@@ -1,13 +1,13 @@
 /**
- * Backup, restore and import, by the commands that users run. --scale 0.1
+ * Measures the backup, restore and import commands. --scale 0.1
  *
- *   backup    of a server with about 1 GB of events, keys, documents and points, over HTTP
- *   others    p99 of a client that reads and writes a key every 2 ms, before and meanwhile
- *   restore   of that file, which a server then opens
- *   import    of a file of line protocol, beside the same lines from four connections
+ *   backup    backs up about 1 GB of events, keys, documents and points over HTTP
+ *   others    p99 latency of a client that uses a key every 2 ms, before and during the backup
+ *   restore   restores that backup, which a server then opens
+ *   import    imports a line protocol file, compared with sending its lines on four connections
  *
- * Times of commands include the start of their process, so small scales show less. Processor time
- * is that of the command and the server together; it hardly depends on other programs.
+ * The times include process startup, so small scales give lower rates. Processor time is the sum
+ * for the command and the server, and hardly depends on other programs.
  */
 import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
@@ -27,11 +27,11 @@ const EACH_KIND = 100_000;
 const LARGE_KEYS = 200_000;
 const LARGE_KEY_BYTES = 4_000;
 const IMPORTED_POINTS = 2_000_000;
-/** For the work that follows writes, and then for the p99 before. */
+/** The time allowed for background work after loading, and again for the baseline p99. */
 const REST_MS = 10_000;
 const PAUSE_MS = 2;
 
-/** Amount per second, and per second of processor time. */
+/** A throughput per second of wall-clock time and per second of processor time. */
 export interface Rate {
   readonly wall: number;
   readonly processor: number;
@@ -42,7 +42,7 @@ export interface BackupFigures {
   readonly backup: Rate;
   readonly p99Ms: { readonly before: number; readonly meanwhile: number };
   readonly restore: Rate;
-  /** Points. */
+  /** The import and ingest rates, in points. */
   readonly import: Rate;
   readonly ingest: Rate;
 }
@@ -98,7 +98,7 @@ async function serving<T>(dataDir: string, run: (server: ServerProcess) => Promi
   return run(server).finally(() => server.stop("SIGKILL"));
 }
 
-/** Resolves with what it tells. Its checkpoint goes with the other files of the benchmark. */
+/** Runs a CLI command and returns its stderr. Its checkpoint goes to a temporary directory. */
 async function command(...args: readonly string[]): Promise<string> {
   const { code, stderr } = await withDirectory((state) => {
     return runCommand(args, { XDG_STATE_HOME: state });
@@ -123,7 +123,7 @@ async function p99While(server: ServerProcess, work: Promise<unknown>): Promise<
   return times.toSorted((a, b) => a - b)[Math.floor(times.length * 0.99)] ?? 0;
 }
 
-/** Seconds. */
+/** Returns the wall-clock time and the processor time of `run`, in seconds. */
 async function timed(server: ServerProcess | undefined, run: () => Promise<unknown>) {
   const usedMs = (): number => endedChildrenMs() + (server === undefined ? 0 : cpuMs(server.pid));
   const start = performance.now();
@@ -132,7 +132,7 @@ async function timed(server: ServerProcess | undefined, run: () => Promise<unkno
   return { wall: (performance.now() - start) / 1000, processor: (usedMs() - used) / 1000 };
 }
 
-/** cutime and cstime of /proc, in ticks of 10 ms. */
+/** Returns the processor time of exited children: cutime plus cstime in /proc, in 10 ms ticks. */
 function endedChildrenMs(): number {
   const stat = readFileSync("/proc/self/stat", "utf8");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");

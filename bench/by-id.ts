@@ -1,10 +1,10 @@
 /**
- * Operations by id among few and many pending events, young and old. --events 10000,1000000
+ * Measures operations by id among few and many pending events. --events 10000,1000000
  *
- * A database in this process, on a directory, gets events of 256 B that are due in 20 to 30 days,
- * in batches of 100. Each operation is called for 200 ids, one call after the other: at once, and
- * again after the database was reopened with a clock that is 8 days ahead, past the dedup time.
- * At the end 20,000 events are cancelled by a tag, while a timer measures how long others wait.
+ * An embedded database on disk is loaded with events of 256 B that are due in 20 to 30 days, in
+ * batches of 100. Each operation is called sequentially for 200 ids: once right away ("young"), and
+ * again after reopening with the clock 8 days ahead, past the deduplication window ("old").
+ * Finally, 20,000 events are cancelled by tag while a timer measures event loop stalls.
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
@@ -25,13 +25,13 @@ const firstDue = Date.now() + 20 * dayMs;
 
 export interface ByIdResult {
   readonly events: number;
-  /** Median ms of each operation. */
+  /** The median latency of each operation, in ms. */
   readonly young: Figures;
   readonly old: Figures;
   readonly byTag: { readonly cancelled: number; readonly ms: number; readonly waitMs: number };
 }
 
-/** Calls the database, and returns whether the answer is right. */
+/** Calls the database and returns whether the result is correct. */
 type Operation = (events: EventsApi, known: EventInput, unknown: EventInput) => Promise<boolean>;
 
 const operations: Readonly<Record<string, Operation>> = {
@@ -54,7 +54,7 @@ const operations: Readonly<Record<string, Operation>> = {
   cancel: async (events, { id }) => (await events.cancel({ topic, ids: [id] })) === 1,
 };
 
-/** `calls`: of each operation. */
+/** Loads `count` events and calls each operation `calls` times. */
 export function benchById(count: number, calls = 200): Promise<ByIdResult> {
   return withDirectory(async (directory) => {
     const eventAt = (n: number): EventInput => eventOf(n, count);
@@ -67,7 +67,7 @@ export function benchById(count: number, calls = 200): Promise<ByIdResult> {
       const young = await measure(db.events, { count, calls, round: 0 });
       await db.close();
       db = await openWith(new RealClock(() => Date.now() + 8 * dayMs), directory, {});
-      // It renews the entries of old events in the index of ids, and drops the old entries.
+      // Retention renews the id index entries of old pending events and drops the expired entries.
       await db.events.runRetention();
       const old = await measure(db.events, { count, calls, round: 1 });
       const stalls = new Stalls();
@@ -81,7 +81,7 @@ export function benchById(count: number, calls = 200): Promise<ByIdResult> {
   });
 }
 
-/** Every call has an event of its own, so that no operation meets a change by another one. */
+/** Times each operation. Every call uses a different event, so operations do not interfere. */
 async function measure(
   events: EventsApi,
   { count, calls, round }: { readonly count: number; readonly calls: number; round: number },
@@ -104,7 +104,7 @@ async function measure(
   return figures;
 }
 
-/** Due times are spread by a multiplicative hash, and the tag evenly. */
+/** Builds event `n`. Due times are scattered by a hash, and tagged events are evenly spaced. */
 function eventOf(n: number, count: number): EventInput {
   const spread = (Math.imul(n, 2_654_435_761) >>> 0) / 2 ** 32;
   const at = firstDue + Math.floor(spread * 10 * dayMs);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { requireServer } from "../test/support/real-server.ts";
 import { benchCluster, formatClusterBench } from "./cluster.ts";
 
-test("benchCluster() measures a server, a cluster and, if it is there, etcd", async (t) => {
+test("benchCluster() measures a server, a cluster and, if installed, etcd", async (t) => {
   if (requireServer(t, "nats-server") === undefined) return;
   if (requireServer(t, "redis-benchmark") === undefined) return;
   const result = await benchCluster({ runs: 1, scale: 0.05 });

@@ -1,18 +1,18 @@
 /**
- * A cluster of three nodes beside a single server, and beside an etcd of three members.
+ * Compares a three-node cluster with a single server and with a three-member etcd.
  *
  *   events   batches of 100, one subscriber that acknowledges (cronosdb bench harness)
  *   SET      redis-benchmark: 50 clients, 64 bytes, each write durable
  *   lag      from an acknowledged write at the leader until a follower shows it, under both loads
- *   shards   the same loads on three shards, one for each node; SETs while one is handed over
+ *   shards   the same loads on three shards, one per node; SETs during a leadership transfer
  *
- * The table of processes.ts follows, which shows what more cores would do; --nodes leaves it out.
+ * It then prints the scaling table of processes.ts, unless --nodes is given.
  *
- *   --runs 3  so many rounds      --scale 0.1  shorter, not recorded
- *   --beside /path/to/a/checkout  a built one, for the rows of one shard in that table
+ *   --runs 3  number of rounds    --scale 0.1  shorter, not recorded
+ *   --beside /path/to/a/checkout  a built checkout to compare with in the single-shard rows
  *
- * Three nats-servers, the nodes and the load share this machine. In each round the single server
- * has its turn before the cluster, and etcd after it; the medians are shown.
+ * Three nats-servers, the nodes and the load generator share this machine. Each round measures the
+ * single server, then the cluster, then etcd. The table shows the medians.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -44,7 +44,7 @@ export interface ClusterBenchOptions {
   readonly scale: number;
 }
 
-/** Events and writes a second; milliseconds. */
+/** The throughput in events and SETs per second, and the replication lag. */
 export interface ClusterFigures {
   readonly events: number;
   readonly sets: number;
@@ -56,7 +56,7 @@ export interface ClusterBenchResult extends ClusterBenchOptions {
   readonly cluster: ClusterFigures;
   readonly sharded: ClusterFigures;
   readonly handOver: Figures;
-  /** Puts a second; undefined without an etcd. */
+  /** The puts per second of etcd, or undefined if it is not installed. */
   readonly etcdPuts: number | undefined;
 }
 
@@ -116,7 +116,7 @@ async function measureCluster(program: string, scale: number): Promise<ClusterFi
   }
 }
 
-/** Writes a number at the leader, and reads at a follower until it is there. */
+/** Measures replication lag by writing to the leader and polling a follower for the value. */
 class LagProbe {
   isOver = false;
   readonly #leader: RespConnection;
@@ -140,7 +140,7 @@ class LagProbe {
       const written = performance.now();
       do {
         this.#follower.ask("GET probe");
-        // What is not there yet has no second line.
+        // A null reply has no second line.
         if ((await this.#follower.line()) === "$-1") continue;
         if (Number(await this.#follower.line()) >= value) break;
       } while (!this.isOver);

@@ -5,7 +5,7 @@ import type { ServerName } from "../test/support/real-server.ts";
 import { compare, formatComparison, loads, systemsOf } from "./compare.ts";
 import type { System } from "./compare.ts";
 
-/** What each needs, and how many settings are tried. */
+/** Each case lists the systems, the server that they need and the number of settings to try. */
 const comparisons: readonly (readonly [ServerName, readonly System[], number])[] = [
   ["redis-server", ["cronosdb", "always"], 2],
   ["beanstalkd", ["beanstalkd"], 1],
@@ -26,7 +26,7 @@ for (const [server, names, tries] of comparisons) {
   });
 }
 
-test("formatComparison() has a row per figure, and who is ahead under the same promise", () => {
+test("formatComparison() has a row per metric, with ratios against equally durable systems", () => {
   const figures = {
     cronosdb: { publishedPerSecond: 60_000, lagP50Ms: 4 },
     always: { publishedPerSecond: 12_000, lagP50Ms: 50 },
@@ -52,7 +52,7 @@ test("formatComparison() has a row per figure, and who is ahead under the same p
   assert.match(text, /whole seconds from the put/);
 });
 
-test("systemsOf() says what is unknown and what is not installed", () => {
+test("systemsOf() reports unknown systems and missing servers", () => {
   assert.deepEqual(systemsOf("cronosdb"), ["cronosdb"]);
   assert.match(String(systemsOf("cronosdb,beanstalk")), /^No system beanstalk: it is one of/);
   const path = process.env["PATH"];

@@ -1,22 +1,22 @@
 /**
- * CronosDB beside BullMQ on redis-server and beanstalkd: the same delayed events, one machine.
+ * Compares CronosDB with BullMQ on redis-server and with beanstalkd, using delayed events.
  *
- *   single   one job per call, beside BullMQ with AOF always: see support/single-jobs.ts
+ *   single   one job per call, against BullMQ with AOF always: see support/single-jobs.ts
  *   publish  batches of 100, due in an hour, without consumers: published/s
  *   drain    everything due at the same moment: fired and acknowledged/s
- *   steady   2,000 events a second: how late
- *   full     as many as the publishers can, due in 5 s, received meanwhile: all of it at once
+ *   steady   2,000 events per second: delivery lag
+ *   full     publishing at full speed, due in 5 s, while consuming: all of these metrics
  *
- *   --only cronosdb,beanstalkd  some of the systems     --runs 3   the median of so many
- *   --loads single              only that, or only the other loads: batches
- *   --scale 0.1                 shorter, not recorded; below 0.1 `full` only begins to fall due
- *                               when all is published
+ *   --only cronosdb,beanstalkd  the systems to run      --runs 3   the median of this many runs
+ *   --loads single              only that load; "batches" runs only the other loads
+ *   --scale 0.1                 shorter, not recorded; below 0.1, the events of `full` fall due
+ *                               only after publishing has ended
  *
- * Each load has a fresh server on an empty directory. Events have 256 bytes, three tags and an id
- * to deduplicate by. The others have the fastest of a few settings of their clients, found before
- * it begins, and remove jobs that are done. Delays are whole seconds, as beanstalkd has no others.
- * Prints Markdown and appends a line to bench/results/compare.jsonl. Keys beside redis-server and
- * etcd are in redis.ts.
+ * Everything runs on one machine, and each load has a fresh server on an empty directory. Events
+ * have 256 bytes, three tags and an id for deduplication. The other systems use the fastest of
+ * several client settings, determined in advance, and remove finished jobs. Delays are whole
+ * seconds, as beanstalkd requires. The benchmark prints Markdown and appends a line to
+ * bench/results/compare.jsonl. See redis.ts for the comparison of keys with redis-server and etcd.
  */
 import { createRequire } from "node:module";
 import { parseArgs } from "node:util";
@@ -47,7 +47,7 @@ export const systems = {
 
 export type System = keyof typeof systems;
 
-/** Those that promise what CronosDB does: an answered publish is on the disk. */
+/** The systems that, like CronosDB, acknowledge a publish only after it is on disk. */
 const rivals: readonly (readonly [QueueName, string])[] = [
   ["always", "ahead of BullMQ"],
   ["beanstalkd", "ahead of beanstalkd"],
@@ -60,7 +60,7 @@ interface Load {
   readonly options: LoadOverrides;
 }
 
-/** What the table shows; `better` says which way a ratio counts. */
+/** The rows of the table. `better` says whether higher or lower values are better. */
 const rows: readonly {
   readonly what: string;
   readonly load: LoadName;
@@ -84,12 +84,12 @@ const lagNote =
   "beanstalkd delays a job by whole seconds from the put. The delays here are such; it meets any " +
   "other due time up to 1 s late.";
 
-/** The loads, `scale` times their length, but with delays of whole seconds. */
+/** Returns the workloads with their length multiplied by `scale`. Delays stay whole seconds. */
 export function loads(scale: number): Readonly<Record<LoadName, Load>> {
   const seconds = (count: number): number => Math.max(200, Math.round(count * 1000 * scale));
   const delay = (count: number): number => Math.max(1, Math.round(count * scale)) * 1000;
   const events = Math.max(1000, Math.round(1000 * scale) * 100);
-  // The more loops, the longer a call waits in any system: all have the same.
+  // All systems get the same number of publishers, since latency grows with that number.
   const few = { publishers: 10 };
   return {
     publish: {
@@ -108,7 +108,7 @@ export function loads(scale: number): Readonly<Record<LoadName, Load>> {
   };
 }
 
-/** The queue with the settings that publish and work off events in the least time. */
+/** Returns the queue with the client settings that publish and consume events fastest. */
 async function fastest(
   name: QueueName,
   { scale, tries = Infinity }: CompareOptions,
@@ -128,7 +128,7 @@ async function fastest(
 export interface CompareOptions {
   readonly runs: number;
   readonly scale: number;
-  /** How many settings each of the others is tried with; default: all there are. */
+  /** The number of client settings to try for each other system. The default is all. */
   readonly tries?: number;
 }
 
@@ -137,16 +137,14 @@ export interface Comparison {
   readonly runs: number;
   readonly scale: number;
   readonly loads: ReturnType<typeof loads>;
-  /** What the others ran with. */
+  /** The client settings that were chosen for the other systems. */
   readonly tunings: Readonly<Partial<Record<System, TunedQueue["tuning"]>>>;
   readonly figures: Readonly<Record<LoadName, SystemFigures>>;
 }
 
 type SystemFigures = Readonly<Partial<Record<System, Figures>>>;
 
-/**
- * Runs every load on the systems in turn, so that a slow moment of the machine affects all of them.
- */
+/** Runs each workload on the systems alternately, so that machine noise affects them equally. */
 export async function compare(
   names: readonly System[],
   options: CompareOptions,
@@ -176,13 +174,13 @@ export async function compare(
   return { systems: names, runs, scale, loads: all, tunings, figures };
 }
 
-/** Runs a load on another queue, or on CronosDB. */
+/** Runs a workload on `queue`, or on CronosDB if `queue` is undefined. */
 async function runOne({ profile, options }: Load, queue: TunedQueue | undefined): Promise<Figures> {
   if (queue === undefined) return measureLoad(profile, options);
   return loadFigures(await queue.run(benchOptions(profile, options)));
 }
 
-/** The tables. The last columns compare us with those that make the same promise. */
+/** Formats the result tables. The last columns compare CronosDB with equally durable systems. */
 export function formatComparison({ systems: names, figures }: Comparison): string {
   const value = (name: System, { load, figure }: (typeof rows)[number]): number =>
     figures[load][name]?.[figure] ?? 0;
@@ -221,7 +219,7 @@ function serverOf(name: System): ServerName | undefined {
   return name === "beanstalkd" ? "beanstalkd" : "redis-server";
 }
 
-/** The systems of a list with commas, or why it cannot be: one is unknown, or not installed. */
+/** Parses a comma-separated list of systems. Returns an error text if one is unknown or missing. */
 export function systemsOf(list: string): readonly System[] | string {
   const all = Object.keys(systems) as System[];
   const wanted = list.split(",");

@@ -1,9 +1,9 @@
 /**
- * The web console on a server with many events. --events 1000000 --seconds 30 --only overview
+ * Measures the web console with many events. --events 1000000 --seconds 30 --only overview
  *
- * "First content" is from the request for the page, with an empty cache, until its data is on the
- * screen, while the shop of test/console/shop.ts works. The cost of polling is the server's
- * processor time with the page open, less that without a page, before or after: the lower one.
+ * "First content" is the time from requesting a page with an empty cache until its data is on
+ * screen, while the workload of test/console/shop.ts runs. The polling cost is the server's
+ * processor time with the page open, minus the lower of the baselines measured before and after.
  */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,12 +18,12 @@ import { formatMachine, machine } from "./support/machine.ts";
 import { markdownTable } from "./support/results.ts";
 
 const polling = ["", "topic?topic=emails", "groups", "dead-letters", "nodes"];
-/** So many at a time, so that their cost stands out from the server's other work. */
+/** The number of consoles open at once, so that their cost stands out from other server work. */
 const CONSOLES = 3;
-/** For the browser, which starts processes for each new visitor. */
+/** The time allowed for the browser to start the processes of a new tab. */
 const TAB_MS = 1_000;
 
-/** Ms. The page itself tells: the browser's driver would add its own delay. */
+/** Returns the time to first content in ms, measured in the page to exclude the driver's delay. */
 async function firstContent(browser: Browser, shop: Shop, path: string): Promise<number> {
   const visitor = await Visitor.of(browser, shop.server.url("/console/"));
   await visitor.page.addInitScript(`new MutationObserver(() => {
@@ -38,7 +38,7 @@ async function firstContent(browser: Browser, shop: Shop, path: string): Promise
   return Number(ms);
 }
 
-/** Percent of a core. */
+/** Returns the server's processor usage over the given period, in percent of a core. */
 async function load({ server }: Shop, seconds: number): Promise<number> {
   const ticks = (): number => {
     const fields =
@@ -61,14 +61,14 @@ async function pollingCost(
     Array.from({ length: CONSOLES }, () => Visitor.of(browser, base)),
   );
   for (const visitor of visitors) await visitor.open(path);
-  // Loading is no polling.
+  // Wait for the initial page load, which must not count as polling.
   await sleep(3 * TAB_MS);
   const meanwhile = await load(shop, seconds);
   for (const { page } of visitors) await page.context().close();
   return (meanwhile - Math.min(before, await load(shop, seconds))) / CONSOLES;
 }
 
-/** The server counts its pending events once after its start. */
+/** Waits until the server has counted its pending events, which it does once after starting. */
 async function untilCounted({ server }: Shop): Promise<void> {
   for (;;) {
     const answer = await fetch(server.url("/api/v1/timeline"));

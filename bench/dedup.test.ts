@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { benchDedup } from "./dedup.ts";
 
-test("benchDedup() finds no wrong answer and memory as counted, with runs and merges", () => {
+test("benchDedup() gets correct lookups and the reported memory use, with runs and merges", () => {
   const result = benchDedup([1000, 300_000]);
   const { stages, wrong, memoryMaxMb, arrayBuffersMaxMb } = result;
   assert.equal(wrong, 0);
@@ -13,7 +13,7 @@ test("benchDedup() finds no wrong answer and memory as counted, with runs and me
       [300_000, 1],
     ],
   );
-  // The process holds what the index counts, and the row being written or read.
+  // The process uses the memory that the index reports, plus the row being written or read.
   assert.ok(memoryMaxMb < 20, `${memoryMaxMb} MB`);
   assert.ok(arrayBuffersMaxMb < memoryMaxMb + 10, `${arrayBuffersMaxMb} MB`);
 });

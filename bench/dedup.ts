@@ -1,10 +1,11 @@
 /**
- * The dedup index alone: ns per look-up and add, memory, wrong answers. --ids 10000000
+ * Measures the dedup index alone: ns per lookup and add, memory and correctness. --ids 10000000
  *
- * Ids are numbers with mixed hashes; id i is the event at offset i/8 of partition i mod 8, so that
- * a candidate is verified without a stored event. Runs go to a file, so that the process's memory
- * is the index's. For an index of 100 k, 1 M and 10 M ids: time of look-ups that find nothing and
- * of adds while it grows to that size, of look-ups afterwards; background steps measured apart.
+ * Ids are numbers with mixed hashes. Id i stands for the event at offset i/8 of partition i mod 8,
+ * so a candidate can be verified without a stored event. Runs are written to a file, so the
+ * process's memory is mostly the index. At 100 k, 1 M and 10 M ids, the benchmark times misses and
+ * adds while the index grows to that size, and lookups afterwards. Background steps are timed
+ * separately.
  */
 import { closeSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,14 +23,14 @@ import type { ReadView, Row } from "../src/store/base-tree.ts";
 const BATCH = 1000;
 const PARTITIONS = 8;
 const SAMPLES = 200_000;
-/** What 10 M ids may take. */
+/** The memory limit for 10 M ids. */
 const MEMORY_MAX_MB = 64;
 const STEPS_PER_COLLECTION = 50;
 
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
-/** Rows in a file that only grows; where each one is, in a map. */
+/** Stores rows in an append-only file and keeps their offsets in a map. */
 class FileRows implements ReadView {
   readonly #folder = mkdtempSync(join(tmpdir(), "cronosdb-dedup-"));
   readonly #file = openSync(join(this.#folder, "rows"), "w+");
@@ -94,15 +95,15 @@ class FileRows implements ReadView {
   }
 }
 
-/** What is measured at one size of the index. Times are per id, but for stepMaxMs. */
+/** The measurements at one index size. Times are per id, except for `stepMaxMs`. */
 interface Stage {
   readonly ids: number;
-  /** While growing from the size before: look-ups of new ids, adds, background steps. */
+  /** The times of lookups, adds and background steps while the index grew to this size. */
   readonly lookUpNs: number;
   readonly addNs: number;
   readonly stepNs: number;
   readonly stepMaxMs: number;
-  /** At this size, in random order: ids that are not there and ids that are. */
+  /** The times of random lookups of absent and present ids at this size. */
   readonly missNs: number;
   readonly hitNs: number;
   readonly runs: number;
@@ -113,7 +114,9 @@ export interface DedupResult {
   readonly stages: readonly Stage[];
   readonly loadMs: number;
   readonly wrong: number;
-  /** Highest of what the index counts and of what the process counts. */
+  /**
+   * The peak memory that the index reports. The next field is the peak that the process reports.
+   */
   readonly memoryMaxMb: number;
   readonly arrayBuffersMaxMb: number;
 }
@@ -182,14 +185,14 @@ class Bench {
     return took;
   }
 
-  /** Garbage of the bench and of the rows read does not count: it is collected first. */
+  /** Samples the process's memory after a garbage collection, so that garbage is not counted. */
   #measureProcess(): void {
     collectGarbage();
     const arrayBuffers = process.memoryUsage().arrayBuffers - this.#emptyArrayBuffers;
     this.#arrayBuffersMax = Math.max(this.#arrayBuffersMax, arrayBuffers);
   }
 
-  /** ns per look-up of ids that are there, or that are not, in random order. */
+  /** Returns the time in ns per random lookup of present ids (`isThere`) or absent ids. */
   #sample(isThere: boolean): number {
     const ids = this.#ids;
     const samples = Math.min(ids, SAMPLES);
@@ -202,9 +205,7 @@ class Bench {
     return took / samples;
   }
 
-  /**
-   * Writes everything, loads it into a new index and searches that one; returns how long it took.
-   */
+  /** Flushes the index, loads it into a new instance and checks it. Returns the load time in ms. */
   #reopen(): number {
     this.#index.freeze();
     while (this.#index.step(this.#rows.run));
@@ -232,7 +233,7 @@ function nanoseconds(work: () => void): number {
   return Number(process.hrtime.bigint() - start);
 }
 
-/** Hashes as ids' bytes have them: equal ones for different ids happen. */
+/** Hashes a numeric id. As with real ids, different ids can collide. */
 function hash1(id: number): number {
   return mixHash1(id % 3, Math.imul(id, 0x85ebca77));
 }

@@ -1,14 +1,14 @@
 /**
- * Documents beside PostgreSQL with jsonb, and beside mongod: 50,000 documents of about 400 bytes.
+ * Compares documents with PostgreSQL (jsonb) and mongod: 50,000 documents of about 400 bytes.
  *
- *   --runs 3    the median of so many     --seconds 5     of each load
- *   --only mongod           or postgres: just this comparison
+ *   --runs 3        the median of this many runs     --seconds 5   the length of each load
+ *   --only mongod   only this comparison (or "postgres")
  *
- * Each of 50 clients has one command on its way at a time. Every answered write is durable on both
- * sides (`synchronous_commit` is on). PostgreSQL has an index on each expression that is asked for
- * and a GIN index, and pgbench as its client, which builds no documents: its server does. The scan
- * reads all documents for a condition that no index serves. "Mongo" is over MongoDB's protocol.
- * For mongod, see support/beside-mongod.ts. A rival that is not installed is left out.
+ * Each of 50 clients has one command in flight at a time. Every acknowledged write is durable on
+ * both sides (`synchronous_commit` is on). PostgreSQL has an index on each queried expression and a
+ * GIN index. Its client is pgbench, so the documents are built by the server. The scan reads all
+ * documents for a condition that no index serves. The "Mongo" row uses MongoDB's protocol. For
+ * mongod, see support/beside-mongod.ts. Systems that are not installed are skipped.
  */
 import { parseArgs } from "node:util";
 import { missingServer } from "../test/support/real-server.ts";
@@ -42,7 +42,7 @@ interface Client<T> {
   close(): void;
 }
 
-/** Commands a second of all clients, and how long one takes. */
+/** Runs a command from all clients and returns the throughput and latency percentiles. */
 async function load<T>(
   connect: () => Promise<Client<T>>,
   command: () => T,

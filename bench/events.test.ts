@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { benchEvents, caseNames, formatBeside, formatEvents } from "./events.ts";
 import { checkoutAt, thisCheckout } from "./support/checkout.ts";
 
-test("benchEvents() measures every case, small, and nothing goes wrong", async () => {
+test("benchEvents() runs every case at a small scale without errors", async () => {
   const [result = {}] = await benchEvents(caseNames, { runs: 1, scale: 0.005 });
   for (const name of caseNames) {
     const figures = Object.entries(result[name] ?? {});
@@ -15,7 +15,7 @@ test("benchEvents() measures every case, small, and nothing goes wrong", async (
   }
 });
 
-test("formatEvents() says which bars are missed", () => {
+test("formatEvents() marks missed targets", () => {
   const text = formatEvents({ rest: { cpuPercent: 0.25, rssMb: 240 } });
   assert.deepEqual(text.split("\n").slice(2), [
     "| rest | processor, % of a core | ≤ 1 | 0.25 | yes |",
@@ -23,7 +23,7 @@ test("formatEvents() says which bars are missed", () => {
   ]);
 });
 
-test("benchEvents() measures checkouts in turn, a result for each", async () => {
+test("benchEvents() alternates between checkouts and returns a result for each", async () => {
   const checkouts = [thisCheckout, checkoutAt(thisCheckout)];
   const results = await benchEvents(["start"], { runs: 2, scale: 0.005, checkouts });
   assert.equal(results.length, 2);
@@ -31,7 +31,7 @@ test("benchEvents() measures checkouts in turn, a result for each", async () => 
   assert.throws(() => checkoutAt("/nowhere"), /^Error: No built checkout in \/nowhere/);
 });
 
-test("formatBeside() has both figures and their ratio", () => {
+test("formatBeside() shows both values and their ratio", () => {
   const ours = { drain: { ackedPerSecond: 300_000 }, work: { embeddedPerSecond: 50_000 } };
   const theirs = { drain: { ackedPerSecond: 200_000 }, work: { embeddedPerSecond: 100_000 } };
   const lines = formatBeside([ours, theirs], ["abc", "def+"]).split("\n");

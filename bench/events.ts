@@ -1,25 +1,24 @@
 /**
- * The bars of the events model, measured: npm run bench -- events [name ...]
+ * Measures the events model against its targets: npm run bench -- events [name ...]
  *
  *   harness  30 closed loops of batches of 100, due in 5 s, one acking subscriber, 30 s
  *   drain    500,000 events due at the same moment
  *   lag      20,000 events a second; idle: 20 a second
  *   library  publishBatch of 100 in the process that opened the database
  *   single   unary Publish over 20 connections; stream: PublishStream
- *   work     a consumer of single events, each acknowledged: in the process of the database and
- *            over connect(), without waiting for the acknowledgement and awaiting it
- *   start    from the start of the process on an empty directory to ready
- *   rest     processor and memory of a server without clients
+ *   work     a consumer that acknowledges single events: embedded and over connect(), with and
+ *            without awaiting each acknowledgement
+ *   start    the time from process start to ready, on an empty directory
+ *   rest     processor and memory use of a server without clients
  *   pending  a million pending events: memory, ready after kill -9 (bench/pending.ts)
  *
- *   --runs 3                       the median of so many
- *   --scale 0.1                    shorter, not recorded; --quick: a twentieth
- *   --beside /path/to/a/checkout   the same with the server and the library of another checkout,
- *                                  which is built: in turn with this one, so that a slow moment of
- *                                  the machine affects both
+ *   --runs 3                       the median of this many runs
+ *   --scale 0.1                    shorter, not recorded; --quick means --scale 0.05
+ *   --beside /path/to/a/checkout   also measures the server and library of another built checkout,
+ *                                  alternately, so that machine noise affects both
  *
- * Each has a server process of its own with default settings on an empty directory, and the load
- * comes from another process. Prints Markdown and appends a line to bench/results/events.jsonl.
+ * Each case starts a server with default settings on an empty directory, and the load comes from
+ * another process. The benchmark prints Markdown and appends a line to bench/results/events.jsonl.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -39,7 +38,7 @@ import { measureWork } from "./support/work-load.ts";
 
 const quickScale = 0.05;
 
-/** What a figure must reach, if anything. */
+/** A reported metric and its optional target. */
 interface Bar {
   readonly figure: string;
   readonly what: string;
@@ -49,7 +48,7 @@ interface Bar {
 
 interface Case {
   readonly bars: readonly Bar[];
-  /** `scale` shortens it. */
+  /** Runs the case. A `scale` below 1 shortens it. */
   measure(scale: number, checkout: Checkout): Promise<Figures>;
 }
 
@@ -129,7 +128,7 @@ export type CaseName = keyof typeof cases;
 
 export const caseNames = Object.keys(cases) as CaseName[];
 
-/** For so long, due in 5 s. */
+/** Returns options for publishing for `seconds` with a delay of 5 s, both multiplied by `scale`. */
 function times(seconds: number, scale: number): LoadOverrides {
   return { durationMs: ms(seconds, scale), delayMs: ms(5, scale) };
 }
@@ -151,13 +150,13 @@ function measureStart(_scale: number, checkout: Checkout): Promise<Figures> {
 
 function measureRest(scale: number, checkout: Checkout): Promise<Figures> {
   return withServer(async ({ pid }) => {
-    // What starting left to do is not rest.
+    // Wait for the background work of startup, which must not count as idle usage.
     await sleep(ms(3, scale));
     return { cpuPercent: await cpuPercent(pid, ms(20, scale)), rssMb: rssMb(pid) };
   }, checkout);
 }
 
-/** Memory counts while loading, too; a part of it is pages of files, which are not ours to keep. */
+/** Measures memory right after loading. The RSS includes file pages that the OS can reclaim. */
 async function measurePending(scale: number, checkout: Checkout): Promise<Figures> {
   const events = Math.max(2_000, Math.round(1_000_000 * scale));
   const found = await benchPending(events, { checkout });
@@ -171,11 +170,11 @@ export type EventsResult = Readonly<Partial<Record<CaseName, Figures>>>;
 export interface EventsOptions {
   readonly runs: number;
   readonly scale: number;
-  /** Whose server and library are measured; default: this one's. */
+  /** The checkouts whose server and library are measured. The default is the current checkout. */
   readonly checkouts?: readonly Checkout[];
 }
 
-/** Measures the cases one after another, each on the checkouts in turn; a result for each. */
+/** Runs the cases sequentially, alternating between checkouts. Returns a result per checkout. */
 export async function benchEvents(
   names: readonly CaseName[],
   { runs, scale, checkouts = [thisCheckout] }: EventsOptions,
@@ -184,7 +183,7 @@ export async function benchEvents(
   for (const name of names) {
     const found = checkouts.map((checkout) => ({ checkout, runs: [] as Figures[] }));
     for (let run = 0; run < runs; run++) {
-      // The first one changes: what a run leaves behind on the disk is to affect both.
+      // Alternate the order, so that disk activity left by the previous run affects both checkouts.
       for (const each of run % 2 === 0 ? found : found.toReversed()) {
         each.runs.push(await cases[name].measure(scale, each.checkout));
       }
@@ -196,7 +195,7 @@ export async function benchEvents(
   return results;
 }
 
-/** A row per bar. */
+/** Formats the result as a table with a row per metric. */
 export function formatEvents(result: EventsResult): string {
   const rows = measuredBars(result).map(([name, bar]) => {
     const value = result[name]?.[bar.figure] ?? 0;
@@ -208,7 +207,7 @@ export function formatEvents(result: EventsResult): string {
   return markdownTable([["", "what", "bar", "measured", "met"], ...rows]);
 }
 
-/** The same of two checkouts; `titles` tell them apart. */
+/** Formats the results of two checkouts side by side, with `titles` as column headings. */
 export function formatBeside(
   [ours, theirs]: readonly [EventsResult, EventsResult],
   titles: readonly [string, string],

@@ -1,16 +1,16 @@
 /**
- * How long writes pause when the leader of a cluster ends. --events 1000000 --times 30 --only kill
+ * Measures how long writes pause when a cluster's leader stops. --events 1000000 --times 30
  *
- *   kill      SIGKILL to the node that leads
- *   stop      SIGTERM to it
- *   machine   SIGKILL to it and to the nats-server that leads the stream of the log
+ *   kill      SIGKILL to the leader
+ *   stop      SIGTERM to the leader
+ *   machine   SIGKILL to the leader and to the nats-server that leads the log's stream
  *
- * Three nodes and three nats-servers are processes on this machine. A client writes all the time;
- * the pause is from its last write that was acknowledged before to the first one after. Then what
- * ended is started again, and when it has caught up, the next leader ends.
+ * Use `--only kill` to run a single case. Three nodes and three nats-servers run on this machine. A
+ * client writes continuously, and the pause is the gap between its acknowledged writes. The stopped
+ * processes are then restarted, and once they have caught up, the next leader is stopped.
  *
- * Parts of a pause: "noticed" until a node takes over, "taken over" until it leads with all
- * listeners up.
+ * A pause has two parts: "noticed" lasts until a node starts to take over, and "taken over" until
+ * that node is the leader with all listeners up.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -30,7 +30,7 @@ import { SteadyWriter } from "./support/steady-writer.ts";
 export const endings = ["kill", "stop", "machine"] as const;
 export type Ending = (typeof endings)[number];
 
-/** Milliseconds. */
+/** The length of one write pause and of its two parts, in milliseconds. */
 export interface Pause {
   readonly pause: number;
   readonly noticed: number;
@@ -38,13 +38,13 @@ export interface Pause {
 }
 
 export interface FailoverOptions {
-  /** Pending events in the database. */
+  /** The number of pending events in the database. */
   readonly events: number;
-  /** How often each ending is measured. */
+  /** The number of measurements for each kind of failure. */
   readonly times: number;
   readonly only?: readonly Ending[];
   readonly onPause?: (ending: Ending, pause: Pause) => void;
-  /** For each node, between two endings. */
+  /** The time that the cluster is left to settle before each failure. */
   readonly restMs?: number;
 }
 
@@ -98,7 +98,7 @@ async function pauseOf(ending: Ending, { cluster, writer }: Running): Promise<Pa
   while (!others.some(({ role }) => role === "leading")) await sleep(10);
   const next = must(others.find(({ role }) => role === "leading"));
   const at = (role: string): number => must(next.roles.findLast((each) => each.role === role)).at;
-  // Some more writes, so that the pause is over.
+  // Let some more writes complete, so that the end of the pause is recorded.
   await sleep(1_000);
   const { from, ms } = writer.longestPause();
   if (broker !== undefined) await nats.restart(broker);
@@ -107,7 +107,7 @@ async function pauseOf(ending: Ending, { cluster, writer }: Running): Promise<Pa
   return { pause: ms, noticed, takenOver: at("leading") - at("taking over") };
 }
 
-/** The nats-server that leads the stream of the log. */
+/** Returns the name of the nats-server that leads the log's stream. */
 async function logLeader(nats: NatsCluster): Promise<string> {
   const connection = await connectNats(nats.addresses);
   try {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { requireServer } from "../test/support/real-server.ts";
 import { benchJobs } from "./jobs.ts";
 
-test("benchJobs() has a figure for each load, whose results are correct", async (t) => {
+test("benchJobs() measures each workload and gets correct results", async (t) => {
   if (requireServer(t, "redis-server") === undefined) return;
   const table = await benchJobs({ runs: 1, scale: 0.001 });
   assert.equal(table.match(/^\| \w+\/s, (?:embedded|server) \| 0?\.?0*[1-9]/gm)?.length, 6);

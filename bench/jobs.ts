@@ -1,13 +1,15 @@
 /**
- * Jobs, batches and workflows beside their rivals. One application process produces and works, and
- * every write is on disk before it is confirmed.
+ * Compares jobs, batches and workflows with DBOS, BullMQ and plain events.
  *
- *   workflows  100 callers each start a run of three steps and wait for its result; DBOS
- *   joins      a batch of 1,000 children, whose join adds up their results; BullMQ's flows
- *   jobs       100 callers each add a job and wait until it runs; plain events
+ * One application process both produces and consumes, and every write is on disk before it is
+ * acknowledged.
+ *
+ *   workflows  100 callers each start a run of three steps and wait for its result; against DBOS
+ *   joins      a batch of 1,000 children, whose join sums their results; against BullMQ's flows
+ *   jobs       100 callers each add a job and wait until it runs; against plain events
  *   sleepers   the memory of an embedded database with a million sleeping runs
  *
- *   --runs 3    the median of so many     --scale 1    of all counts     --only workflows,joins
+ *   --runs 3  the median of this many    --scale 1  multiplies all counts    --only workflows,joins
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -51,7 +53,7 @@ function sidesOf(load: LoadName, scale: number) {
   };
 }
 
-/** The sides alternate, so that a slow minute of the machine affects all of them. */
+/** Returns each system's median rate. The systems alternate, so that noise affects them equally. */
 async function medianRates(sides: readonly Side[], runs: number): Promise<number[]> {
   const measured = sides.map((side) => ({ side, rates: [] as number[] }));
   for (let run = 0; run < runs; run++) {
@@ -63,7 +65,7 @@ async function medianRates(sides: readonly Side[], runs: number): Promise<number
 export async function benchJobs({ runs, scale, only }: Options): Promise<string> {
   const rows = [["", "CronosDB", "beside", "ratio"]];
   const isWanted = (load: LoadName): boolean => only?.includes(load) ?? true;
-  /** `rivals` has one side for both of ours, or one for each. */
+  /** `rivals` has one baseline for both embedded and server mode, or a baseline for each mode. */
   const compare = async (load: LoadName, rival: string, rivals: readonly Side[]): Promise<void> => {
     if (!isWanted(load)) return;
     const { embedded, server } = sidesOf(load, scale);

@@ -1,13 +1,13 @@
 /**
- * Many keys: how much memory a server has with them, and how soon it is back.
+ * Measures the memory use and restart time of a server with many keys.
  *
  *   --count 10000000  keys of 100 bytes each      --scale 0.1  fewer, not recorded
  *
- * Four connections write the keys in a shuffled order, 500 at a time, durably. Then the server is
- * stopped, started again and read for some of them; then killed after more writes, and started once
- * more. "mapped" is the part of the resident memory that is pages of the base tree's file: the
- * system takes them back when it needs them; "own" is the rest of the process's memory. Prints
- * Markdown and appends a line to bench/results/keys.jsonl.
+ * Four connections durably write the keys in shuffled order, 500 at a time. The server is then
+ * restarted, and a sample of the keys is read. After more writes, it is killed and started once
+ * more. "mapped" is the resident memory that holds pages of the base tree's file, which the OS can
+ * reclaim; "own" is the rest. The benchmark prints Markdown and appends a line to
+ * bench/results/keys.jsonl.
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
@@ -23,11 +23,11 @@ import { markdownTable, recordResult } from "./support/results.ts";
 const value = "x".repeat(100);
 const connections = 4;
 const batchKeys = 500;
-/** Has no factor in common with the counts that are usual: the keys come in a shuffled order. */
+/** A prime step, which visits all keys in shuffled order unless it divides the key count. */
 const stride = 7919;
 const samples = 1000;
 
-/** Writes, restarts, kills. */
+/** Writes `count` keys, then measures a clean restart and a restart after SIGKILL. */
 export function benchKeys(count: number): Promise<Figures> {
   return withDirectory(async (directory) => {
     let server = await ServerProcess.start(directory);
@@ -102,7 +102,7 @@ async function withClients(
   for (const client of clients) client.close();
 }
 
-/** The table. */
+/** Formats the result as a Markdown table. */
 export function formatKeys(figures: Figures): string {
   const rows: readonly (readonly [string, string])[] = [
     ["perSecond", "written, keys/s"],

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { benchMemory, formatMemory } from "./memory.ts";
 import { cases } from "./support/greedy-clients.ts";
 
-test("benchMemory() runs a case, small, and it keeps the bar", async () => {
+test("benchMemory() meets its targets on a small case", async () => {
   const name = "http subscriber asleep";
   const client = cases[name];
   assert.ok(client !== undefined);

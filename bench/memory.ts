@@ -1,10 +1,9 @@
 /**
- * What one client can make the server hold, and how long others wait meanwhile. --scale 0.1, [case]
+ * Measures the server memory and the stalls that one client can cause. --scale 0.1, [case]
  *
- * Each case has a server of its own. Its client requests much and does not read it, or sends much
- * that is refused. Shown are the most resident memory that the process had (its own, without the
- * pages of mapped files, which the system takes back) and the processor time that it took to answer
- * the slowest PING of another client.
+ * Each case starts a new server. Its client either requests a lot of data without reading it, or
+ * sends large requests that are rejected. The benchmark reports the peak resident memory, excluding
+ * reclaimable file pages, and the processor time that passed during another client's slowest PING.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,23 +16,23 @@ import type { GreedyClient } from "./support/greedy-clients.ts";
 import { residentMb } from "./support/process-usage.ts";
 import { PingWatch } from "./support/ping-watch.ts";
 
-/** No case may take more. */
+/** The maximum memory that the server may use in any case. */
 export const BAR_MB = 600;
-/** No client may wait longer for another one. */
+/** The maximum time that one client may block another client. */
 export const BAR_MS = 100;
 const LOOK_MS = 10;
 
 export interface MemoryResult {
-  /** Most memory of its own that the server had, in MB, and what it had before. */
+  /** The server's peak anonymous memory in MB. `beforeMb` is the value before the case ran. */
   readonly mostMb: number;
   readonly beforeMb: number;
-  /** The longest that another client waited for its answer. */
+  /** The longest time that another client waited for a reply. */
   readonly waitedMs: number;
-  /** What the server answered the client, if anything. */
+  /** The server's reply to the client under test, if any. */
   readonly told: string;
 }
 
-/** Runs one case; `scale` is the part of its size. */
+/** Runs one case with its size multiplied by `scale`. */
 export async function benchMemory(client: GreedyClient, scale: number): Promise<MemoryResult> {
   const directory = mkdtempSync(join(tmpdir(), "cronosdb-bench-memory-"));
   const server = await ServerProcess.start(join(directory, "data"), client.flags);
@@ -55,7 +54,7 @@ export async function benchMemory(client: GreedyClient, scale: number): Promise<
   }
 }
 
-/** One line of the table. */
+/** Formats the result of one case as a line of text. */
 export function formatMemory(name: string, result: MemoryResult): string {
   const { mostMb, beforeMb, waitedMs, told } = result;
   const isMet = mostMb < BAR_MB && waitedMs < BAR_MS;

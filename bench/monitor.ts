@@ -1,8 +1,8 @@
 /**
- * The routes for operators on a server with many events. --events 10000000
+ * Measures the monitoring routes on a server with many events. --events 10000000
  *
- * The events of pending.ts are due within 30 days, and a hundredth as many are dead letters. Each
- * route is asked 20 times; "longest wait" is that of another client's requests meanwhile.
+ * The server has the events of pending.ts, due within 30 days, and 1 % as many dead letters. Each
+ * route is requested 20 times. "longest wait" is the worst latency of another client meanwhile.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -68,7 +68,7 @@ async function measure(server: ServerProcess, path: string, times: number): Prom
     }
   })();
   let answer = await ask(server, `/api/v1${path}`);
-  // Counts are made once; a search begins anew each time.
+  // Repeat until the server has finished counting. A search would restart, so it is not repeated.
   while (answer.complete === false && answer.scanned === undefined) {
     answer = await ask(server, `/api/v1${path}`);
   }
@@ -90,7 +90,7 @@ export function benchMonitor(events: number, times = 20): Promise<string> {
     const rows = [
       ["", "first whole answer, ms", "then, ms", "longest wait, ms", "events looked at"],
     ];
-    // The first fetch() loads its code.
+    // Warm up fetch(), which loads its implementation on first use.
     await ask(server, "/health");
     for (const path of paths) rows.push(await measure(server, path, times));
     return markdownTable(rows);

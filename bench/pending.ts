@@ -1,14 +1,14 @@
 /**
- * Many pending events in a server: memory while loading, ready after kill -9. --events 1000000
+ * Measures memory and crash recovery time with many pending events. --events 1000000
  *
  *   load      batches of 500 events of 256 B and 3 meta keys, due between 1 h and 30 days from now,
  *             over gRPC, 4 batches at a time
- *   kill      SIGKILL right behind the last acknowledgement
- *   restart   from the start of the process to the line that says it is ready, and to an answer
- *   check     a sample of the events published again: all of them must be duplicates
+ *   kill      SIGKILL after the load
+ *   restart   the time from process start to the ready line, and to the first response
+ *   check     a sample of the events is published again, and all must be duplicates
  *
- * Memory is the resident set of the server process (Linux): all of it, and the part that is not
- * pages of files (the base tree is mapped; those pages are the system's to take back).
+ * Memory is the resident set of the server process (Linux). It is reported in total and without
+ * file pages, since the base tree is memory-mapped and the OS can reclaim those pages.
  */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -28,12 +28,12 @@ const batchesAtOnce = 4;
 const hourMs = 3_600_000;
 const spreadMs = 30 * 24 * hourMs;
 const sampleSize = 1000;
-/** What the sampled memory is when nothing happens any more. */
+/** The time to wait before sampling the memory of the idle server. */
 const idleMs = 3_000;
 
 const meta = { source: "bench", tenant: "tenant-07", trace: "0af7651916cd43dd8448eb211c80319c" };
 
-/** Megabytes of a process, from /proc. */
+/** The memory use of a process in MB, read from /proc. */
 export interface Memory {
   readonly rss: number;
   readonly anonymous: number;
@@ -43,15 +43,15 @@ export interface Memory {
 export interface PendingResult {
   readonly events: number;
   readonly publishedPerSecond: number;
-  /** Right behind the load, and some idle seconds later. */
+  /** The memory right after loading. `idle` is sampled a few seconds later. */
   readonly loaded: Memory;
   readonly idle: Memory;
-  /** From the start of the process to its ready line; to the answer of a first query. */
+  /** The time from process start to the ready line. `answeredMs` extends to the first response. */
   readonly readyMs: number;
   readonly answeredMs: number;
   readonly restarted: Memory;
   readonly restartedIdle: Memory;
-  /** Of the sample that was published again. */
+  /** The number of republished sample events that were recognized as duplicates. */
   readonly duplicates: number;
   readonly sampled: number;
   readonly pending: number;
@@ -136,7 +136,7 @@ async function publishSample(
   return { duplicates, sampled: events.length };
 }
 
-/** Due times are spread by a multiplicative hash: neighbours in the log are far apart in time. */
+/** Builds event `n`. A hash scatters the due times, so neighbours in the log are far apart. */
 function eventOf(n: number): EventInput {
   const spread = (Math.imul(n, 2_654_435_761) >>> 0) / 2 ** 32;
   const at = Date.now() + hourMs + Math.floor(spread * spreadMs);

@@ -24,7 +24,7 @@ test("benchProcesses() has every row, and no request fails while keys move", asy
   assert.doesNotMatch(table, /NaN|Infinity/);
 });
 
-test("formatProcesses() says what a row without a figure needs", () => {
+test("formatProcesses() explains why a row has no measurement", () => {
   const table = formatProcesses({ sets: {}, publishing: {}, series: {}, oneShard: null });
   assert.equal(table.match(/needs the right to make cgroups/g)?.length, 5);
   assert.match(table, /one shard \| no figure: needs --beside/);

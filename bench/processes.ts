@@ -1,19 +1,19 @@
 /**
- * Keys, events, points and documents on several processes (cronosdb serve --processes).
+ * Measures how keys, events, points and documents scale with cronosdb serve --processes.
  *
- *   sets           SET of 64 bytes, 50 clients at depth 64, each process on a quarter of a core
- *   publishing     batches of 100 events to 12 topics over gRPC, on the same shares
- *   jobs           added and handled through connect(), 12 topics, on the same shares
- *   series         TSBS cpu-only over HTTP: ingest and double-groupby-all, on the same shares
- *   documents      a divided bucket: inserts of 100, reads by _id and $group, on the same shares
- *   forwarding     processor time of both processes for a command that is passed on, at depth 16
+ *   sets           SET of 64 bytes, 50 clients at depth 64, each process limited to 0.25 cores
+ *   publishing     batches of 100 events to 12 topics over gRPC, with the same limit
+ *   jobs           added and handled through connect(), 12 topics, with the same limit
+ *   series         TSBS cpu-only over HTTP: ingest and double-groupby-all, with the same limit
+ *   documents      a divided bucket: inserts of 100, reads by _id and $group, with the same limit
+ *   forwarding     processor time of both processes for a forwarded command, at depth 16
  *   transactions   MSET of two keys on two shards, 50 clients
- *   moving         all keys of a shard, 1 GB, go to another, while 8 clients read and write
- *   one-shard      one process, in turn with that of the checkout that --beside names
+ *   moving         all keys of a shard (1 GB) move to another, while 8 clients read and write
+ *   one-shard      one process, compared with the checkout that --beside names
  *
- *   --runs 3  so many rounds, but one of moving      --scale 0.1  shorter, not recorded
+ *   --runs 3  number of rounds (moving runs once)    --scale 0.1  shorter, not recorded
  *   --sets, --moving and so on  only these rows, not recorded
- *   --beside /path/to/a/checkout  a built one, of an earlier commit
+ *   --beside /path/to/a/checkout  a built checkout of an earlier commit
  *
  * Forwarding, transactions and moving are measured by the code of `cronosdb bench shards`.
  */
@@ -60,12 +60,12 @@ type Part = (typeof parts)[number];
 export interface ProcessesOptions {
   readonly runs: number;
   readonly scale: number;
-  /** Of processes, for the scaling. */
+  /** The numbers of processes to measure. */
   readonly counts: readonly number[];
-  /** Default: all. */
+  /** The parts to run. The default is all. */
   readonly only?: readonly Part[];
   readonly beside?: Checkout | undefined;
-  /** Measures without a quota where cgroups cannot be made, instead of leaving figures out. */
+  /** Whether to measure without a CPU quota if cgroups are unavailable, instead of skipping. */
   readonly isQuotaOptional?: boolean;
 }
 
@@ -99,7 +99,7 @@ export async function benchProcesses(options: ProcessesOptions): Promise<Process
   };
 }
 
-/** By processes. The counts take turns, so that a busy machine slows them alike. */
+/** Runs a workload under CPU quotas for each process count, alternating to even out noise. */
 async function onShares(options: ProcessesOptions, load: typeof spreadLoad): Promise<ByProcesses> {
   const all = new Map(options.counts.map((count): [number, Figures[]] => [count, []]));
   for (let run = 0; run < options.runs; run++) {
@@ -120,7 +120,7 @@ async function onShares(options: ProcessesOptions, load: typeof spreadLoad): Pro
   return Object.fromEntries(medians.filter(([, figures]) => Object.keys(figures).length > 0));
 }
 
-/** SETs a second: at the shared port, and by clients that route. */
+/** Measures SETs per second through the shared port and with cluster-aware clients. */
 async function setLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
   const requests = Math.ceil(100_000 * load.pids.length * load.scale);
   const sets = async (port: number, isCluster = false): Promise<number> => {
@@ -128,7 +128,7 @@ async function setLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures
     const asked = { command: [...command, anyValue], depth: 64, requests, keys: KEYS };
     return (await runRedisBenchmark({ port, pid: server.pid }, asked))["perSecond"] ?? 0;
   };
-  // Code is compiled before the quota counts.
+  // Warm up the JIT compiler before the quota applies.
   await sets(server.respPort);
   if (!load.limit()) return {};
   const shared = await sets(server.respPort);
@@ -136,7 +136,7 @@ async function setLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures
   return { shared, routed: load.pids.length === 1 ? shared : await sets(port, true) };
 }
 
-/** The run with the middle ratio, so that both of its times are from the same minute. */
+/** Returns the run with the median ratio, so that both of its times come from the same run. */
 function medianCosts(runs: readonly ForwardingCost[]): ForwardingCost {
   const ratio = ({ directUs, forwardedUs }: Cost): number => forwardedUs / directUs;
   const middle = (name: keyof ForwardingCost): Cost | null => {

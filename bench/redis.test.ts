@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { requireServer } from "../test/support/real-server.ts";
 import { benchRedis, formatRedisBench } from "./redis.ts";
 
-test("benchRedis() has every figure, no conflicts, and a table with a row for each", async (t) => {
+test("benchRedis() measures every case without conflicts and prints a row for each", async (t) => {
   if (requireServer(t, "redis-server") === undefined) return;
   if (requireServer(t, "redis-benchmark") === undefined) return;
   const result = await benchRedis({ runs: 1, scale: 0.005 });

@@ -1,26 +1,25 @@
 /**
- * Keys, ordered maps and transactions beside redis-server and etcd: one machine, one run.
+ * Compares keys, ordered maps and transactions with redis-server and etcd on one machine.
  *
- * The client is redis-benchmark: 50 connections, values of 64 bytes, a million keys, 1 or 16
- * commands at a time. Each group of loads has new servers, filled by its first command:
+ * The client is redis-benchmark: 50 connections, values of 64 bytes, a million keys, and a pipeline
+ * depth of 1 or 16. Each group of loads starts new servers and fills them with its first command:
  *
  *   strings   GET, SET, MSET of ten keys; transactions of two reads and two writes
- *   maps      ZGET and ZSET on an ordered map, which Redis has not: beside its GET and SET
+ *   maps      ZGET and ZSET on an ordered map, against GET and SET, as Redis has no such map
  *   hashes, counters, expiring   HSET, INCR, SET with EX
  *   large     SET with ten million keys
  *   lists, sets, sorted   LPUSH, LPOP, SADD, ZADD and ZPOPMIN on one key
- *   queues    LPUSH and RPOP on a new list, on one that has passed ten million elements, and on one
- *             that holds as many
- *   bullmq    jobs of BullMQ, added one by one and then handled
+ *   queues    LPUSH and RPOP on a new list, on a list that ten million elements have passed
+ *             through, and on a list that holds ten million
+ *   bullmq    BullMQ jobs, added one by one and then handled
  *
- *   --runs 5  so many rounds    --only strings,large    --scale 0.1  shorter, not recorded
+ *   --runs 5  number of rounds    --only strings,large    --scale 0.1  shorter, not recorded
  *
- * Every answered write is durable on all sides: redis-server runs with `appendfsync always`, etcd
- * as it comes. In each round the loads run on one server after the other, so that a slow moment of
- * the machine affects all of them; the medians are shown. "us" is the server's processor time for
- * one command, all its threads together: other programs on the machine disturb it least. etcd has
- * its turn at the end, and is left out where it is not installed. Prints Markdown and appends a
- * line to bench/results/redis.jsonl.
+ * Every acknowledged write is durable: redis-server runs with `appendfsync always`, and etcd with
+ * its defaults. The servers alternate in each round, so that machine noise affects them equally,
+ * and the table shows medians. "us" is the server's processor time per command over all threads,
+ * which is the metric least affected by other programs. etcd runs last, if it is installed. The
+ * benchmark prints Markdown and appends a line to bench/results/redis.jsonl.
  */
 import { parseArgs } from "node:util";
 import { runBullmqJobs } from "./support/bullmq-jobs.ts";
@@ -46,9 +45,9 @@ interface Case {
   readonly depth: number;
   readonly requests: number;
   readonly command: Command | typeof runBullmqJobs;
-  /** What redis-server gets instead. */
+  /** The command to send to redis-server, if it differs. */
   readonly theirs?: Command;
-  /** The least share of redis-server's speed that is aimed at. */
+  /** The target throughput, as a fraction of redis-server's. */
   readonly bar?: number;
 }
 
@@ -61,7 +60,7 @@ const hset: Command = ["HSET", "hash", anyKey, anyValue];
 
 interface Group {
   readonly keys?: number;
-  /** Default: the first case, once for each key. */
+  /** The loads that fill the servers. By default, the first case runs once per key. */
   readonly fill?: readonly Case[];
   readonly cases: readonly [Case, ...Case[]];
 }
@@ -69,7 +68,7 @@ interface Group {
 function atBothDepths(what: string, command: Command, bars = [0.45, 0.45]): [Case, Case] {
   const [pipelined = 0, single = 0] = bars;
   return [
-    // Long enough for a flush or two.
+    // This many requests span one or two memtable flushes.
     { what, depth: 16, requests: 1_000_000, command, bar: pipelined },
     { what, depth: 1, requests: 100_000, command, bar: single },
   ];
@@ -88,7 +87,9 @@ function ofQueue(key: string): [Case, Case] {
   ];
 }
 
-/** The used list keeps some elements: an empty one would be deleted, and begin anew. */
+/**
+ * Returns the loads that fill the lists. "used" keeps some elements, as an empty list is deleted.
+ */
 function queuesFill(): Case[] {
   const hundred = Array.from({ length: 100 }, () => anyValue);
   const million = (...command: Command): Case => ({ what: "", depth: 1, requests: 1e4, command });
@@ -123,7 +124,7 @@ const groups: Readonly<Record<string, Group>> = {
   lists: { cases: [...ofCollection(["LPUSH", "l", anyValue]), ...ofCollection(["LPOP", "l"])] },
   sets: { cases: ofCollection(["SADD", "s", anyKey]) },
   sorted: {
-    // Fewer pops, because most ZADDs find their member.
+    // There are fewer pops than ZADDs, because most ZADDs update an existing member.
     cases: [
       ...ofCollection(["ZADD", "z", "__rand_int__", anyKey], 600_000),
       ...ofCollection(["ZPOPMIN", "z"], 200_000),
@@ -139,7 +140,7 @@ const groups: Readonly<Record<string, Group>> = {
 export interface RedisBenchOptions {
   readonly runs: number;
   readonly scale: number;
-  /** Names of groups; default: all. */
+  /** The names of the groups to run. The default is all. */
   readonly only?: readonly string[] | undefined;
 }
 
@@ -152,7 +153,7 @@ export interface RedisBenchRow {
 
 export interface RedisBenchResult extends RedisBenchOptions {
   readonly rows: readonly RedisBenchRow[];
-  /** Durable puts and transactions a second; undefined without an etcd. */
+  /** The throughput of etcd's puts and transactions, or undefined if it is not installed. */
   readonly etcd: { readonly puts: Figures; readonly transactions: Figures } | undefined;
 }
 
@@ -243,7 +244,7 @@ function medians(figures: { readonly ours: Figures[]; readonly theirs: Figures[]
   return { ours: medianFigures(figures.ours), theirs: medianFigures(figures.theirs) };
 }
 
-/** The tables. */
+/** Formats the result as Markdown tables. */
 export function formatRedisBench({ rows, etcd }: RedisBenchResult): string {
   const head = ["", "CronosDB/s", "redis-server/s", "ratio", "bar", "p99 ms", "us", "MB"];
   const pair = (row: RedisBenchRow, name: string): string => {

@@ -1,9 +1,9 @@
 /**
- * A cluster with three replicas per shard. --shards 7 --keys 100000 --rate 100 --only storage
+ * Measures three replicas per shard. --shards 7 --keys 100000 --rate 100 --only storage
  *
  *   storage   bytes on each node's disk, on 6 nodes against 3
  *   moves     requests at a fixed rate while a fourth node is added, and leaders are drained
- *   costs     what an idle replica and an idle shard's streams use, and each announcement
+ *   costs     the resources used by an idle replica, an idle shard's streams and each heartbeat
  *
  * All nodes and three nats-servers are processes on this machine.
  */
@@ -30,7 +30,7 @@ import { cpuMs, residentMb } from "./support/process-usage.ts";
 
 const VALUE_BYTES = 1_000;
 const BATCH_KEYS = 500;
-/** As many announcements a second as 400 processes make. */
+/** The parameters that simulate the heartbeat rate of 400 processes. */
 const NEWS = { senders: 400, burst: 10, everyMs: 10 };
 
 export interface ReplicaOptions {
@@ -45,7 +45,7 @@ export interface ReplicaOptions {
 export async function benchStorage(options: ReplicaOptions): Promise<Figures> {
   const sizesOn = (count: number) =>
     withCluster(count, options, async ({ nodes }) => {
-      // All rows are on disk then.
+      // Stopping the nodes flushes all rows to disk.
       await Promise.all(nodes.map((node) => node.stop()));
       return nodes.map(({ directory }) => storedMb(directory));
     });
@@ -122,7 +122,7 @@ export function benchCosts({ shards, steadyMs }: ReplicaOptions): Promise<Figure
   });
 }
 
-/** Sends the roster's announcements of stopped processes, and resolves with their number. */
+/** Publishes heartbeats of fictitious stopped processes and returns the number sent. */
 async function announce(nats: NatsCluster, ms: number): Promise<number> {
   const connection = await connectNats(nats.addresses);
   const subject = newsSubjectOf({ shard: "shards", node: "" });
@@ -138,7 +138,7 @@ async function announce(nats: NatsCluster, ms: number): Promise<number> {
 }
 
 function flagsOf({ shards }: ReplicaOptions): string[] {
-  // A small memtable has the logs trimmed, so that new replicas copy rows, as with much data.
+  // A small memtable gets the logs trimmed, so new replicas must copy rows, as with large data.
   const own = [`--processes=${shards}`, "--replicas=3", "--memtable-size=4MB"];
   return [...own, "--shard-ports=off", ...steadyFlags];
 }

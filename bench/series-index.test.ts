@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { benchSeriesIndex } from "./series-index.ts";
 
-test("benchSeriesIndex() finds the series that it made", async () => {
+test("benchSeriesIndex() finds the series that it created", async () => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-index-"));
   try {
     const figures = await benchSeriesIndex(5000, folder);

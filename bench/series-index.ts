@@ -1,12 +1,12 @@
 /**
- * Many series: made through line protocol, index and storage, and listed by SHOW.
+ * Measures creating many series through line protocol, and listing them with SHOW.
  *
  *   --series 1          millions of series
- *   --folder DIR        kept afterwards; opened again, without writing, if it is there
+ *   --folder DIR        keeps the database; if it already exists, it is only opened and queried
  *
- * Each line is a new series: seven tags, of which one differs from line to line and one each
- * hundredth, and a field. Everything runs in this process, on one core. A timer that should run
- * each millisecond shows how long anything else had to wait.
+ * Each line creates a series with one field and seven tags. One tag changes on every line and
+ * another every 100 lines. Everything runs in this process, on one core. A 1 ms timer measures
+ * event loop stalls.
  */
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,10 +21,10 @@ const LINES_PER_BODY = 5000;
 const DATABASE = "bench";
 const FIRST_SECOND = 1_700_000_000;
 
-/** A figure by its name. */
+/** The measured values, keyed by name. */
 export type SeriesIndexFigures = Readonly<Record<string, number>>;
 
-/** Lines of so many new series. */
+/** Returns line protocol that creates `count` new series. */
 function newLines(first: number, count: number): Buffer {
   let text = "";
   for (let id = first; id < first + count; id++) {
@@ -108,7 +108,7 @@ async function question(engine: Engine, series: number): Promise<SeriesIndexFigu
 }
 
 /**
- * Makes so many series, if `folder` does not have them yet, opens them again and runs the queries.
+ * Creates the series unless `folder` already has them, reopens the database and runs the queries.
  */
 export async function benchSeriesIndex(
   series: number,

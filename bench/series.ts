@@ -1,13 +1,13 @@
 /**
- * The storage of points alone, over a log and a tree in files. --values 20 (millions)
+ * Measures the time series storage layer alone, on disk. --values 20 (millions)
  *
- *   ingest    4,000 series of 10 integers that walk from 0 to 100, a point each 10 s, in batches of
+ *   ingest    4,000 series of 10 random walks from 0 to 100, a point every 10 s, in batches of
  *             10,000 points: values per second and CPU time, background work included
- *   settle    sealing and merging what is left, and the bytes of a value in blocks
- *   scan      all of it, column by column: values per second
- *   wide      as many series of one point as there are values / 20: points per second
+ *   settle    the time to seal and merge the rest, and the bytes per value in blocks
+ *   scan      all data, column by column: values per second
+ *   wide      (values / 20) series with one point each: points per second
  *
- * Making the points is not measured. The sum of what was scanned is compared with what was written.
+ * Generating the points is not measured. The sums of the scanned and written values are compared.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,7 +30,6 @@ const STEP_S = 10;
 const START_S = 1_451_606_400;
 const VALUE_MAX = 100;
 
-/** What was reached. */
 export interface SeriesResult {
   readonly ingestValuesPerSecond: number;
   readonly ingestCpuNsPerValue: number;
@@ -39,11 +38,11 @@ export interface SeriesResult {
   readonly scanValuesPerSecond: number;
   readonly widePointsPerSecond: number;
   readonly rssMaxMb: number;
-  /** Whether what was scanned is what was written. */
+  /** Whether the sum of the scanned values equals the sum of the written values. */
   readonly isRight: boolean;
 }
 
-/** Walks of all fields of all series, written row by row. */
+/** Generates a random walk for every field of every series. */
 class Walks {
   readonly #random = new SeededRandom(1);
   readonly #values = Float64Array.from({ length: SERIES * FIELDS }, () => {
@@ -72,7 +71,7 @@ class Walks {
     };
   }
 
-  /** Makes the next points. */
+  /** Fills `batch` with the next points. */
   next(): void {
     const { seriesIds, seconds, values } = this.batch;
     for (let i = 0; i < BATCH; i++) {
@@ -114,7 +113,7 @@ class Bench {
     this.rssMax = Math.max(this.rssMax, process.memoryUsage.rss());
   }
 
-  /** Sum of all values, decoded column by column. */
+  /** Decodes all values column by column and returns their sum. */
   scan(): number {
     const view = this.storage.view();
     const fieldIds = Array.from({ length: FIELDS }, (_, id) => id);
@@ -130,7 +129,7 @@ class Bench {
     return sum;
   }
 
-  /** One point each of so many series; returns how long it took, ms. */
+  /** Writes one point to each of `series` series and returns the elapsed time in ms. */
   async wide(walks: Walks, series: number): Promise<number> {
     const { batch } = walks;
     const start = performance.now();

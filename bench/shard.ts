@@ -1,13 +1,13 @@
 /**
- * A shard over a log in memory: operations and rows per second, run to durable. --operations 200000
+ * Measures durable operations per second on a shard with an in-memory log. --operations 200000
  *
  *   single    one put of 100 bytes per operation
  *   batch     16 such puts per operation
  *   update    one row is read and written again per operation
- *   execute   one put per operation, each with a promise of its own
+ *   execute   one put per operation, each with its own promise
  *
- * Callers come in bursts of 64 per turn of the event loop, as requests of many connections do, and
- * each waits until its operation is durable. The result carries a hash of the rows.
+ * Operations arrive in bursts of 64 per event loop tick, like requests from many connections, and
+ * each caller waits until its operation is durable. The result includes a hash of the rows.
  */
 import { createHash } from "node:crypto";
 import { parseArgs } from "node:util";
@@ -24,7 +24,7 @@ const BURST = 64;
 const BATCH = 16;
 const VALUE = Buffer.alloc(100, "v");
 const UPDATED_ROWS = 10_000;
-/** Operations of each workload before measuring, so that the compiler is done. */
+/** The number of unmeasured operations per workload that warm up the JIT compiler. */
 const WARM_UP = 20_000;
 
 type Workload = (shard: Shard, number: number) => Promise<unknown>;
@@ -56,13 +56,13 @@ function update(tx: Transaction, key: Key): void {
   tx.reserve(key, VALUE.length).fill(before + 1);
 }
 
-/** What one workload reached. */
+/** The result of one workload. */
 export interface ShardResult {
   readonly workload: string;
   readonly operationsPerSecond: number;
-  /** From handing an operation in until it is durable, of whole bursts. */
+  /** The mean time from submitting a burst until all its operations are durable. */
   readonly burstMsMean: number;
-  /** Of keys and values in order: the same in each run. */
+  /** A hash of all keys and values, which is the same in every run. */
   readonly hash: string;
 }
 

@@ -1,8 +1,8 @@
 /**
- * What a million events, keys, documents or points take of disk, memory and processor. --count N
+ * Measures the disk, memory and CPU cost of a million events, keys, documents or points. --count N
  *
- * Each kind has a server of its own. Disk is that of the store when nothing is in memory only.
- * Memory is the server's own after the last write, without pages of mapped files.
+ * Each kind of data gets a new server. Disk use is the size of the store after everything has been
+ * flushed. Memory is sampled after the last write and excludes pages of mapped files.
  */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ import { cpuMs, residentMb } from "./support/process-usage.ts";
 import { markdownTable } from "./support/results.ts";
 
 export interface Sizing {
-  /** Of each item. */
+  /** The disk space per item. */
   readonly diskBytes: number;
   readonly processorUs: number;
   readonly memoryMb: number;

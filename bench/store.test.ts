@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { benchStore } from "./store.ts";
 
-test("benchStore() reads back what it wrote, the same each time", async () => {
+test("benchStore() reads back the same rows in every run", async () => {
   const first = await benchStore(2000);
   const second = await benchStore(2000);
   assert.equal(first.hash, second.hash);

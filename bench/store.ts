@@ -1,13 +1,13 @@
 /**
- * The store alone, over LMDB: rows/s of puts, gets, scans, marks and flushes. --rows 300000
+ * Measures the store alone, over LMDB: puts, gets, scans, marks and flushes. --rows 300000
  *
- *   put ordered, random   into an empty memtable; with a mark per put, and without
- *   get memtable, base    random keys; scans forward, backward and of 10 rows at random places
- *   flush                 of all rows in order into an empty tree, then of random keys over it;
- *                         with the longest time that the event loop was held
- *   overwrite             of 1 % of the rows, flushed, ten times: bytes on disk per byte in use
+ *   put ordered, random   into an empty memtable, with and without a mark per put
+ *   get memtable, base    random keys; scans forward, backward and of 10 rows at random positions
+ *   flush                 sorted rows into an empty tree, then random keys into the same tree;
+ *                         also reports the longest event loop stall
+ *   overwrite             1 % of the rows, flushed, ten times: bytes on disk per byte in use
  *
- * Keys have 20 bytes, values 150. Prints a hash of what the scans found.
+ * Keys have 20 bytes and values 150. The benchmark prints rows/s and a hash of the scanned keys.
  */
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -39,7 +39,7 @@ export interface StoreBenchResult {
   readonly hash: string;
 }
 
-/** Runs every workload with so many rows. */
+/** Runs every workload with `rowCount` rows. */
 export async function benchStore(rowCount: number): Promise<StoreBenchResult> {
   const figures: StoreFigure[] = [];
   const ordered = Array.from({ length: rowCount }, (_, n) => keyOf(0, n));

@@ -1,12 +1,11 @@
 /**
- * Streaming queries: how long after a write was sent its row is at the client, with many streams
- * open on one server. --streams 1000 --writes 200
+ * Measures write-to-client latency with many streaming queries. --streams 1000 --writes 200
  *
- *   own    each stream has a statement of its own, WHERE host = …; a write has a point for one
- *   same   all streams have the same statement: each write goes to all of them
+ *   own    each stream has its own statement, WHERE host = …; each write matches one stream
+ *   same   all streams have the same statement, so each write goes to all of them
  *
- * Writes follow each other at some distance, so that the figure is the way of one write. Client
- * and server are processes of their own.
+ * Writes are spaced out, so that the latency includes no queueing. The client and the server are
+ * separate processes.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { get } from "node:http";
@@ -19,16 +18,16 @@ import { ServerProcess } from "../test/support/server-process.ts";
 import { cpuMs } from "./support/process-usage.ts";
 
 const PAUSE_MS = 50;
-/** For rows that are on their way when the last write is answered. */
+/** The time to wait for rows that are still in flight after the last write is acknowledged. */
 const PATIENCE_MS = 5000;
 
 export interface StreamsResult {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
-  /** Processor time of the server for a write and its rows. */
+  /** The server's processor time per write, including the delivery of its rows. */
   readonly cpuMs: number;
-  /** Rows that did not come, or came twice. */
+  /** The number of writes whose rows were lost or duplicated. */
   readonly wrong: number;
 }
 
@@ -37,7 +36,7 @@ export interface StreamsLoad {
   readonly writes: number;
 }
 
-/** Both cases on a server of its own. */
+/** Runs both cases on a new server. */
 export async function benchStreams(
   load: StreamsLoad,
 ): Promise<{ readonly own: StreamsResult; readonly same: StreamsResult }> {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { requireServer } from "../test/support/real-server.ts";
 import { benchTransactions } from "./transactions.ts";
 
-test("benchTransactions() has a row for each, and no money is lost", async (t) => {
+test("benchTransactions() has a row for each system, and no money is lost", async (t) => {
   if (requireServer(t, "redis-server") === undefined) return;
   const table = await benchTransactions({ runs: 1, durationMs: 300 });
   for (const side of ["CronosDB, BEGIN", "CronosDB, WATCH", "Redis, WATCH"]) {

@@ -1,14 +1,14 @@
 /**
- * Transactions that get in each other's way: CronosDB beside redis-server and PostgreSQL.
+ * Compares transactions under contention with redis-server and PostgreSQL.
  *
- * 50 clients transfer money between 20 accounts: two reads, two writes, each command answered
- * before the next one; what conflicts is run again until it is done.
+ * 50 clients transfer money between 20 accounts. A transfer has two reads and two writes, without
+ * pipelining, and is retried after a conflict until it commits.
  *
  *   CronosDB    BEGIN … COMMIT, and WATCH … EXEC
  *   Redis       WATCH … EXEC, with `appendfsync always`
- *   PostgreSQL  serializable, by pgbench; left out where it is not installed
+ *   PostgreSQL  serializable, through pgbench; skipped if it is not installed
  *
- *   --runs 3    the median of so many     --seconds 10     of each load
+ *   --runs 3    the median of this many runs     --seconds 10     the length of each load
  */
 import { parseArgs } from "node:util";
 import { withServer } from "./support/cronosdb.ts";
@@ -31,7 +31,7 @@ interface Load {
   readonly durationMs: number;
 }
 
-/** Transfers for so long; the sum of the accounts must be what it was. */
+/** Runs transfers for `durationMs`. Throws if the total balance has changed. */
 export async function transfer(load: Load, dialect: Dialect): Promise<Figures> {
   const connect = (): Promise<RespClient> => RespClient.connect(load.port);
   const all = await Promise.all(Array.from({ length: clients }, connect));
@@ -88,12 +88,12 @@ function twoOf(names: readonly string[]): readonly [string, string] {
   return [names[from] as string, names[(from + step) % names.length] as string];
 }
 
-/** The number in a bulk string. */
+/** Parses a balance from a RESP bulk string. */
 function balance(reply: string): number {
   return Number(reply.split("\r\n")[1]);
 }
 
-/** Without a transaction in this time nothing is measured. */
+/** The benchmark gives up if a pgbench run longer than this commits no transaction. */
 const secondsMax = 60;
 
 const pgbenchScript = `
@@ -113,7 +113,7 @@ async function transferInPostgres(server: Postgres, durationMs: number): Promise
   server.run("CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL)");
   const rows = `SELECT n, ${startBalance} FROM generate_series(1, ${accounts}) n`;
   server.run(`INSERT INTO accounts ${rows}`);
-  // On a busy machine a second may be too short for a single one.
+  // On a busy machine, a short run may commit no transaction, so retry with a longer run.
   for (let seconds = Math.max(1, Math.round(durationMs / 1000)); ; seconds *= 4) {
     const flags = ["-c", String(clients), "-j", "2", "-T", String(seconds), "--max-tries=100000"];
     const printed = await server.bench(pgbenchScript, flags);

@@ -6,7 +6,7 @@ import { formatTsbs, tsbs } from "./tsbs.ts";
 
 const shape = { hosts: 3, hours: 1, seed: 1 };
 
-test("lineBodies() gives every host its row every ten seconds, in bodies of the size", () => {
+test("lineBodies() yields a row per host every ten seconds, in bodies of the given size", () => {
   const bodies = [...lineBodies(shape, 100)].map(String);
   const lines = bodies.join("").trimEnd().split("\n");
   assert.equal(lines.length, rowCount(shape));
@@ -16,7 +16,7 @@ test("lineBodies() gives every host its row every ten seconds, in bodies of the 
   assert.match(lines[4] ?? "", new RegExp(`^${tags} ${fields} 1451606410000000000$`));
 });
 
-test("tsbs() writes everything and asks every type of query on each engine", async () => {
+test("tsbs() writes all data and runs every query type on each engine", async () => {
   const engines = engineNames.filter(isInstalled);
   const result = await tsbs({ engines, shape, queries: 1, settle: false });
   assert.deepEqual(Object.keys(result.writes), engines);

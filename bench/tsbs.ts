@@ -1,17 +1,17 @@
 /**
- * CronosDB beside InfluxDB and VictoriaMetrics: TSBS cpu-only, written and queried over HTTP.
+ * Compares CronosDB with InfluxDB and VictoriaMetrics on TSBS cpu-only, over HTTP.
  *
- *   --only cronosdb,influxdb   some of the engines
- *   --hosts 1000 --hours 24    how much data (default: 86 M values)
- *   --queries 1000             in each of three phases, of all 15 types together; 0: none
- *   --no-settle                does not wait for the disk after writing
+ *   --only cronosdb,influxdb   the engines to run
+ *   --hosts 1000 --hours 24    the amount of data (default: 86 M values)
+ *   --queries 1000             queries in each of three phases, across all 15 types; 0 for none
+ *   --no-settle                does not wait for disk usage to settle after writing
  *
- * Writing: bodies of 10,000 lines, generated in advance, over 4 connections; values/s, values per
- * second of processor time and resident memory. Then it waits until the disk does not change any
- * more: bytes per value. Then queries, one at a time, the same on each engine: the median time of
- * each type in the first phase (early) and the third (warmed). VictoriaMetrics has another query
- * language and is left out. Prints Markdown; a run of 24 hours or more is recorded in
- * bench/results/tsbs.jsonl.
+ * The benchmark first writes pre-generated bodies of 10,000 lines over 4 connections, and reports
+ * values per second, values per processor second and resident memory. It then waits until disk
+ * usage is stable and reports bytes per value. Finally it runs the same queries on each engine, one
+ * at a time, and reports each type's median latency in the first phase (early) and the third
+ * (warmed). VictoriaMetrics has another query language and is not queried. The output is Markdown,
+ * and a run with 24 hours of data or more is recorded in bench/results/tsbs.jsonl.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -36,16 +36,16 @@ import type { QueryTimes } from "./support/tsbs-times.ts";
 
 const LINES_PER_BODY = 10_000;
 const CONNECTIONS = 4;
-/** The disk is settled when its use was the same so many times in a row, a second apart. */
+/** Disk usage counts as settled when it has not changed for this many seconds. */
 const SETTLED_SECONDS = 60;
 const SETTLE_SECONDS_MAX = 300;
 
 export interface TsbsOptions {
   readonly engines: readonly EngineName[];
   readonly shape: TsbsShape;
-  /** In each phase. */
+  /** The number of queries in each phase. */
   readonly queries: number;
-  /** Waits for the disk to settle. */
+  /** Whether to wait for disk usage to settle after writing. */
   readonly settle: boolean;
 }
 
@@ -53,7 +53,7 @@ export interface TsbsResult {
   readonly shape: TsbsShape;
   readonly writes: Readonly<Partial<Record<EngineName, Figures>>>;
   readonly early: QueryTimes;
-  /** When the servers are warmed. */
+  /** The query times after warm-up. */
   readonly queries: QueryTimes;
 }
 
@@ -61,7 +61,7 @@ export function tsbs(options: TsbsOptions): Promise<TsbsResult> {
   const { shape, engines } = options;
   const writes: Partial<Record<EngineName, Figures>> = {};
   return withDirectory((directory) => {
-    // The generator would compete with the server for the processor.
+    // Generate the data in advance, so that the generator does not compete with the server for CPU.
     const files = Array.from(lineBodies(shape, LINES_PER_BODY), (body, number) => {
       const file = join(directory, String(number));
       writeFileSync(file, body, { flush: true });
@@ -112,7 +112,7 @@ async function load(
   };
 }
 
-/** One body; throws unless the answer is 204. */
+/** Posts one body of line protocol. Rejects unless the status is 204. */
 function write({ url }: MetricsEngine, agent: Agent, body: Buffer): Promise<void> {
   return new Promise((resolve, reject) => {
     const target = `${url}/write?db=benchmark&consistency=all`;
@@ -142,7 +142,7 @@ async function settledBytes(engine: MetricsEngine): Promise<number> {
   return bytes;
 }
 
-/** What its files occupy. One that disappears meanwhile makes `du` complain: no matter. */
+/** Returns the engine's disk usage. Errors from `du` about files deleted meanwhile are ignored. */
 function diskBytes({ directory }: MetricsEngine): number {
   const text = execFileSync("sh", ["-c", `du -sk '${directory}' 2>/dev/null || true`]);
   return Number.parseInt(String(text), 10) * 1024;
@@ -168,7 +168,7 @@ const writeRows: readonly { readonly what: string; readonly figure: string }[] =
   { what: "resident after writing, MB", figure: "loadedMb" },
 ];
 
-/** The tables: what writing cost, how long queries took. */
+/** Formats the write results and the query latencies as Markdown tables. */
 export function formatTsbs({ writes, early, queries }: TsbsResult): string {
   const wrote = Object.keys(writes) as EngineName[];
   const asked = Object.keys(queries) as EngineName[];

@@ -1,14 +1,14 @@
 /**
- * How long the library keeps the event loop of its program, for each kind of large work.
+ * Measures how long large operations of the embedded library block the event loop.
  *
  *   npm run bench -- turns --size 500000 [--only select]
  *
- * `size` points are written as objects and as text, and queried in many ways; a fifth as many keys,
- * entries of an ordered map and events are written, read, changed and deleted. For each of them the
- * longest turn of the event loop is printed, in ms of wall-clock time or of processor time of the
- * process, whichever is less: what others take on a busy machine is not ours.
+ * `size` points are written as objects and as text, and queried in many ways. A fifth as many keys,
+ * ordered map entries and events are written, read, changed and deleted. For each operation, the
+ * longest event loop tick is printed in ms. It is the smaller of wall-clock time and processor
+ * time, which excludes delays caused by other programs.
  *
- * A function that is given to transact() is one turn, however long it is: what it does is atomic.
+ * A function passed to transact() always runs in one tick, however long it takes, as it is atomic.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +17,7 @@ import { parseArgs } from "node:util";
 import { open } from "../src/index.ts";
 import type { Database, Point, SeriesApi } from "../src/index.ts";
 
-/** What the longest turn may be. */
+/** The maximum acceptable length of a tick. */
 const turnMsMax = 50;
 
 export interface Turns {
@@ -31,7 +31,7 @@ interface Data {
   readonly series: SeriesApi;
   readonly size: number;
   readonly now: number;
-  /** What is written, made before anything is measured. */
+  /** The data to write, which is generated before any measurement. */
   readonly points: readonly Point[];
   readonly lines: string;
 }
@@ -103,7 +103,7 @@ const cases: readonly Case[] = [
   ["DROP DATABASE m", ({ series }) => series.query("DROP DATABASE m")],
 ];
 
-/** Runs the cases whose names have one of the texts in `only`, and those that make their data. */
+/** Runs the cases whose names contain a string in `only`, plus the cases that create the data. */
 export async function benchTurns(size: number, only: readonly string[] = []): Promise<Turns[]> {
   const directory = mkdtempSync(join(tmpdir(), "cronosdb-turns-"));
   const db = await open(directory);

@@ -1,9 +1,9 @@
 /**
- * A process of the load on beanstalkd (queue-client.ts): a publisher or a worker.
+ * A publisher or worker process for benchmarking beanstalkd (see queue-client.ts).
  *
- * There is no command for a batch: the puts of a call go out at once, on one connection or several,
- * and it is answered when the last of them is. A worker sends the delete of a job together with the
- * reserve for the next one.
+ * beanstalkd has no batch command, so the puts of a batch are pipelined on one or more connections,
+ * and the batch completes with the last reply. A worker sends the delete of a job together with the
+ * reserve for the next job.
  */
 import { BeanstalkdConnection } from "./beanstalkd-connection.ts";
 import type { ReservedJob } from "./beanstalkd-connection.ts";
@@ -17,9 +17,9 @@ import type {
 } from "./queue-client.ts";
 
 export interface BeanstalkdTuning {
-  /** Of the publisher, and of the worker. */
+  /** The number of connections that the publisher and the worker each open. */
   readonly connections: number;
-  /** Puts of a call that go out on one connection; the next ones take the next connection. */
+  /** The number of consecutive puts sent on one connection before moving to the next. */
   readonly depth: number;
 }
 
@@ -32,7 +32,7 @@ async function publisher(options: BeanstalkdOptions): Promise<QueuePublisher> {
   const { depth } = options;
   let turns = 0;
   const put = async (connection: BeanstalkdConnection, event: QueueEvent): Promise<void> => {
-    // Whole seconds from now, rounded up: a job must not come early.
+    // Round the delay up to whole seconds, so that a job is never early.
     const seconds = Math.max(0, Math.ceil((event.due - Date.now()) / 1000));
     await connection.put(JSON.stringify(event), seconds);
   };
@@ -62,7 +62,7 @@ async function worker(options: BeanstalkdOptions, log: WorkLog): Promise<QueueWo
   };
 }
 
-/** Until the connection is closed. */
+/** Reserves and deletes jobs until the connection is closed. */
 async function workOff(connection: BeanstalkdConnection, log: WorkLog): Promise<void> {
   let next: Promise<ReservedJob | undefined> = connection.reserve();
   for (let job = await next; job !== undefined; job = await next) {

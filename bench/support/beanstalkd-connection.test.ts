@@ -5,7 +5,7 @@ import { requireServer } from "../../test/support/real-server.ts";
 import { BeanstalkdConnection } from "./beanstalkd-connection.ts";
 import { withBeanstalkd } from "./beanstalkd.ts";
 
-/** Runs `body` with a connection to a server of its own, unless there is no beanstalkd. */
+/** Runs `body` with a connection to a new server, if beanstalkd is installed. */
 async function withConnection(
   t: TestContext,
   body: (connection: BeanstalkdConnection, port: number) => Promise<void>,
@@ -18,7 +18,7 @@ async function withConnection(
   });
 }
 
-test("put() and reserve() keep bodies as they are, however they are cut", async (t) => {
+test("put() and reserve() preserve bodies however the stream is chunked", async (t) => {
   await withConnection(t, async (connection) => {
     const bodies = ["", "\r\n", "RESERVED 1 2\r\n", "zażółć", "x".repeat(65_000)];
     const many = Array.from({ length: 200 }, (_, number) => bodies[number % bodies.length] ?? "");
@@ -32,7 +32,7 @@ test("put() and reserve() keep bodies as they are, however they are cut", async 
   });
 });
 
-test("put() with a delay: nobody has the job before, and delete() ends it", async (t) => {
+test("a delayed job cannot be reserved early, and delete() removes it", async (t) => {
   await withConnection(t, async (connection) => {
     const putAt = performance.now();
     await connection.put("later", 1);
@@ -58,7 +58,7 @@ test("use() and watch() name the tubes that jobs go into and come from", async (
   });
 });
 
-test("close() ends a reserve that waits, and gives back what is not deleted", async (t) => {
+test("close() ends a pending reserve and releases undeleted jobs", async (t) => {
   await withConnection(t, async (connection, port) => {
     await connection.put("mine", 0);
     const job = await connection.reserve();
@@ -72,7 +72,7 @@ test("close() ends a reserve that waits, and gives back what is not deleted", as
   });
 });
 
-test("a server that is gone fails what was asked of it", async (t) => {
+test("pending commands fail when the server disconnects", async (t) => {
   if (requireServer(t, "beanstalkd") === undefined) return;
   let waiting = Promise.resolve();
   await withBeanstalkd(async (port) => {

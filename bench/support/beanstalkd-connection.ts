@@ -1,6 +1,6 @@
 /**
- * A connection to beanstalkd: the part of its text protocol that the benchmark speaks. The whole of
- * it is in protocol.txt, which comes with beanstalkd.
+ * A beanstalkd client for the subset of the text protocol that the benchmark needs. The full
+ * protocol is described in beanstalkd's protocol.txt.
  *
  *   use <tube>                                     USING <tube>
  *   watch <tube>                                   WATCHING <count>
@@ -8,9 +8,8 @@
  *   reserve, reserve-with-timeout <seconds>        RESERVED <id> <bytes>, <body> | TIMED_OUT
  *   delete <id>                                    DELETED
  *
- * Answers come in the order of the commands, so nothing has to wait for the answer before: what one
- * turn of the event loop requests goes out in one write. A reserve without a timeout holds up all
- * that is sent behind it until there is a job.
+ * Replies arrive in command order, so commands are pipelined: all commands of one tick are sent in
+ * one write. A reserve without a timeout blocks all later commands until a job is available.
  */
 import { connect } from "node:net";
 import type { Socket } from "node:net";
@@ -18,7 +17,7 @@ import { once } from "node:events";
 
 const lineEnd = "\r\n";
 const priority = 0;
-/** Seconds that a job may be in hand before others get it. */
+/** The number of seconds that a job may stay reserved before it is released to other workers. */
 const timeToRun = 120;
 
 export interface ReservedJob {
@@ -26,14 +25,14 @@ export interface ReservedJob {
   readonly body: string;
 }
 
-/** An answer: its words, and the body of a job if it brings one. */
+/** A reply: the words of its status line, and the job body if it has one. */
 interface Answer {
   readonly words: readonly string[];
   readonly body: string;
 }
 
 interface Waiting {
-  /** Words that an answer may begin with; any other is a failure. */
+  /** The accepted first words of the reply. Any other reply is an error. */
   readonly expected: readonly string[];
   readonly command: string;
   resolve(answer: Answer): void;
@@ -51,7 +50,7 @@ export class BeanstalkdConnection {
     this.#socket = socket;
     this.#closed = new Promise((resolve) => socket.once("close", () => resolve()));
     socket.on("data", (chunk: Buffer) => this.#read(chunk));
-    // "close" follows, and rejects each command.
+    // A "close" event follows every error and rejects the pending commands.
     socket.on("error", () => undefined);
     socket.once("close", () => this.#failAll());
   }
@@ -62,24 +61,24 @@ export class BeanstalkdConnection {
     return new BeanstalkdConnection(socket);
   }
 
-  /** Puts of this connection go into this tube. */
+  /** Selects the tube that this connection puts jobs into. */
   async use(tube: string): Promise<void> {
     await this.#ask(`use ${tube}`, ["USING"]);
   }
 
-  /** Reserves of this connection take from this tube, too. */
+  /** Adds a tube that this connection reserves jobs from. */
   async watch(tube: string): Promise<void> {
     await this.#ask(`watch ${tube}`, ["WATCHING"]);
   }
 
-  /** Stores a job that is ready after so many whole seconds; its id. */
+  /** Stores a job that becomes ready after `delaySeconds`, and returns its id. */
   async put(body: string, delaySeconds: number): Promise<string> {
     const head = `put ${priority} ${delaySeconds} ${timeToRun} ${Buffer.byteLength(body)}`;
     const { words } = await this.#ask(head, ["INSERTED"], body + lineEnd);
     return words[1] ?? "";
   }
 
-  /** The next job. Undefined when none came in time, or when close() was called meanwhile. */
+  /** Reserves the next job. Returns undefined on a timeout or if close() is called meanwhile. */
   async reserve(timeoutSeconds?: number): Promise<ReservedJob | undefined> {
     const timed = `reserve-with-timeout ${timeoutSeconds}`;
     const command = timeoutSeconds === undefined ? "reserve" : timed;
@@ -87,12 +86,12 @@ export class BeanstalkdConnection {
     return words[0] === "RESERVED" ? { id: words[1] ?? "", body } : undefined;
   }
 
-  /** Removes a job: it is done. */
+  /** Deletes a finished job. */
   async delete(id: string): Promise<void> {
     await this.#ask(`delete ${id}`, ["DELETED"]);
   }
 
-  /** Waits for the pending answers, then disconnects. */
+  /** Waits for the pending replies, then disconnects. */
   async close(): Promise<void> {
     this.#flush();
     this.#socket.end();

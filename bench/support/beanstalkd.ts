@@ -1,6 +1,6 @@
 /**
- * A beanstalkd on a directory of its own, gone after the measurement. It writes each job to a log
- * and syncs it before it answers, which is the promise CronosDB makes by default.
+ * Runs beanstalkd on a temporary directory. It is configured to sync each job to its log before
+ * replying, which matches the default durability of CronosDB.
  */
 import { execFileSync, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -10,11 +10,11 @@ import { findServer, freePort, missingServer } from "../../test/support/real-ser
 import { BeanstalkdConnection } from "./beanstalkd-connection.ts";
 import { withDirectory } from "./cronosdb.ts";
 
-/** Milliseconds between two fsyncs; 0: one for each job. */
+/** The interval between fsyncs. Zero means one fsync per job. */
 const syncEveryMs = "0";
 const startTimeoutMs = 60_000;
 
-/** Gives `run` the port of a server. */
+/** Starts a server, calls `run` with its port and then stops the server. */
 export function withBeanstalkd<T>(run: (port: number) => Promise<T>): Promise<T> {
   return withDirectory(async (directory) => {
     const port = await freePort();
@@ -31,7 +31,7 @@ export function withBeanstalkd<T>(run: (port: number) => Promise<T>): Promise<T>
   });
 }
 
-/** Such as "1.12". */
+/** Returns the installed version, such as "1.12". */
 export function beanstalkdVersion(): string {
   return execFileSync(program(), ["-v"], { encoding: "utf8" }).trim().replace(/^\D*/, "");
 }
@@ -42,7 +42,7 @@ function program(): string {
   return path;
 }
 
-/** It prints nothing when it is ready, so connections are tried. */
+/** Polls until the server accepts connections, since it prints nothing when it is ready. */
 async function listening(server: ChildProcess, port: number): Promise<void> {
   const deadline = performance.now() + startTimeoutMs;
   for (;;) {

@@ -1,7 +1,7 @@
 /**
- * The same commands for CronosDB and mongod over MongoDB's protocol, and the processor time that
- * each server spends on them. The servers take turns in short rounds, so that both meet the same
- * noise. Writes are journaled before they are answered.
+ * Sends the same commands to CronosDB and mongod over MongoDB's protocol and compares their
+ * processor time. The servers alternate in short rounds, so that noise affects both equally. Writes
+ * are journaled before they are acknowledged.
  */
 import { encodeDocument } from "../../src/bson/write.ts";
 import { documentOf } from "../../test/support/documents-fixture.ts";
@@ -22,9 +22,9 @@ const ROUNDS = 4;
 
 interface Load {
   readonly what: string;
-  /** For a random document's number. */
+  /** Builds the command for a randomly chosen document number. */
   readonly command: (n: number) => Command;
-  /** Documents that one command reads. Such a load has a single client. */
+  /** The number of documents that one command scans. If set, the load uses a single client. */
   readonly documents?: number;
 }
 
@@ -120,7 +120,7 @@ async function compare(servers: readonly Server[], durationMs: number): Promise<
   return markdownTable([["processor time, µs", "CronosDB", "mongod", "ratio"], ...rows]);
 }
 
-/** A table; undefined where mongod is not installed. */
+/** Returns the comparison as a Markdown table, or undefined if mongod is not installed. */
 export async function besideMongod(durationMs: number): Promise<string | undefined> {
   const program = findServer("mongod");
   if (program === undefined) return undefined;

@@ -1,6 +1,4 @@
-/**
- * A process of the load on BullMQ (queue-client.ts): a publisher with addBulk, or a worker.
- */
+/** A publisher (using addBulk) or worker process for benchmarking BullMQ (see queue-client.ts). */
 import { Queue, Worker } from "bullmq";
 import { runQueueClient } from "./queue-client.ts";
 import type {
@@ -12,10 +10,10 @@ import type {
 } from "./queue-client.ts";
 
 export interface BullmqTuning {
-  /** Worker processes, and jobs that each has in hand. */
+  /** The number of worker processes. Each runs up to `concurrency` jobs at a time. */
   readonly workers: number;
   readonly concurrency: number;
-  /** ioredis sends what one turn of the event loop brings in one piece. */
+  /** Whether ioredis sends all commands of one event loop tick in a single write. */
   readonly autoPipelining: boolean;
 }
 

@@ -1,4 +1,6 @@
-/** BullMQ with its defaults against any RESP server: jobs are added one by one, then handled. */
+/**
+ * Runs BullMQ with its defaults against any RESP server: jobs are added one by one, then handled.
+ */
 import { Queue, Worker } from "bullmq";
 import type { Figures } from "./figures.ts";
 import { cpuMs } from "./process-usage.ts";
@@ -8,7 +10,7 @@ import type { Target } from "./redis-benchmark.ts";
 const name = "jobs";
 const data = { text: "x".repeat(240) };
 
-/** Jobs a second over both phases, and the server's processor time for each job. */
+/** Returns the jobs per second over both phases, and the server's processor time per job. */
 export async function runBullmqJobs({ port, pid }: Target, count: number): Promise<Figures> {
   const connection = { host: "127.0.0.1", port };
   const queue = new Queue(name, { connection });

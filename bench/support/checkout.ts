@@ -1,6 +1,6 @@
 /**
- * Which built checkout of the project is measured: this one, or another one, so that both can be
- * compared in one run. The load always comes from this one; what is under it is the other's.
+ * Locates the built checkout to measure, so that two versions can be compared in one run. The load
+ * generator always comes from the current checkout; only the server or library under test varies.
  */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -12,19 +12,19 @@ export type Checkout = string;
 
 export const thisCheckout: Checkout = projectRoot;
 
-/** The checkout at a path. Throws when none is there, or it is not built. */
+/** Resolves the checkout at a path. Throws if it does not exist or is not built. */
 export function checkoutAt(path: string): Checkout {
   const root = resolve(path);
   if (existsSync(serverProgram(root))) return root;
   throw new Error(`No built checkout in ${root}: npm ci && npm run build makes one`);
 }
 
-/** The program `cronosdb` of a checkout. */
+/** Returns the path of a checkout's `cronosdb` program. */
 export function serverProgram(checkout: Checkout): string {
   return join(checkout, "dist/src/cli/main.js");
 }
 
-/** What `import "cronosdb"` gives in a checkout. */
+/** Imports the `cronosdb` library from a checkout. */
 export async function libraryOf(checkout: Checkout): Promise<typeof import("../../src/index.ts")> {
   const bundled = join(checkout, "dist/lib/index.js");
   // The first release has no bundle.

@@ -1,4 +1,4 @@
-/** The comparison with BullMQ for one job per call (single-jobs.ts), and its table. */
+/** Runs and formats the comparison with BullMQ for one job per call (single-jobs.ts). */
 import { formatFigure, medianFigures } from "./figures.ts";
 import type { Figures } from "./figures.ts";
 import { markdownTable } from "./results.ts";
@@ -17,7 +17,7 @@ export type SingleComparison = readonly ({ readonly load: SingleLoad } & Readonl
   Record<SingleSystem, Figures>
 >)[];
 
-/** Both systems take turns, so that a slow moment of the machine affects both. */
+/** Measures both systems alternately, so that machine noise affects them equally. */
 export async function compareSingle(options: {
   readonly runs: number;
   readonly scale: number;

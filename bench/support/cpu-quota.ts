@@ -1,4 +1,4 @@
-/** Holds processes to a share of a core each, so that few cores show what more would do. */
+/** Limits each process to a fraction of a core, so that scaling can be measured on few cores. */
 import { existsSync, mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 
 const PERIOD_US = 20_000;
@@ -9,7 +9,7 @@ const root = isOld ? "/sys/fs/cgroup/cpu" : "/sys/fs/cgroup";
 export class CpuQuotas {
   readonly #groups: string[] = [];
 
-  /** Returns false if this user may not make cgroups. */
+  /** Limits a process to `share` of a core. Returns false if the user may not create cgroups. */
   limit(pid: number, share: number): boolean {
     const group = `${root}/cronosdb-bench-${pid}`;
     const quota = Math.round(PERIOD_US * share);
@@ -28,7 +28,7 @@ export class CpuQuotas {
     }
   }
 
-  /** When the processes have ended. */
+  /** Removes the cgroups. Call it after the processes have exited. */
   remove(): void {
     for (const group of this.#groups.splice(0)) rmdirSync(group);
   }

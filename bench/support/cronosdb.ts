@@ -1,6 +1,6 @@
 /**
- * Our side of a measurement: a `cronosdb serve` process with default settings on a directory of
- * its own, and the load of `cronosdb bench` from a second process.
+ * Runs CronosDB for a benchmark: a `cronosdb serve` process with default settings on a temporary
+ * directory, and `cronosdb bench` as the load generator in a second process.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ import { ServerProcess, runCommand } from "../../test/support/server-process.ts"
 import { serverProgram, thisCheckout } from "./checkout.ts";
 import type { Figures } from "./figures.ts";
 
-/** What a measurement may change of a profile. */
+/** The options of a load profile that a benchmark may override. */
 export type LoadOverrides = Partial<
   Omit<BenchOptions, "call" | "sameDue" | "window" | "keepTopic">
 >;
@@ -35,7 +35,7 @@ const flags: Readonly<Record<keyof LoadOverrides, string>> = {
 };
 const units: Readonly<Record<string, string>> = { delayMs: "ms", durationMs: "ms" };
 
-/** Gives `run` an empty directory that is removed afterwards. */
+/** Calls `run` with an empty directory that is removed afterwards. */
 export async function withDirectory<T>(run: (directory: string) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), "cronosdb-bench-"));
   try {
@@ -45,7 +45,7 @@ export async function withDirectory<T>(run: (directory: string) => Promise<T>): 
   }
 }
 
-/** Gives `run` a checkout's server on an empty directory; both are gone afterwards. */
+/** Calls `run` with a checkout's server on an empty directory, and cleans up afterwards. */
 export function withServer<T>(
   run: (server: ServerProcess) => Promise<T>,
   checkout = thisCheckout,
@@ -62,18 +62,18 @@ export function withServer<T>(
   });
 }
 
-/** For the loads of `cronosdb bench shards`. */
+/** Returns the server's addresses in the form that the `cronosdb bench shards` workloads take. */
 export function addressesOf({ ready }: ServerProcess): Addresses {
   return { grpc: must(ready.grpc), http: must(ready.http), resp: must(ready.resp) };
 }
 
-/** A process that serves, be it a node of a cluster. */
+/** A server under load, which may be standalone or a cluster node. */
 export interface LoadedServer {
   readonly pid: number;
   readonly ready: { readonly grpc: string | null; readonly resp: string | null };
 }
 
-/** Runs `cronosdb bench` against a server. Lost or doubled events are in the result. */
+/** Runs `cronosdb bench` against a server. The result counts lost and duplicated events. */
 export async function runLoad(
   server: LoadedServer,
   profile: BenchProfile,
@@ -89,7 +89,7 @@ export async function runLoad(
   return JSON.parse(stdout) as BenchResult;
 }
 
-/** The same on a server of its own. */
+/** Runs `cronosdb bench` against a new server and returns the measurements. */
 export function measureLoad(
   profile: BenchProfile,
   overrides: LoadOverrides,
@@ -100,7 +100,7 @@ export function measureLoad(
   return withServer(run, checkout);
 }
 
-/** What the tables show of a result. */
+/** Extracts the values that the tables show from a benchmark result. */
 export function loadFigures({ published, delivered, ...result }: BenchResult): Figures {
   const { ackRefused } = delivered;
   const failed = published.refused + published.failures + ackRefused;

@@ -1,7 +1,7 @@
 /**
- * Documents in a divided bucket: over MongoDB's protocol, where the server forwards, and through
- * connect(), which routes by the shard key. MongoDB messages are prepared, and only their ids
- * change: a driver would need more processor time than the server.
+ * A workload on a divided bucket. It runs over MongoDB's protocol, where the server forwards
+ * requests, and through connect(), which routes by the shard key. MongoDB messages are pre-encoded
+ * and only their ids change, because a driver would use more processor time than the server.
  */
 import { must } from "../../src/base/assert.ts";
 import { readField } from "../../src/bson/read.ts";
@@ -16,9 +16,11 @@ import type { SpreadLoad } from "./spread-load.ts";
 const CONNECTIONS = 128;
 const BATCH = 100;
 const READ_DOCUMENTS = 100_000;
-/** Warming up is for each process. A measurement must span several flushes of the memtable. */
+/**
+ * The warm-up time per process, and the measured time, which must span several memtable flushes.
+ */
 const MS = { warming: 1_500, measured: 15_000 } as const;
-/** Stands for an id in a prepared message. */
+/** The placeholder for an id in a pre-encoded message. */
 const MARK = 0x7a7b7c7d;
 const BODY_AT = 21;
 
@@ -26,11 +28,13 @@ interface Work {
   readonly name: string;
   readonly call: (socket: MongoSocket) => Promise<unknown>;
   readonly connections: number;
-  /** What one answer counts for. */
+  /** The number of documents or queries that one reply counts as. */
   readonly amount: number;
 }
 
-/** Documents and queries a second; with "Busiest", in a second of the busiest process. */
+/**
+ * Measures documents and queries per second. "Busiest" rates use the busiest process's CPU time.
+ */
 export async function dividedLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
   const port = Number(must(server.ready.mongo).split(":").at(-1));
   const sockets = Array.from({ length: CONNECTIONS }, () => new MongoSocket(port));

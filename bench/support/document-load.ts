@@ -1,4 +1,4 @@
-/** What the benchmark of documents does, for each side in its own words. */
+/** The workloads of the document benchmark, as RESP commands, SQL and MongoDB messages. */
 import { encodeDocument } from "../../src/bson/write.ts";
 import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
 import { messageOf } from "./mongo-load.ts";
@@ -6,7 +6,7 @@ import { encode } from "./resp-load.ts";
 
 export const documentCount = 50_000;
 
-/** About 400 bytes. */
+/** Returns the sample document with the given number, which has about 400 bytes. */
 export function documentNumber(number: number): Readonly<Record<string, unknown>> {
   return {
     email: `user${number}@example.com`,
@@ -28,14 +28,14 @@ export function json(value: unknown): string {
   return JSON.stringify(value);
 }
 
-/** Loads of one command each, over RESP and for pgbench. */
+/** A single-command workload, as a RESP command and as a pgbench script. */
 export interface DocumentLoad {
   readonly what: string;
-  /** At least so many a second are aimed at. */
+  /** The target throughput per second. */
   readonly bar?: number;
   readonly resp: () => string;
   readonly sql: string;
-  /** Documents that one command writes. */
+  /** The number of documents that one command writes. */
   readonly documents?: number;
 }
 
@@ -103,7 +103,7 @@ INSERT INTO new (doc) SELECT ${row("(:n::int + i)")} FROM generate_series(1, 100
 
 export const documentLoads: readonly DocumentLoad[] = Object.values(loads);
 
-/** 70 % queries, 15 % inserts, 10 % updates, 5 % deletes. */
+/** Returns a random command: 70 % queries, 15 % inserts, 10 % updates and 5 % deletes. */
 export function mixed(): string {
   const dice = Math.random();
   if (dice < 0.7) return loads.point.resp();
@@ -126,7 +126,7 @@ export const mixedSql: readonly (readonly [weight: number, sql: string])[] = [
   [5, `${anyNumber}DELETE FROM new WHERE doc->>'email' = 'user' || :n::int || '@example.com';`],
 ];
 
-/** Tables and indexes as somebody would make them who keeps documents in PostgreSQL. */
+/** A typical schema and indexes for storing documents in PostgreSQL. */
 export const postgresTables = `
 CREATE TABLE people (id bigserial PRIMARY KEY, doc jsonb NOT NULL);
 CREATE TABLE new (id bigserial PRIMARY KEY, doc jsonb NOT NULL);
@@ -137,7 +137,7 @@ CREATE INDEX ON people USING gin (doc jsonb_path_ops);
 CREATE INDEX ON new ((doc->>'email'));
 ANALYZE;`;
 
-/** A find by an indexed field for MongoDB's protocol. */
+/** Returns a MongoDB message that finds a random document by an indexed field. */
 export function findMessage(): Buffer {
   const filter: BsonDocument = new Map([["email", `user${any()}@example.com`]]);
   const command = new Map<string, BsonValue>([

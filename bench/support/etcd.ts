@@ -1,8 +1,8 @@
 /**
- * An etcd on a directory of its own, and its loads over gRPC: durable puts, and transactions that
- * read two keys and write them if they have not changed meanwhile.
+ * Runs etcd on a temporary directory, with two workloads over gRPC: durable puts, and transactions
+ * that read two keys and write them if they have not changed meanwhile.
  *
- * Of etcd's messages only what is needed is encoded and read:
+ * Only these fields of etcd's messages are encoded and decoded:
  *
  *   PutRequest    1 key, 2 value
  *   TxnRequest    1 compare*, 2 success* (1 range { 1 key } | 2 put)
@@ -24,14 +24,14 @@ import { valueBytes } from "./redis-benchmark.ts";
 
 const keys = 1_000_000;
 const anyText = "x".repeat(valueBytes);
-/** Clients share connections as gRPC's do; one connection is no faster. */
+/** The number of connections that all clients share, as is usual with gRPC. One is no faster. */
 const connections = 4;
 const startTimeoutMs = 60_000;
 const COMPARE_MOD_REVISION = 2;
 
 type Call = (method: string, request: Buffer) => Promise<Buffer>;
 
-/** Gives `run` an etcd of so many members; undefined without running when there is none. */
+/** Calls `run` with a new etcd cluster. Returns undefined if etcd is not installed. */
 export async function withEtcd<T>(
   run: (call: Call) => Promise<T>,
   members = 1,
@@ -53,7 +53,7 @@ export async function withEtcd<T>(
     const closed = children.map((child) => once(child, "close"));
     const grpc = Array.from({ length: connections }, (_, number) => {
       const { client } = places[number % members] as Member;
-      // The options differ, so that the connections do.
+      // Distinct options prevent gRPC from reusing one connection for all clients.
       return new Client(`127.0.0.1:${client}`, credentials.createInsecure(), {
         "grpc.primary_user_agent": `bench-${number}`,
       });
@@ -82,9 +82,9 @@ export async function withEtcd<T>(
 
 interface Member {
   readonly name: string;
-  /** Port for clients. */
+  /** The port that clients connect to. */
   readonly client: number;
-  /** URL for the other members. */
+  /** The URL that the other members connect to. */
   readonly peer: string;
 }
 
@@ -117,7 +117,7 @@ function callOf(grpc: readonly Client[]): Call {
   };
 }
 
-/** Puts to any of a million keys, `clients` at a time. */
+/** Measures puts to random keys out of a million, from `clients` concurrent clients. */
 export async function etcdPuts(
   call: Call,
   { clients, durationMs }: { readonly clients: number; readonly durationMs: number },
@@ -130,7 +130,7 @@ export async function etcdPuts(
   return { perSecond: puts / seconds };
 }
 
-/** Reads two keys, then writes both if they are as they were read. */
+/** Measures transactions that read two keys and write both if they are unchanged. */
 export async function etcdTransactions(
   call: Call,
   { clients, durationMs }: { readonly clients: number; readonly durationMs: number },
@@ -178,7 +178,7 @@ function succeeded(response: Buffer): boolean {
   return fields(response, 2).some((field) => field === 1);
 }
 
-/** By key, of those that are there. */
+/** Returns the mod_revision of each key that a transaction response contains. */
 function modRevisions(response: Buffer): ReadonlyMap<string, number> {
   const found = new Map<string, number>();
   for (const operation of messages(response, 3)) {
@@ -196,7 +196,7 @@ function messages(bytes: Uint8Array, field: number): Uint8Array[] {
   return fields(bytes, field).filter((each) => typeof each !== "number");
 }
 
-/** The values of a field: numbers, or views. */
+/** Returns all values of a protobuf field, as varints or byte slices. */
 function fields(bytes: Uint8Array, field: number): (number | Uint8Array)[] {
   const reader = new ProtobufReader(bytes);
   const found: (number | Uint8Array)[] = [];

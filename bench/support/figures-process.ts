@@ -1,12 +1,12 @@
 /**
- * Figures that are measured in a process of their own, as the figures of a library must be: what
- * the benchmark itself does is not in their way.
+ * Runs a measurement in a child process, so that the benchmark harness does not distort the results
+ * of the embedded library.
  */
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import type { Figures } from "./figures.ts";
 
-/** Runs a program that ends with `giveFigures`, with these options. */
+/** Forks a program that calls `giveFigures`, passes it the options and returns its measurements. */
 export async function figuresFrom(program: string, options: object): Promise<Figures> {
   const child = fork(program, [JSON.stringify(options)]);
   const ended = once(child, "exit");
@@ -16,9 +16,9 @@ export async function figuresFrom(program: string, options: object): Promise<Fig
   return figures;
 }
 
-/** The other side: measures with the options that the process got, and ends it. */
+/** Runs `measure` in the child process, sends the result to the parent and exits. */
 export async function giveFigures<O>(measure: (options: O) => Promise<Figures>): Promise<void> {
   const figures = await measure(JSON.parse(process.argv[2] ?? "") as O);
-  // What a failed measurement left open must not keep the process.
+  // Exit explicitly, since a failed measurement may have left handles open.
   process.send?.(figures, () => process.exit());
 }

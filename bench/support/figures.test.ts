@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatFigure, median, medianFigures } from "./figures.ts";
 
-test("median() is the middle one, or the mean of two", () => {
+test("median() returns the middle value or the mean of the two middle values", () => {
   assert.equal(median([3, 1, 2]), 2);
   assert.equal(median([4, 1, 2, 3]), 2.5);
   assert.equal(median([]), 0);
 });
 
-test("medianFigures() takes the median of each figure by itself", () => {
+test("medianFigures() takes the median of each metric separately", () => {
   const runs = [
     { a: 1, b: 30 },
     { a: 3, b: 10 },

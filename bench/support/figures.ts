@@ -1,16 +1,14 @@
-/**
- * Numbers that a measurement gives, by name; of several runs the median of each.
- */
+/** Aggregates and formats the named values that a benchmark measures. */
 
 export type Figures = Readonly<Record<string, number>>;
 
-/** The median of every figure by itself. */
+/** Returns the median of each metric across the runs. */
 export function medianFigures(runs: readonly Figures[]): Figures {
   const names = Object.keys(runs[0] ?? {});
   return Object.fromEntries(names.map((name) => [name, median(runs.map((run) => run[name] ?? 0))]));
 }
 
-/** The middle one, or the mean of the two in the middle; 0 of none. */
+/** Returns the median, or 0 for an empty list. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   const half = sorted.length / 2;
@@ -19,7 +17,7 @@ export function median(values: readonly number[]): number {
   return (low + high) / 2;
 }
 
-/** At most three digits that mean something, thousands apart: 128,000, 74.2, 0.91. */
+/** Formats a number with three significant digits, for example 128,000, 74.2 or 0.91. */
 export function formatFigure(value: number): string {
   if (value >= 1000) return Number(value.toPrecision(3)).toLocaleString("en-US");
   return String(Number(value.toPrecision(3)));

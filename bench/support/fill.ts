@@ -18,13 +18,13 @@ export const dataKinds = ["events", "keys", "documents", "points"] as const;
 export type DataKind = (typeof dataKinds)[number];
 
 export const fills: Record<DataKind, (server: ServerProcess, count: number) => Promise<void>> = {
-  /** Pending, with 256 bytes and three tags. */
+  /** Publishes pending events with 256 bytes and three tags. */
   async events(server, count) {
     const db = await connect(server.ready.grpc ?? "");
     await loadPending(db, count).finally(() => db.close());
   },
   keys: (server, count) => setKeys(server, { count, bytes: 100 }),
-  /** Of 400 bytes. */
+  /** Inserts documents of about 400 bytes. */
   async documents(server, count) {
     const link = new ServerLink({ server: server.url("") });
     const random = new SeededRandom(1);
@@ -41,7 +41,7 @@ export function respLink({ ready }: ServerProcess): Promise<RespLink> {
   return RespLink.open({ host: "127.0.0.1", port: Number(ready.resp?.split(":").at(-1)) });
 }
 
-/** In no order, as keys with ids in their names come. */
+/** Sets keys in random order, as is typical for keys that contain ids. */
 export async function setKeys(
   server: ServerProcess,
   { count, bytes }: { readonly count: number; readonly bytes: number },
@@ -55,13 +55,13 @@ export async function setKeys(
   link.close();
 }
 
-/** Of TSBS, with ten tags and ten integer fields; `count` is a multiple of 100. */
+/** Yields TSBS points with ten tags and ten integer fields. `count` must be a multiple of 100. */
 export function pointBodies(count: number): Generator<Buffer> {
   const hours = count / HOSTS / ROWS_PER_HOST_AND_HOUR;
   return lineBodies({ hosts: HOSTS, hours, seed: 1 }, ROWS_PER_BODY);
 }
 
-/** Into the database "d", over several connections. */
+/** Writes the request bodies to the database "d" over several connections. */
 export async function writePoints(
   server: ServerProcess,
   bodies: IterableIterator<Buffer>,

@@ -1,7 +1,6 @@
 /**
- * Clients that request much and read little, or send much that is refused: the cases of the
- * benchmark "memory". At scale 1 each would cost a server gigabytes that kept all that they
- * request.
+ * The cases of the "memory" benchmark: clients that request a lot and read little, or send large
+ * requests that are rejected. At scale 1, each would use gigabytes on a server without limits.
  */
 import { once } from "node:events";
 import { request } from "node:http";
@@ -16,17 +15,17 @@ import { GrpcCaller } from "../../test/support/grpc-caller.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
 
 const megabyte = 1024 * 1024;
-/** Published together: as large as a request may be. */
+/** The number of 1 MB events per batch, which is close to the request size limit. */
 const eventsPerBatch = 20;
 const json = { "content-type": "application/json" };
 
 export interface GreedyClient {
   readonly flags: readonly string[];
-  /** Prepares the server; returns the function to measure, which returns the server's answer. */
+  /** Prepares the server and returns the function to measure, which returns the server's reply. */
   prepare(server: ServerProcess, scale: number): Promise<() => Promise<string>>;
 }
 
-/** Subscribes and never reads. */
+/** Returns a client that subscribes and never reads. */
 function sleeper(subscribe: (server: ServerProcess) => Promise<() => void>): GreedyClient {
   return onePartition(async (server, scale) => {
     await publish(server, Math.ceil(1000 * scale));
@@ -39,7 +38,7 @@ function sleeper(subscribe: (server: ServerProcess) => Promise<() => void>): Gre
   });
 }
 
-/** Reads all it is sent, and acknowledges nothing. */
+/** Returns a client that reads every event and acknowledges none. */
 function hoarder(subscribe: (server: ServerProcess) => Promise<Socket>): GreedyClient {
   return onePartition(async (server, scale) => {
     await publish(server, Math.ceil(1000 * scale));
@@ -58,7 +57,7 @@ function onePartition(prepare: GreedyClient["prepare"]): GreedyClient {
   return { flags: ["--partition-count", "1"], prepare };
 }
 
-/** Sends a body that is as large as the path takes, or larger. */
+/** Returns a client that posts a body near or above the route's size limit. */
 function body(path: string, make: (scale: number) => string): GreedyClient {
   return {
     flags: [],
@@ -74,7 +73,7 @@ function body(path: string, make: (scale: number) => string): GreedyClient {
   };
 }
 
-/** Sends RESP without having given the password. */
+/** Returns a client that sends RESP data without authenticating. */
 function stranger(head: string, bytes: number): GreedyClient {
   return {
     flags: ["--requirepass", "secret"],
@@ -196,14 +195,14 @@ function callHeaders(method: string): OutgoingHttpHeaders {
   return { ":method": "POST", ":path": path, ...headers };
 }
 
-/** A message as gRPC sends it: not compressed, with its length. */
+/** Wraps a message in an uncompressed gRPC frame. */
 function framed(message: Buffer): Buffer {
   const head = Buffer.alloc(5);
   head.writeUInt32BE(message.length, 1);
   return Buffer.concat([head, message]);
 }
 
-/** Calls a method of EventService with a message, whatever it is. */
+/** Returns a client that calls an EventService method with arbitrary bytes. */
 function grpcCall(method: string, make: (scale: number) => Buffer): GreedyClient {
   return {
     flags: [],
@@ -279,7 +278,7 @@ async function subscribeResp(server: ServerProcess, command: string): Promise<So
   return socket;
 }
 
-/** A connection of which nothing is read until a listener is added. */
+/** Opens a connection that reads nothing until a "data" listener is added. */
 async function dial({ ready }: ServerProcess, listener: "http" | "resp"): Promise<Socket> {
   const port = Number(ready[listener]?.split(":").at(-1));
   const socket = connect({ port, host: "127.0.0.1" });

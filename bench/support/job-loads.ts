@@ -104,7 +104,7 @@ const sleepers: Load = async (db, count) => {
   return { peak: sample() };
 };
 
-/** Opens what `sleepers` has left, and gives the background work time to begin. */
+/** Measures memory after reopening the database of `sleepers`, once background work has started. */
 const asleep: Load = async (db, count) => {
   db.workflows.work(trialWorkflow(() => assert.fail("No run is due")));
   await sleep(count / 50);

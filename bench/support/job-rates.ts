@@ -1,4 +1,4 @@
-/** What the loads of bench/jobs.ts share. */
+/** Helpers that the workloads of bench/jobs.ts share. */
 import type { Figures } from "./figures.ts";
 
 export interface JobLoad {
@@ -24,7 +24,7 @@ export async function callAll(
   await Promise.all(Array.from({ length: callers }, caller));
 }
 
-/** Calls per second, after a warm-up of half as many. */
+/** Measures calls per second, after a warm-up of `count` / 2 calls. */
 export async function rateOf(
   count: number,
   callers: number,

@@ -7,7 +7,7 @@ import type { Figures } from "./figures.ts";
 import { CALLERS, CHILDREN, rateOf } from "./job-rates.ts";
 import type { JobLoad } from "./job-rates.ts";
 
-/** Called directly, which is DBOS' fastest way: a queue would add polling. */
+/** Starts DBOS workflows directly, which is fastest, since a queue would add polling. */
 async function workflows({ target, count }: JobLoad): Promise<Figures> {
   const steps = async (n: number): Promise<number> => {
     const a = await DBOS.runStep(async () => n + 1, { name: "a" });

@@ -1,6 +1,6 @@
 /**
- * The embedded library in a process of its own: closed loops of publishBatch on an empty directory.
- * `measureLibrary` runs this file as a program and gives its figures.
+ * Measures the embedded library with closed loops of publishBatch on an empty directory.
+ * `measureLibrary` runs this file in a child process and returns its measurements.
  */
 import { Histogram } from "../../src/cli/bench/histogram.ts";
 import { libraryOf, thisCheckout } from "./checkout.ts";
@@ -21,7 +21,7 @@ interface LibraryOptions {
   readonly durationMs: number;
 }
 
-/** Publishes for so long. */
+/** Publishes for `durationMs` and returns the throughput and latency. */
 export function measureLibrary(durationMs: number, checkout = thisCheckout): Promise<Figures> {
   return withDirectory((directory) => {
     const options: LibraryOptions = { checkout, directory, durationMs };

@@ -1,6 +1,4 @@
-/**
- * What a figure is worth nothing without: the machine and the versions it was measured with.
- */
+/** Describes the machine and the software versions, which are reported with every result. */
 import { execFileSync } from "node:child_process";
 import { statfsSync } from "node:fs";
 import { cpus, loadavg, release, tmpdir, totalmem } from "node:os";
@@ -16,9 +14,11 @@ export interface Machine {
   readonly os: string;
   readonly node: string;
   readonly commit: string;
-  /** Processes that wanted a processor in the minute before: more than a few tenths disturb. */
+  /** The one-minute load average. More than a few tenths distorts the results. */
   readonly load: number;
-  /** Data is in memory: fsync costs nothing and durable figures are not. */
+  /**
+   * Whether the data is on tmpfs, where fsync is free and results for durable writes are invalid.
+   */
   readonly dataInMemory: boolean;
 }
 
@@ -35,7 +35,7 @@ export function machine(): Machine {
   };
 }
 
-/** One line for people. */
+/** Describes the machine in one line of text. */
 export function formatMachine({ cpu, cores, memoryGb, ...rest }: Machine): string {
   const tmpfs = "; data on tmpfs, so fsync is free: set TMPDIR to a disk";
   const warning = rest.dataInMemory ? tmpfs : "";
@@ -43,7 +43,7 @@ export function formatMachine({ cpu, cores, memoryGb, ...rest }: Machine): strin
   return `${cores} cores (${cpu}), ${memoryGb} GB, ${versions}${warning}`;
 }
 
-/** Short hash of a checkout's commit, with a plus if files were changed since. */
+/** Returns the short hash of a checkout's commit, with "+" if it has uncommitted changes. */
 export function commitOf(checkout: Checkout): string {
   const options = { cwd: checkout, encoding: "utf8", stdio: "pipe" } as const;
   try {

@@ -1,6 +1,6 @@
 /**
- * Engines that take line protocol over HTTP, each as a process of its own on an empty directory
- * that is gone afterwards: ours, InfluxDB and VictoriaMetrics (Debian: influxdb, victoria-metrics).
+ * Starts time series engines that accept line protocol over HTTP, each on a temporary directory:
+ * CronosDB, InfluxDB and VictoriaMetrics (Debian packages influxdb and victoria-metrics).
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -16,13 +16,12 @@ export interface MetricsEngine {
   readonly name: EngineName;
   readonly pid: number;
   readonly directory: string;
-  /** Where it listens: "http://127.0.0.1:1234". */
+  /** The base URL, such as "http://127.0.0.1:1234". */
   readonly url: string;
-  /** Answers InfluxQL. */
+  /** Whether the engine supports InfluxQL. */
   readonly hasInfluxql: boolean;
 }
 
-/** The program of an engine; undefined: it is not installed. Ours is. */
 export function isInstalled(name: EngineName): boolean {
   return name === "cronosdb" || findServer(programs[name]) !== undefined;
 }
@@ -30,7 +29,7 @@ export function isInstalled(name: EngineName): boolean {
 const programs = { influxdb: "influxd", victoriametrics: "victoria-metrics" } as const;
 const START_MS_MAX = 30_000;
 
-/** Gives `run` a running engine with an empty database named "benchmark". */
+/** Calls `run` with a running engine that has an empty database named "benchmark". */
 export function withEngine<T>(
   name: EngineName,
   run: (engine: MetricsEngine) => Promise<T>,
@@ -85,7 +84,7 @@ async function start(name: keyof typeof programs, directory: string): Promise<St
   return { engine: { name, pid: child.pid ?? 0, directory, url, hasInfluxql }, stop };
 }
 
-/** As installed, but for places, and no waiting of minutes before it compacts what is on disk. */
+/** Returns InfluxDB's non-default settings: paths, ports, less logging and earlier compaction. */
 function influxSettings(directory: string, port: number, rpcPort: number): Record<string, string> {
   return {
     INFLUXDB_REPORTING_DISABLED: "true",
@@ -115,7 +114,7 @@ async function answers(url: string): Promise<void> {
   }
 }
 
-/** Runs InfluxQL; gives the answer's bytes as text. Throws what is not status 200 or an error. */
+/** Runs an InfluxQL statement and returns the response body. Throws on an HTTP or query error. */
 export async function query(
   { url }: MetricsEngine,
   influxql: string,

@@ -1,11 +1,11 @@
-/** A connection to a server of MongoDB's protocol that has one command on its way at a time. */
+/** A minimal MongoDB protocol client that has one command in flight at a time. */
 import { once } from "node:events";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
 import { findElement } from "../../src/bson/read.ts";
 
 const OP_MSG = 2013;
-/** Header, flags, and the kind of the only section. */
+/** The size of the OP_MSG header, the flags and the kind byte of the only section. */
 const HEAD_BYTES = 21;
 
 export class MongoClient {
@@ -32,7 +32,7 @@ export class MongoClient {
     return new MongoClient(socket);
   }
 
-  /** Sends a message of messageOf(); throws for an answer that is an error. */
+  /** Sends a message from messageOf() and returns the reply. Throws if the reply is an error. */
   async call(message: Buffer): Promise<Buffer> {
     const reply = await new Promise<Buffer>((resolve) => {
       this.#answer = resolve;
@@ -48,7 +48,7 @@ export class MongoClient {
   }
 }
 
-/** A command, which names its database, as a message. */
+/** Wraps a BSON command, which must include `$db`, in an OP_MSG message. */
 export function messageOf(command: Buffer): Buffer {
   const head = Buffer.alloc(HEAD_BYTES);
   head.writeInt32LE(HEAD_BYTES + command.length, 0);

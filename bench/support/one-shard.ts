@@ -1,4 +1,4 @@
-/** One process with one shard, beside that of another checkout, which may not know shards. */
+/** Compares a single-shard server with another checkout, which may predate sharding. */
 import { shardLoads } from "../../src/cli/bench/shard-loads.ts";
 import { thisCheckout } from "./checkout.ts";
 import type { Checkout } from "./checkout.ts";
@@ -10,14 +10,14 @@ import { cpuMs } from "./process-usage.ts";
 
 const MEASURED_MS = 5_000;
 
-/** By the titles of the loads, per second of the server's processor time. */
+/** The throughput per second of server processor time, keyed by workload title. */
 export interface OneShardFigures {
   readonly own: Figures;
   readonly beside: Figures;
   readonly besideCommit: string;
 }
 
-/** Divides the rate of a load by the cores that the server used in its last, measured part. */
+/** Divides a workload's rate by the number of cores that the server used in the final `lastMs`. */
 async function perCpuSecond(pid: number, lastMs: number, rate: Promise<number>): Promise<number> {
   const sample = () => ({ at: performance.now(), cpu: cpuMs(pid) });
   const start = sample();
@@ -37,7 +37,8 @@ export async function oneShardBeside(
   const measure = async (checkout: Checkout): Promise<Figures> => {
     const figures: Record<string, number> = {};
     for (const { title, load } of shardLoads) {
-      // A server of its own, or the faster one would pay for the rows of the load before.
+      // Use a new server, or the faster checkout would be slowed by its extra rows from earlier
+      // loads.
       figures[title] = await withServer((server) => {
         return perCpuSecond(server.pid, timing.durationMs, load(addressesOf(server), timing));
       }, checkout);
@@ -47,7 +48,7 @@ export async function oneShardBeside(
   const own = { checkout: thisCheckout, rounds: [] as Figures[] };
   const beside = { checkout: other, rounds: [] as Figures[] };
   for (let run = 0; run < runs; run++) {
-    // Neither always gets the disk that the other has just left busy.
+    // Alternate the order, so that disk activity left by the previous run affects both checkouts.
     for (const { checkout, rounds } of run % 2 === 0 ? [own, beside] : [beside, own]) {
       rounds.push(await measure(checkout));
     }

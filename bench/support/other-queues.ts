@@ -1,6 +1,6 @@
 /**
- * The queues that CronosDB is compared with, each on a server of its own, and the settings of their
- * clients that are tried before a comparison: each queue runs with those that are fastest for it.
+ * The queues that CronosDB is compared with, and the client settings to try for each. The
+ * comparison uses the settings that turn out fastest.
  */
 import type { BenchOptions } from "../../src/cli/bench/bench-options.ts";
 import type { BenchResult } from "../../src/cli/bench/bench-result.ts";
@@ -13,7 +13,7 @@ import type { RedisMode } from "./redis.ts";
 
 export type QueueName = RedisMode | "beanstalkd";
 
-/** A queue as it is used with one choice of settings. */
+/** A queue with one particular choice of client settings. */
 export interface TunedQueue {
   readonly tuning: BullmqTuning | BeanstalkdTuning;
   /** Runs a load on an empty server. */

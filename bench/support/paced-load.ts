@@ -1,7 +1,8 @@
 /**
- * Keys through all nodes with ioredis and connect(), a divided bucket with MongoDB's driver, and
- * jobs, which count until their handlers run. All clients have their default settings.
- * Requests are sent by the clock, not after replies, so a pause counts for all requests in it.
+ * An open-loop workload for a cluster. It uses keys on all nodes through ioredis and connect(), a
+ * divided bucket through MongoDB's driver, and jobs, which are timed until their handlers run. All
+ * clients have their default settings. Requests are sent at a fixed rate regardless of replies, so
+ * a pause adds latency to every request sent during it.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";

@@ -1,8 +1,8 @@
 /**
- * Sends PINGs over a connection of its own: how long do other clients wait?
+ * Measures how long other clients are blocked, by sending PINGs on a separate connection.
  *
- * It is measured in processor time of the server's event loop while one answer was waited for: the
- * same on a machine on which something else is running.
+ * A wait is measured as the processor time of the server's main thread until the reply arrives, so
+ * other programs on the machine do not affect it.
  */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -33,7 +33,7 @@ export class PingWatch {
     return new PingWatch(socket, pid);
   }
 
-  /** The longest wait until now, in ms. */
+  /** Stops the PINGs and returns the longest wait in ms. */
   async end(): Promise<number> {
     this.#isEnding = true;
     await this.#done;
@@ -44,7 +44,7 @@ export class PingWatch {
   async #run(): Promise<void> {
     while (!this.#isEnding) {
       const start = loopMs(this.#pid);
-      // Answered with an error where a password is needed: that is an answer, too.
+      // If a password is required, the reply is an error, which works just as well.
       this.#socket.write("PING\r\n");
       await once(this.#socket, "data");
       this.#longest = Math.max(this.#longest, loopMs(this.#pid) - start);
@@ -53,7 +53,7 @@ export class PingWatch {
   }
 }
 
-/** Processor time of the process's first thread, in ms. */
+/** Returns the processor time of the process's main thread, in ms. */
 function loopMs(pid: number): number {
   return Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8").split(" ")[0]) / 1e6;
 }

@@ -1,6 +1,4 @@
-/**
- * A PostgreSQL on a directory of its own, with its default settings, and pgbench as its client.
- */
+/** Runs PostgreSQL with default settings on a temporary directory, with pgbench as the client. */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { chownSync, existsSync, readdirSync, writeFileSync } from "node:fs";
@@ -14,13 +12,13 @@ const startTimeoutMs = 60_000;
 
 export interface Postgres {
   readonly url: string;
-  /** Runs statements. */
+  /** Runs SQL statements and throws if they fail. */
   run(sql: string): void;
   /** Runs pgbench with a script and returns what it prints. */
   bench(script: string, flags: readonly string[]): Promise<string>;
 }
 
-/** Gives `run` a server; undefined without running when PostgreSQL is not installed. */
+/** Calls `run` with a new server. Returns undefined if PostgreSQL is not installed. */
 export async function withPostgres<T>(
   run: (server: Postgres) => Promise<T>,
 ): Promise<T | undefined> {
@@ -68,7 +66,7 @@ export async function withPostgres<T>(
   });
 }
 
-/** The newest version's folder, as Debian has them. */
+/** Returns the bin directory of the newest PostgreSQL version in Debian's layout, if any. */
 function programs(): string | undefined {
   if (!existsSync(debianFolder)) return undefined;
   const [newest] = readdirSync(debianFolder).sort((a, b) => Number(b) - Number(a));
@@ -76,7 +74,7 @@ function programs(): string | undefined {
   return existsSync(join(folder, "postgres")) ? folder : undefined;
 }
 
-/** The server refuses to run as root: then it runs as Debian's user for it. */
+/** Returns the user to run the server as. PostgreSQL refuses root, so root uses "postgres". */
 function ownerOf(directory: string): { readonly uid?: number; readonly gid?: number } {
   if (process.getuid?.() !== 0) return {};
   const idOf = (flag: string): number => {

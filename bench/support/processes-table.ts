@@ -1,4 +1,4 @@
-/** The table of bench/processes.ts, with the targets. A row without a figure says what it needs. */
+/** Formats the results and targets of bench/processes.ts. Skipped rows explain what they need. */
 import { FORWARDED_DEPTH, shownCost } from "../../src/cli/bench/forwarding-cost.ts";
 import type { ForwardingCost } from "../../src/cli/bench/forwarding-cost.ts";
 import { moveRows } from "../../src/cli/bench/shard-move.ts";
@@ -8,7 +8,7 @@ import type { Figures } from "./figures.ts";
 import type { OneShardFigures } from "./one-shard.ts";
 import { markdownTable } from "./results.ts";
 
-/** Of a core, for each process. */
+/** The fraction of a core that each process may use. */
 export const SHARE = 0.25;
 const scalingTargets: Readonly<Record<string, string>> = { 2: "≥ 1.8 ×", 4: "≥ 3.4 ×" };
 const documentTitles = {
@@ -21,10 +21,10 @@ const documentTitles = {
 };
 const moveTargets = ["", "none fails", "p99 < 250 ms with 1 GB"];
 
-/** Empty if the processes could not be held to their shares. */
+/** The measurements for each process count. It is empty if CPU quotas could not be set. */
 export type ByProcesses = Readonly<Record<string, Figures>>;
 
-/** What was not asked for is absent. */
+/** The results of the benchmark. Parts that were not requested are absent. */
 export interface ProcessesFigures {
   readonly sets?: ByProcesses | undefined;
   readonly publishing?: ByProcesses | undefined;
@@ -34,7 +34,7 @@ export interface ProcessesFigures {
   readonly forwarding?: ForwardingCost | undefined;
   readonly transactions?: number | undefined;
   readonly moving?: MoveFigures | undefined;
-  /** Null: there is no checkout to compare with. */
+  /** The single-shard comparison, or null if there is no checkout to compare with. */
   readonly oneShard?: OneShardFigures | null | undefined;
 }
 

@@ -1,10 +1,10 @@
 /**
- * What the processes that put load on another queue have in common. Each is a publisher (closed
- * loops of batches) or a worker, gets its options as JSON in the first argument, and reports over
- * the channel to the process that forked it (queue-load.ts):
+ * The shared code of the load generator processes for other queues. Each process is a publisher
+ * (closed loops of batches) or a worker. It gets its options as JSON in the first argument and
+ * reports over IPC to its parent (queue-load.ts):
  *
- *   publisher   publishes until it is done ──▶ published, and ends
- *   worker      ready ──▶ completed (20 times a second) … until stopped ──▶ worked, and ends
+ *   publisher   publishes until it is done ──▶ published, and exits
+ *   worker      ready ──▶ completed (20 times a second) … until stopped ──▶ worked, and exits
  */
 import type { Percentiles } from "../../src/cli/bench/bench-result.ts";
 import { Histogram } from "../../src/cli/bench/histogram.ts";
@@ -15,7 +15,7 @@ import { Tally } from "../../src/cli/bench/tally.ts";
 export interface ClientOptions {
   readonly role: "publisher" | "worker";
   readonly port: number;
-  /** Loops that add one batch after another. */
+  /** The number of concurrent loops that each add one batch after another. */
   readonly publishers: number;
   readonly batch: number;
   readonly payloadBytes: number;
@@ -26,11 +26,11 @@ export interface ClientOptions {
   readonly rate: number;
 }
 
-/** What a job carries: no less than an event of `cronosdb bench`. */
+/** The content of a job, which matches an event of `cronosdb bench`. */
 export interface QueueEvent {
-  /** Identifies it. */
+  /** The unique sequence number of the job. */
   readonly number: number;
-  /** Unix ms. */
+  /** The due time in Unix ms. */
   readonly due: number;
   readonly payload: string;
   readonly meta: Readonly<Record<string, string>>;
@@ -48,9 +48,9 @@ export interface PublishedReport {
 
 export interface WorkedReport {
   readonly kind: "worked";
-  /** When it began to take jobs. */
+  /** The time at which the worker began to take jobs. */
   readonly startedAt: number;
-  /** Of every job that was handed out, in this order: its number, and due to received in ms. */
+  /** The sequence numbers of the received jobs. `lags` has their delivery lags in ms. */
   readonly numbers: readonly number[];
   readonly lags: readonly number[];
   readonly completed: number;
@@ -64,7 +64,7 @@ export type ClientReport =
   | { readonly kind: "completed"; readonly completed: number };
 
 export interface QueuePublisher {
-  /** Resolves when the queue has answered that it has them all. */
+  /** Resolves when the queue has acknowledged all the events. */
   add(events: readonly QueueEvent[]): Promise<void>;
   close(): Promise<void>;
 }
@@ -73,17 +73,17 @@ export interface QueueWorker {
   close(): Promise<void>;
 }
 
-/** How a queue is spoken to; `O` are the options it has besides. */
+/** The adapter for one queue. `O` adds the queue's specific options. */
 export interface QueueClient<O extends ClientOptions> {
   publisher(options: O): Promise<QueuePublisher>;
-  /** Takes jobs, notes each in the log, and is done with it. */
+  /** Starts a worker that records each job in `log` and completes it immediately. */
   worker(options: O, log: WorkLog): Promise<QueueWorker>;
 }
 
 const reportMs = 50;
 const meta = { source: "bench", tenant: "tenant-07", trace: "0af7651916cd43dd8448eb211c80319c" };
 
-/** What a worker notes of its jobs. */
+/** A worker's record of the jobs that it has received and completed. */
 export class WorkLog {
   readonly numbers: number[] = [];
   readonly lags: number[] = [];
@@ -95,14 +95,14 @@ export class WorkLog {
     this.lags.push(Date.now() - due);
   }
 
-  /** The queue has answered that the job is done. */
+  /** Records that the queue has confirmed the completion of a job. */
   acknowledged(): void {
     this.completed++;
     this.lastAckAt = Date.now();
   }
 }
 
-/** Runs this process as what its options say. */
+/** Runs this process as a publisher or a worker, depending on its options. */
 export async function runQueueClient<O extends ClientOptions>(
   client: QueueClient<O>,
 ): Promise<void> {
@@ -162,7 +162,7 @@ async function work<O extends ClientOptions>(
   return { kind: "worked", startedAt, ...log };
 }
 
-/** Resolves when the message is out: disconnect() cuts off what is not. */
+/** Sends a report and resolves once it is written, since disconnect() drops unsent messages. */
 function report(message: ClientReport): Promise<void> {
   return new Promise((resolve) => process.send?.(message, () => resolve()));
 }

@@ -1,4 +1,4 @@
-/** What each queue of the comparison promises: the figures beside it are worth nothing without. */
+/** The table of each queue's guarantees, which is printed to put the measurements in context. */
 
 export const guarantees: readonly (readonly string[])[] = [
   ["", "CronosDB", "BullMQ", "beanstalkd"],

@@ -1,6 +1,6 @@
 /**
- * The load of `cronosdb bench` on another queue: the same events, batches, due times and rates,
- * published by one process and worked off by others, and the same figures in the end.
+ * Runs the workload of `cronosdb bench` on another queue, with the same events, batches, due times,
+ * rates and metrics. One process publishes, and other processes consume.
  */
 import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -14,22 +14,24 @@ import { percentiles } from "../../src/cli/bench/percentiles.ts";
 import { Tally } from "../../src/cli/bench/tally.ts";
 import type { ClientOptions, ClientReport, PublishedReport, WorkedReport } from "./queue-client.ts";
 
-/** Jobs that are due and do not come for so long are lost. */
+/** Due jobs count as lost after this long without progress. */
 const patienceMs = 15_000;
 
 export interface QueueLoad {
-  /** The program of its processes, in this folder. */
+  /** The client program in this folder that the publisher and the workers run. */
   readonly program: `${string}-client.js`;
   readonly port: number;
-  /** Options that the program has besides those of the load. */
+  /** The queue-specific options for the client program. */
   readonly tuning: object;
-  /** Worker processes. */
+  /** The number of worker processes. */
   readonly workers: number;
-  /** The queue's due times are whole multiples of it: jobs of one due time come so far apart. */
+  /**
+   * The granularity of the queue's delays. Jobs with the same due time can arrive this far apart.
+   */
   readonly dueStepMs: number;
 }
 
-/** Runs a load on a queue. Without subscribers nothing is worked off. */
+/** Runs a workload on a queue. If `subscribers` is 0, jobs are only published. */
 export async function runQueueLoad(load: QueueLoad, options: BenchOptions): Promise<BenchResult> {
   const clients: Client[] = [];
   const start = (role: ClientOptions["role"]): Client => {
@@ -44,7 +46,7 @@ export async function runQueueLoad(load: QueueLoad, options: BenchOptions): Prom
     return workers;
   };
   try {
-    // What cannot fall due at the same moment is worked off from when all of it is.
+    // If the queue cannot make all jobs due at once, start the workers only when all jobs are due.
     const isHeld = options.sameDue && load.dueStepMs > 1;
     const early = isHeld ? [] : await startWorkers();
     const published = await start("publisher").next("published");
@@ -58,7 +60,7 @@ export async function runQueueLoad(load: QueueLoad, options: BenchOptions): Prom
   }
 }
 
-/** A process of the load. */
+/** A publisher or worker child process. */
 class Client {
   completed = 0;
   readonly #child: ChildProcess;
@@ -73,7 +75,7 @@ class Client {
     });
   }
 
-  /** The next report, which is of this kind. */
+  /** Waits for the next report of the given kind. */
   async next<K extends ClientReport["kind"]>(kind: K): Promise<ClientReport & { kind: K }> {
     for (;;) {
       const report = this.#reports.shift();
@@ -89,7 +91,9 @@ class Client {
     return this.next("worked");
   }
 
-  /** One that is done has ended by itself; this is for those that a failure left behind. */
+  /**
+   * Kills the process. This matters only after a failure, since a finished process exits itself.
+   */
   end(): void {
     this.#child.kill();
   }
@@ -134,7 +138,7 @@ function result(
   }
   const acknowledged = worked.reduce((sum, { completed }) => sum + completed, 0);
   const lastAckAt = Math.max(0, ...worked.map((each) => each.lastAckAt));
-  // As in run-bench.ts: what waits to fall due is not the server's time.
+  // As in run-bench.ts, the time before the first job is due does not count.
   const workedFrom = Math.min(...worked.map((each) => each.startedAt));
   const firstDueAt = Math.max(startedAt + options.delayMs, workedFrom);
   const ackMs = Math.max(0, lastAckAt - firstDueAt);

@@ -1,6 +1,4 @@
-/**
- * redis-benchmark, the load generator that comes with redis-server, against any RESP server.
- */
+/** Runs redis-benchmark, the load generator that comes with Redis, against any RESP server. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { findServer } from "../../test/support/real-server.ts";
@@ -19,18 +17,18 @@ export interface Target {
 
 export interface BenchmarkLoad {
   readonly command: readonly string[];
-  /** Commands that a client sends before it waits. */
+  /** The pipeline depth: the number of commands that a client sends before it waits. */
   readonly depth: number;
   readonly requests: number;
-  /** Default: a million. */
+  /** The number of distinct keys. The default is a million. */
   readonly keys?: number;
 }
 
-/** One of a million keys, by chance, as redis-benchmark fills it in. */
+/** A key template in which redis-benchmark substitutes a random number. */
 export const anyKey = "key:__rand_int__";
 export const anyValue = "x".repeat(valueBytes);
 
-/** Commands a second, latency, and the server's processor time for each command. */
+/** Returns the throughput, the latency and the server's processor time per command. */
 export async function runRedisBenchmark(target: Target, load: BenchmarkLoad): Promise<Figures> {
   const program = findServer("redis-benchmark");
   if (program === undefined) throw new Error("redis-benchmark is not installed");

@@ -1,6 +1,4 @@
-/**
- * A redis-server on a directory of its own, gone after the measurement.
- */
+/** Runs redis-server on a temporary directory. */
 import { execFileSync, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -8,22 +6,22 @@ import { createInterface } from "node:readline";
 import { findServer, freePort } from "../../test/support/real-server.ts";
 import { withDirectory } from "./cronosdb.ts";
 
-/** How Redis keeps data; the first is the promise CronosDB makes by default. */
+/** The flags for each persistence mode. "always" matches the default durability of CronosDB. */
 export const redisModes = {
   always: ["--save", "", "--appendonly", "yes", "--appendfsync", "always"],
   everysec: ["--save", "", "--appendonly", "yes", "--appendfsync", "everysec"],
-  /** What redis-server does without a configuration: a snapshot every minute or hour. */
+  /** The default of redis-server, which only takes periodic snapshots. */
   snapshots: ["--appendonly", "no"],
 } as const satisfies Record<string, readonly string[]>;
 
 export type RedisMode = keyof typeof redisModes;
 
-/** Gives `run` the port of a server. */
+/** Calls `run` with the port of a new server. */
 export function withRedis<T>(mode: RedisMode, run: (port: number) => Promise<T>): Promise<T> {
   return withRedisProcess(mode, ({ port }) => run(port));
 }
 
-/** Gives `run` the port and the process of a server. */
+/** Calls `run` with the port and the process id of a new server. */
 export function withRedisProcess<T>(
   mode: RedisMode,
   run: (server: { readonly port: number; readonly pid: number }) => Promise<T>,
@@ -45,7 +43,7 @@ export function withRedisProcess<T>(
   });
 }
 
-/** Such as "7.0.15". */
+/** Returns the installed version, such as "7.0.15". */
 export function redisVersion(): string {
   const text = execFileSync(program(), ["--version"], { encoding: "utf8" });
   return /v=([\d.]+)/.exec(text)?.[1] ?? "unknown";

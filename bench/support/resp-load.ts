@@ -1,11 +1,11 @@
 /**
- * Transactions over RESP from many connections, each command answered before the next is sent:
- * two keys are read, then written.
+ * Runs transactions over RESP from many connections, without pipelining. Each transaction reads two
+ * keys and then writes them.
  *
  *   CronosDB  BEGIN, GET, GET, SET, SET, COMMIT
  *   Redis     WATCH both keys, GET, GET, then MULTI, SET, SET, EXEC
  *
- * Every connection has keys of its own, so any conflict is one that should not be.
+ * Every connection uses different keys, so any conflict is spurious.
  */
 import { connect } from "node:net";
 import type { Socket } from "node:net";
@@ -23,7 +23,7 @@ export interface TransactionLoad {
 
 export type Dialect = "cronosdb" | "redis";
 
-/** Runs transactions for so long; conflicts are counted and not tried again. */
+/** Runs transactions for `durationMs`. Conflicts are counted and not retried. */
 export async function runTransactions(load: TransactionLoad, dialect: Dialect): Promise<Figures> {
   const clients = await Promise.all(
     Array.from({ length: load.connections }, () => RespClient.connect(load.port)),
@@ -62,7 +62,7 @@ export function encode(...words: readonly string[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
 }
 
-/** A connection that has one command on its way at a time. */
+/** A minimal RESP client that has one command in flight at a time. */
 export class RespClient {
   readonly #socket: Socket;
   #received = "";
@@ -97,7 +97,7 @@ export class RespClient {
   }
 }
 
-/** Where the reply at `start` ends; -1 while it is not complete. */
+/** Returns the end offset of the reply at `start`, or -1 if the reply is incomplete. */
 function replyEnd(text: string, start: number): number {
   const line = text.indexOf("\r\n", start);
   if (line < 0) return -1;

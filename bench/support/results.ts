@@ -1,11 +1,11 @@
 /**
- * Where results go: tables in Markdown for the documents, one JSON line per run in bench/results/
- * to see how figures change.
+ * Outputs results as Markdown tables for the documentation, and as one JSON line per run in
+ * bench/results/ for tracking changes over time.
  */
 import { appendFileSync, mkdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-/** Compiled, this file is dist/bench/support/results.js. */
+/** The path is relative to the compiled file, dist/bench/support/results.js. */
 const resultsFolder = fileURLToPath(new URL("../../../bench/results/", import.meta.url));
 
 /** Appends one line to bench/results/<name>.jsonl. */
@@ -15,7 +15,7 @@ export function recordResult(name: string, result: object): void {
   appendFileSync(`${resultsFolder}${name}.jsonl`, `${line}\n`);
 }
 
-/** A table; the first row is its head. */
+/** Formats a Markdown table. The first row is the header. */
 export function markdownTable(rows: readonly (readonly string[])[]): string {
   const [head = [], ...body] = rows;
   return [head, head.map(() => "---"), ...body].map((row) => `| ${row.join(" | ")} |`).join("\n");

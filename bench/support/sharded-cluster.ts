@@ -11,7 +11,7 @@ import type { Figures } from "./figures.ts";
 export const SHARDS = 3;
 const CLIENTS = 8;
 
-/** `use` gets the node that leads the meta shard. */
+/** Starts the cluster and calls `use` with the node that leads the meta shard. */
 export async function withShardedCluster<T>(
   program: string,
   use: (node: NodeProcess) => Promise<T>,
@@ -27,7 +27,7 @@ export async function withShardedCluster<T>(
   }
 }
 
-/** SETs on all shards while the last one goes to the leader of the one before. */
+/** Measures SETs on all shards while the leadership of the last shard moves to another node. */
 export async function handOverFigures(node: NodeProcess): Promise<Figures> {
   const state = { isOver: false, failed: 0, times: [] as number[] };
   const write = async (): Promise<void> => {

@@ -1,7 +1,7 @@
 /**
- * Jobs as applications use them, one per call, on CronosDB over connect() and on BullMQ.
- * `measureSingleJobs` runs this file as a program for each load, beside a fresh server. Every load
- * first runs a fifth of its size unmeasured, so that the code of both sides is compiled.
+ * Measures one job per call, as applications typically use a queue, on CronosDB over connect() and
+ * on BullMQ. `measureSingleJobs` runs this file in a child process for each workload, against a
+ * fresh server. Every workload first runs a fifth of its size unmeasured to warm up the JIT.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
@@ -23,12 +23,12 @@ export const singleLoads = {
 
 export type SingleLoad = keyof typeof singleLoads;
 
-/** BullMQ runs on redis-server with `appendfsync always`, which promises what CronosDB does. */
+/** "always" is BullMQ on Redis with `appendfsync always`, which is as durable as CronosDB. */
 export type SingleSystem = "cronosdb" | "always";
 
 const topic = "jobs";
 const payload = "x".repeat(240);
-/** Between a job's handler and the next publish of the load "idle". */
+/** The pause between handling a job and publishing the next job in the "idle" workload. */
 const IDLE_MS = 2;
 const FILL_BATCH = 500;
 
@@ -42,11 +42,14 @@ interface LoadOptions {
 interface JobQueue {
   publish(id: string): Promise<unknown>;
   fill(ids: readonly string[]): Promise<unknown>;
-  /** On a connection of its own. Returns what waits until all handled jobs are stored as done. */
+  /**
+   * Starts a worker on a separate connection. The returned function stops it once all handled jobs
+   * are stored as done.
+   */
   work(concurrency: number, handle: (id: string) => void): Promise<() => Promise<void>>;
 }
 
-/** Jobs a second or the median time to the handler, and processor time for each job. */
+/** Returns the throughput or the median publish-to-handler latency, and the CPU time per job. */
 export function measureSingleJobs(
   system: SingleSystem,
   how: { readonly load: SingleLoad; readonly scale: number; readonly checkout?: Checkout },

@@ -1,4 +1,4 @@
-/** Jobs through connect() on a server of several processes: each is added, and then handled. */
+/** A workload that adds and handles jobs through connect() on a multi-process server. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/client/connect.ts";
@@ -9,14 +9,14 @@ import { cpuMs } from "./process-usage.ts";
 import type { SpreadLoad } from "./spread-load.ts";
 
 const TOPICS = 12;
-/** Of each topic: jobs that are added and not handled yet. */
+/** The number of jobs kept in flight per topic. */
 const UNFINISHED = 200;
 const CONCURRENCY = 100;
-/** Meanwhile code is compiled, topics get their shards, and the client finds them. */
+/** The warm-up time for JIT compilation, assigning topics to shards and client routing. */
 const WARMING_MS = 15_000;
 const MEASURED_MS = 15_000;
 
-/** Jobs a second; with "Busiest", in a second of the process that has worked most. */
+/** Measures jobs per second. The "Busiest" rate uses the CPU time of the busiest process. */
 export async function jobsLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
   const db = await connect(must(server.ready.grpc));
   const state = { handled: 0, isOver: false, failure: undefined as unknown };

@@ -1,4 +1,4 @@
-/** Loads for a server of several processes: events over gRPC, and TSBS cpu-only over HTTP. */
+/** Workloads for a multi-process server: events over gRPC, and TSBS cpu-only over HTTP. */
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { must } from "../../src/base/assert.ts";
 import { benchOptions } from "../../src/cli/bench/bench-options.ts";
@@ -13,29 +13,29 @@ import { queryTypes } from "./tsbs-queries.ts";
 const HOSTS = 100;
 const HOURS = 12;
 const BODY_LINES = 5_000;
-/** Each body waits for all shards, so fewer would leave throttled processes idle. */
+/** Each write waits for all shards, so fewer connections would leave throttled processes idle. */
 const CONNECTIONS = 32;
-/** So many of the bodies for each process have its code compiled, in another database. */
+/** The fraction of the request bodies, per process, written to a scratch database as a warm-up. */
 const WARMING = 0.25;
-/** Of the bodies: they make the series, and are not measured. */
+/** The fraction of the request bodies that is written first, unmeasured, to create the series. */
 const FIRST = 0.1;
-/** For each process, which has a share of the points: until then its code is being compiled. */
+/** The number of queries per process. Each process needs about this many to warm up. */
 const QUERIES = 12;
-/** One query at a time would leave the other shards idle while its rows are made. */
+/** A single query at a time would leave the other shards idle while its result is assembled. */
 const ASKING_CLIENTS = 4;
 const PUBLISH_S = { warming: 15, measured: 20 } as const;
 
 export interface SpreadLoad {
   readonly pids: readonly number[];
   readonly scale: number;
-  /** Called before anything is measured. */
+  /** Applies the CPU quotas before the measurement starts. Returns false if that fails. */
   readonly limit: () => boolean;
 }
 
-/** Events a second; with "Busiest", in a second of the process that has worked most. */
+/** Measures events per second. The "Busiest" rate uses the CPU time of the busiest process. */
 export async function publishLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
   const cpu = (): number[] => load.pids.map(cpuMs);
-  // Meanwhile code is compiled, and the topics get their shards.
+  // During the warm-up, the JIT compiles the code and the topics are assigned to shards.
   const warmingS = Math.ceil(PUBLISH_S.warming * load.scale);
   const measuredS = Math.ceil(PUBLISH_S.measured * load.scale);
   const marks: { stored: number; elapsedMs: number; used: number[] }[] = [];
@@ -60,7 +60,7 @@ export async function publishLoad(server: ServerProcess, load: SpreadLoad): Prom
   return { events: events / ms, eventsBusiest: events / busiest };
 }
 
-/** Values and queries a second; with "Busiest", in a second of the process that has worked most. */
+/** Measures values and queries per second. "Busiest" rates use the busiest process's CPU time. */
 export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
   const shape = { hosts: Math.ceil(HOSTS * load.scale), hours: HOURS, seed: 1 };
   const post = async (path: string, body: Buffer | string = ""): Promise<void> => {
@@ -74,7 +74,8 @@ export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promi
       for (const { name, body } of left) await post(`/write?db=${name}`, body);
     };
     await Promise.all(Array.from({ length: CONNECTIONS }, connection));
-    // It deletes nothing, but seals. Several shards would leave more of that work for later.
+    // This DELETE matches nothing but seals the in-memory points. Otherwise, runs with more shards
+    // would defer more of that work.
     await post(`/query?db=${databases[0]}&q=DELETE FROM cpu WHERE time < 0`);
   };
   const text = must(queryTypes["double-groupby-all"])(shape, new SeededRandom(1));
@@ -95,7 +96,7 @@ export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promi
     return { [name]: (amount * 1_000) / ms, [`${name}Busiest`]: (amount * 1_000) / busiest };
   };
   const bodies = [...lineBodies(shape, BODY_LINES)];
-  // Each process gets the same amount, so that the start and the end weigh the same in all runs.
+  // The data grows with the process count, so ramp-up and ramp-down weigh the same in all runs.
   const databases = load.pids.map((_, at) => (at === 0 ? "benchmark" : `copy${at}`));
   for (const name of ["warming", ...databases]) await post(`/query?q=CREATE DATABASE ${name}`);
   await write(bodies.slice(0, Math.ceil(bodies.length * WARMING * load.pids.length)), "warming");
@@ -106,7 +107,7 @@ export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promi
   if (!load.limit()) return {};
   const values = databases.length * bodies.length * BODY_LINES * cpuFields.length;
   const written = await rates("values", values, () => write(bodies, ...databases));
-  // Background work ends meanwhile.
+  // This unmeasured round lets background work finish.
   await ask(queries);
   return { ...written, ...(await rates("queries", queries, () => ask(queries))) };
 }

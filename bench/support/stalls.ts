@@ -1,4 +1,4 @@
-/** How long the event loop let others wait: a timer that is due each millisecond, and was late. */
+/** Measures event loop stalls from the gaps between the calls of a 1 ms timer. */
 
 export class Stalls {
   readonly #waits: number[] = [];
@@ -9,7 +9,9 @@ export class Stalls {
     this.#timer = setInterval(() => this.#note(), 1);
   }
 
-  /** Ends the watch. Each wait weighs as long as it lasted: that is how likely one meets it. */
+  /**
+   * Stops measuring. The p99 weights each stall by its length, as a random request would see it.
+   */
   end(): { readonly p99: number; readonly longest: number } {
     clearInterval(this.#timer);
     this.#note();

@@ -1,12 +1,12 @@
-/** A client that writes to a cluster all the time, to whichever node takes it. */
+/** A client that writes to a cluster continuously, through whichever node accepts writes. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeProcess } from "../../test/support/node-process.ts";
 import type { ServerCluster } from "../../test/support/server-cluster.ts";
 
-/** Pause before a node is tried again that did not take a write. */
+/** The delay before retrying a node that did not accept a write. */
 const againMs = 10;
 
-/** Writes one key after another, and notes when it was answered last. */
+/** Sends writes sequentially and tracks the longest gap between acknowledgements. */
 export class SteadyWriter {
   readonly #ends = new AbortController();
   readonly #running: Promise<unknown>;
@@ -17,7 +17,9 @@ export class SteadyWriter {
     this.#running = Promise.all(nodes.map((node) => this.#writeTo(node)));
   }
 
-  /** The longest time without an answer since the last call: when it began, and its length. */
+  /**
+   * Returns the start and length of the longest gap between acknowledgements since the last call.
+   */
   longestPause(): { readonly from: number; readonly ms: number } {
     const longest = this.#longest;
     this.#longest = { from: 0, ms: 0 };

@@ -1,11 +1,11 @@
 /**
- * Data of the Time Series Benchmark Suite's "cpu-only" use case (github.com/timescale/tsbs), made
- * here with random numbers of our own: the same shape, so that engines can be compared among each
- * other, not with figures published elsewhere.
+ * Generates data for the "cpu-only" use case of the Time Series Benchmark Suite
+ * (github.com/timescale/tsbs). The data has the same shape but different random numbers, so results
+ * are comparable between engines here, but not with results published elsewhere.
  *
- * A row is a host at a time: ten tags, ten integer fields, each a random walk of steps N(0, 1) that
- * starts anywhere in 0 … 100, is kept in it, and is cut to an integer. Rows come in the order of
- * time: all hosts every ten seconds.
+ * A row describes one host at one time, with ten tags and ten integer fields. Each field is a
+ * random walk with N(0, 1) steps and a random start, clamped to 0 … 100 and truncated to an
+ * integer. Rows are in time order, with all hosts every ten seconds.
  */
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 
@@ -24,7 +24,7 @@ export const cpuFields = [
 
 /** Seconds between two rows of a host. */
 export const INTERVAL_S = 10;
-/** 2016-01-01, Unix seconds. */
+/** The time of the first row (2016-01-01), in Unix seconds. */
 export const START_S = 1_451_606_400;
 
 const regions: Readonly<Record<string, string>> = {
@@ -41,9 +41,11 @@ const regions: Readonly<Record<string, string>> = {
 const systems = ["Ubuntu16.10", "Ubuntu16.04LTS", "Ubuntu15.10"];
 const teams = ["SF", "NYC", "LON", "CHI"];
 const environments = ["production", "staging", "test"];
-/** A value is 0 … 100. */
+/** Field values range from 0 to this maximum. */
 const VALUE_MAX = 100;
-/** Normal random numbers come from a table: the generator must not be what is measured. */
+/**
+ * The size of the table of normal random numbers, which is precomputed to keep generation cheap.
+ */
 const NORMAL_COUNT = 1 << 16;
 
 export interface TsbsShape {
@@ -52,12 +54,12 @@ export interface TsbsShape {
   readonly seed: number;
 }
 
-/** Rows there are in all. */
+/** Returns the total number of rows. */
 export function rowCount({ hosts, hours }: TsbsShape): number {
   return hosts * Math.round((hours * 3600) / INTERVAL_S);
 }
 
-/** The rows as line protocol with times in nanoseconds, so many to a body. */
+/** Yields line protocol bodies of `rowsPerBody` rows each, with times in nanoseconds. */
 export function* lineBodies(shape: TsbsShape, rowsPerBody: number): Generator<Buffer> {
   const random = new SeededRandom(shape.seed);
   const normal = normalTable(random);
@@ -76,7 +78,7 @@ export function* lineBodies(shape: TsbsShape, rowsPerBody: number): Generator<Bu
       for (let field = 0; field < cpuFields.length; field++) {
         const value = values[host * cpuFields.length + field] as number;
         const next = Math.min(Math.max(value + (normal[at] as number), 0), VALUE_MAX);
-        // An odd stride, so that hosts do not walk alike.
+        // The stride is odd, so that hosts get different random walks.
         at = (at + 7919) & (NORMAL_COUNT - 1);
         values[host * cpuFields.length + field] = next;
         line += (texts[field] as string[])[Math.floor(next)] as string;
@@ -112,7 +114,7 @@ function hostTags(host: number, random: SeededRandom): string {
     .join(",")}`;
 }
 
-/** Per field and value the text in a line. */
+/** Precomputes the line protocol text of every field and value. */
 function fieldTexts(): string[][] {
   return cpuFields.map((field, index) => {
     const before = index === 0 ? " " : ",";
@@ -120,7 +122,7 @@ function fieldTexts(): string[][] {
   });
 }
 
-/** Box and Muller's method. */
+/** Generates normally distributed numbers with the Box-Muller transform. */
 function normalTable(random: SeededRandom): Float64Array {
   return Float64Array.from({ length: NORMAL_COUNT }, () => {
     const radius = Math.sqrt(-2 * Math.log(1 - random.next()));

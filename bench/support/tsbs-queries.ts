@@ -6,7 +6,7 @@ import type { Random } from "../../src/ports/random.ts";
 import { cpuFields, START_S } from "./tsbs-data.ts";
 import type { TsbsShape } from "./tsbs-data.ts";
 
-/** Makes a query of its type. */
+/** Generates a random query of one type. */
 type QueryMaker = (shape: TsbsShape, random: Random) => string;
 
 export const queryTypes: Readonly<Record<string, QueryMaker>> = {
@@ -73,7 +73,7 @@ function timesIn(shape: TsbsShape, random: Random, hours: number): string {
   return `time >= '${from}' and time < '${to}'`;
 }
 
-/** A window somewhere in the data; all of it if it is longer. */
+/** Returns a random time window of `hours` within the data, or the whole range if it is shorter. */
 function between(shape: TsbsShape, random: Random, hours: number): { from: string; to: string } {
   const seconds = Math.min(hours, shape.hours) * 3600;
   const start = START_S + random.below(Math.max(1, shape.hours * 3600 - seconds));

@@ -1,6 +1,6 @@
 /**
- * Times the TSBS queries on servers that run side by side. The types take turns, and in each turn
- * every server gets the same few queries, so that noise on the machine affects all servers alike.
+ * Times the TSBS queries on servers that run side by side. The query types rotate, and in each
+ * round every server gets the same few queries, so that machine noise affects all servers equally.
  */
 import { Agent, get } from "node:http";
 import { gunzipSync } from "node:zlib";
@@ -12,16 +12,16 @@ import type { TsbsShape } from "./tsbs-data.ts";
 import { queryTypes } from "./tsbs-queries.ts";
 
 const TURN_QUERIES = 5;
-/** A type that has taken this long waits until the others have, too. */
+/** The time slice of a query type. A type that has used it waits until the others catch up. */
 const TYPE_MS = 1000;
 
-/** Median ms by engine and type. */
+/** The median latency in ms, by engine and query type. */
 export type QueryTimes = Readonly<Partial<Record<EngineName, Figures>>>;
 
 interface Phase {
   readonly shape: TsbsShape;
   readonly random: Random;
-  /** Of all types together. Each type runs at least once. */
+  /** The total number of queries across all types. Each type runs at least once. */
   readonly queries: number;
 }
 
@@ -55,7 +55,7 @@ export async function timeQueries(
   return Object.fromEntries(engines.map(({ name }, at) => [name, mediansOf(at)]));
 }
 
-/** Milliseconds until the last byte. Not with fetch(), whose own cost would hide the server's. */
+/** Returns the time to the last byte in ms. It avoids fetch(), whose overhead would dominate. */
 function timeQuery({ url }: MetricsEngine, agent: Agent, q: string): Promise<number> {
   const target = new URL(`${url}/query?${new URLSearchParams({ db: "benchmark", q })}`);
   return new Promise((resolve, reject) => {

@@ -1,7 +1,7 @@
 /**
- * A consumer that takes single events with `for await` and acknowledges each, in a process of its
- * own: it has the database open itself, or is connected to a server. All events are there and due
- * before it begins. `measureWork` runs this file as a program and gives its figures.
+ * Measures a consumer that takes single events with `for await` and acknowledges each, either
+ * embedded or connected to a server. All events are published and due before it starts.
+ * `measureWork` runs this file in a child process and returns its measurements.
  */
 import { connect } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
@@ -14,7 +14,7 @@ import { figuresFrom, giveFigures } from "./figures-process.ts";
 
 const topic = "work";
 const batch = 1000;
-/** What does not come for so long is lost. */
+/** The remaining events count as lost after this long without progress. */
 const patienceMs = 15_000;
 const payload = Buffer.alloc(256, "cronosdb");
 const meta = { source: "bench", tenant: "tenant-07", trace: "0af7651916cd43dd8448eb211c80319c" };
@@ -26,11 +26,11 @@ interface WorkOptions {
   readonly checkout: Checkout;
   readonly place: Place;
   readonly events: number;
-  /** An acknowledgement is durable before the next event is taken. */
+  /** Whether each acknowledgement must be durable before the next event is taken. */
   readonly isAwaited: boolean;
 }
 
-/** Events a second in all four ways; `scale` takes fewer of them. */
+/** Measures events per second, embedded and connected, with and without awaiting each ack. */
 export async function measureWork(scale: number, checkout = thisCheckout): Promise<Figures> {
   const run = async (place: Place, isAwaited: boolean): Promise<Figures> => {
     const events = Math.max(200, Math.round((isAwaited ? 5_000 : 100_000) * scale));
@@ -70,12 +70,12 @@ async function work(options: WorkOptions): Promise<Figures> {
 
 interface Counts {
   readonly tally: Tally;
-  /** Acknowledgements. */
+  /** The numbers of durable and of rejected acknowledgements. */
   durable: number;
   refused: number;
 }
 
-/** Until every event is received and every acknowledgement answered. */
+/** Consumes until every event is received and every acknowledgement has completed. */
 async function consume(
   db: Database,
   { events, isAwaited }: WorkOptions,
@@ -95,14 +95,14 @@ async function consume(
     );
     if (isAwaited) await ack;
     if (counts.tally.received < events) continue;
-    // Leaving the loop gives back what is not acknowledged yet.
+    // Wait first, because leaving the loop requeues the events that are not yet acknowledged.
     await allAnswered;
     break;
   }
   return true;
 }
 
-/** Resolves when nothing happens any more. */
+/** Resolves when the counts stop changing. */
 function stalled(counts: Counts): Promise<false> {
   let before = -1;
   return new Promise((resolve) => {
@@ -115,7 +115,7 @@ function stalled(counts: Counts): Promise<false> {
   });
 }
 
-/** All of them are due at once. */
+/** Publishes `count` events that are due immediately. */
 async function publish(db: Database, count: number): Promise<void> {
   for (let first = 0; first < count; first += batch) {
     const length = Math.min(batch, count - first);

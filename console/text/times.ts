@@ -1,4 +1,4 @@
-/** Times, in the viewer's zone unless one is named. */
+/** Formats times, in the viewer's time zone unless another zone is given. */
 import { duration } from "./figures.ts";
 
 const DAY_MS = 86_400_000;
@@ -33,23 +33,23 @@ export function written(time: number, style: keyof typeof styles, timeZone?: str
   return format.format(time).replace(",", "");
 }
 
-/** The server gives such a due time to an event that waits for something other than the clock. */
+/** Returns whether the time marks a held event, which waits for something other than the clock. */
 export function isHeld(time: number): boolean {
   return time >= HELD_AT;
 }
 
-/** With no more of the date than is needed beside `now`. */
+/** Formats a time and omits the parts of the date that are obvious from `now`. */
 export function moment(time: number, now: number, zone?: string): string {
   if (isHeld(time)) return "held";
   const isSame = (style: "day" | "year"): boolean =>
     written(time, style, zone) === written(now, style, zone);
   if (isSame("day")) return written(time, "clock", zone);
-  // A weekday of the past could be taken for the next one.
+  // Weekdays are used only for future times, since a past weekday could be mistaken for the next.
   if (time > now && time - now < 6 * DAY_MS) return written(time, "week", zone);
   return written(time, isSame("year") ? "month" : "full", zone);
 }
 
-/** On the axis of a chart whose ticks are `stepMs` apart. Midnight is written as its date. */
+/** Formats a tick label for an axis whose ticks are `stepMs` apart. Midnight is shown as a date. */
 export function tickLabel(time: number, stepMs: number, zone?: string): string {
   if (stepMs > 27 * DAY_MS) return written(time, "monthOfYear", zone);
   const clock = written(time, "clock", zone);
@@ -58,7 +58,7 @@ export function tickLabel(time: number, stepMs: number, zone?: string): string {
   return stepMs < 60_000 ? clock : clock.slice(0, 5);
 }
 
-/** "in 18 min", "5 s ago". */
+/** Formats a time relative to `now`, for example as "in 18 min" or "5 s ago". */
 export function distance(time: number, now: number): string {
   if (isHeld(time)) return "held";
   const ms = Math.round(Math.abs(time - now) / 1000) * 1000;
@@ -72,14 +72,14 @@ export function city(zone: string): string {
   return (zone.split("/").at(-1) ?? zone).replaceAll("_", " ");
 }
 
-/** "UTC+1" */
+/** Returns the zone's UTC offset at the given time, such as "UTC+1". */
 export function offsetOf(time: number, zone: string): string {
   return written(time, "offset", zone)
     .replace(/^.*GMT/, "UTC")
     .replace(/\+0$/, "");
 }
 
-/** When the clocks of a zone are next put forward or back; undefined: not within a year. */
+/** Returns when the zone's UTC offset next changes, or undefined if not within a year. */
 export function nextClockChange(now: number, zone: string): number | undefined {
   const differs = (time: number): boolean => offsetOf(time, zone) !== offsetOf(now, zone);
   const weeks = Array.from({ length: 53 }, (_, week) => now + (week + 1) * 7 * DAY_MS);

@@ -1,4 +1,4 @@
-/** Times and durations as people type them. */
+/** Parses times and durations that users type. */
 
 const lengths: Readonly<Record<string, number>> = {
   ms: 1,
@@ -9,12 +9,12 @@ const lengths: Readonly<Record<string, number>> = {
   d: 86_400_000,
   w: 604_800_000,
 };
-/** The year 10000, beyond which dates are not written as usual. */
+/** The start of the year 10000. Later dates do not fit the usual date formats. */
 const TIME_MAX = 253_402_300_800_000;
 
 export const timeForms = "now, in 10 min, 18:00 or 2030-01-31 12:00";
 
-/** "90s", "1 h 30 min"; undefined for anything else. */
+/** Parses a duration such as "90s" or "1 h 30 min" to ms. Returns undefined if it is invalid. */
 export function parseDuration(text: string): number | undefined {
   if (text.trim() === "0") return 0;
   let ms: number | undefined;
@@ -28,13 +28,16 @@ export function parseDuration(text: string): number | undefined {
   return rest.trim() === "" && ms !== undefined ? Math.round(ms) : undefined;
 }
 
-/** What parseDuration() reads back as exactly that. */
+/** Formats a duration without rounding, so that parseDuration() returns the same value. */
 export function exactDuration(ms: number): string {
   const unit = ["d", "h", "min", "s"].find((each) => ms % (lengths[each] ?? 1) === 0) ?? "ms";
   return ms === 0 ? "0" : `${ms / (lengths[unit] ?? 1)} ${unit}`;
 }
 
-/** One of `timeForms`, "-1h", "1 h ago" or Unix ms. A time of day is the next such, or the last. */
+/**
+ * Parses one of `timeForms`, "-1h", "1 h ago" or Unix ms. For a time of day, `side` selects its
+ * next or its previous occurrence.
+ */
 export function parseTime(
   typed: string,
   now: number,
@@ -66,7 +69,7 @@ function timeOf(text: string, now: number, side: "next" | "last"): number {
 function dateOf(text: string): number {
   const form = /^(\d{4}-\d\d-(\d\d))(?:[t ](\d\d:\d\d[\d:.]*) ?(z|[+-]\d\d:\d\d)?)?$/;
   const [, day, ofMonth, clock = "00:00", zone = ""] = form.exec(text) ?? [];
-  // Date.parse() makes 2 March of 30 February.
+  // Reject invalid days, because Date.parse() would turn 30 February into 2 March.
   if (new Date(`${day}T00:00Z`).getUTCDate() !== Number(ofMonth)) return Number.NaN;
   return Date.parse(`${day}T${clock}${zone.toUpperCase()}`);
 }
