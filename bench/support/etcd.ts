@@ -24,7 +24,10 @@ import { valueBytes } from "./redis-benchmark.ts";
 
 const keys = 1_000_000;
 const anyText = "x".repeat(valueBytes);
-/** The number of connections that all clients share, as is usual with gRPC. One is no faster. */
+/**
+ * The number of connections that all clients share, as is usual with gRPC. Using a single
+ * connection is no faster.
+ */
 const connections = 4;
 const startTimeoutMs = 60_000;
 const COMPARE_MOD_REVISION = 2;

@@ -6,7 +6,10 @@ import type { ApiError } from "../api/request.ts";
 import { param } from "./address.ts";
 import { changes } from "./poll.ts";
 
-/** The most pages fetched to fill the screen before the user is asked whether to continue. */
+/**
+ * The maximum number of pages fetched to fill the screen before the user is asked whether to
+ * continue.
+ */
 const SEARCH_PAGES = 10;
 const SCREEN_ROWS = 50;
 

@@ -21,7 +21,7 @@ interface Stored {
   readonly type: string;
   readonly expiresAt: number | undefined;
   readonly length?: number;
-  /** The first SHOWN_BYTES bytes of the value, if the key is a string. */
+  /** The first `SHOWN_BYTES` bytes of the value, if the key is a string. */
   readonly value?: Bytes;
 }
 

@@ -23,7 +23,7 @@ import { Peaks } from "./peaks.tsx";
 
 const LINES_FIRST = 5;
 const LINES_MAX = 200;
-/** The most schedules to check. Polling more would put too much load on the server. */
+/** The maximum number of schedules to check. Polling more would put too much load on the server. */
 const SCHEDULES_MAX = 1000;
 
 export function Overview() {

@@ -14,7 +14,7 @@ import { about, plural, sum } from "../../text/figures.ts";
 const QUARTER_MS = 900_000;
 const BINS = 96;
 const SHOWN = 4;
-/** The most topics to include. Polling more would put too much load on the server. */
+/** The maximum number of topics to include. Polling more would put too much load on the server. */
 const TOPICS_MAX = 200;
 
 interface Peak {

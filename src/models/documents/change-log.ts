@@ -1,7 +1,7 @@
 /**
  * Decides which document changes are stored, and tracks the point from which each scope's history
  * is complete. A change is stored while its bucket, its namespace or the whole database is watched,
- * and for KEPT_MS after that, so that a client can resume. The row of kind 7 lists the watched
+ * and for `KEPT_MS` after that, so that a client can resume. The row of kind 7 lists the watched
  * scopes. Other changes stay in memory for a short time (recent-changes.ts) and are stored if their
  * scope becomes watched.
  */
@@ -37,7 +37,7 @@ import { decodeParts, encodePart, happenedAt, merged } from "./recent-parts.ts";
 import type { RecentPart } from "./recent-parts.ts";
 import { changeKey, changes, readChangeKey, watchedKey } from "./rows.ts";
 
-/** The retention period of changes. They are pruned earlier if there are more than KEPT_MAX. */
+/** The retention period of changes. They are pruned earlier if there are more than `KEPT_MAX`. */
 export const KEPT_MS = 24 * 60 * 60 * 1000;
 export const KEPT_MAX = 1_000_000;
 

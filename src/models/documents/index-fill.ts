@@ -31,7 +31,10 @@ import {
   removedHead,
 } from "./rows.ts";
 
-/** The most entries and bytes that one operation writes, which takes a few milliseconds. */
+/**
+ * The maximum number of entries and bytes that one operation writes, which takes a few
+ * milliseconds.
+ */
 const WRITTEN_ENTRIES = 2_000;
 const WRITTEN_BYTES = 256 * 1024;
 /** `isOver` is polled after reading this many bytes or documents. */

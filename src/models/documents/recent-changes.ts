@@ -20,7 +20,10 @@ import type { ChangedPlace, StoredChange } from "./changes.ts";
 export const RING_BYTES = 4 * 1024 * 1024;
 /** The maximum number of changes in memory. A new watch stores them in one short operation. */
 export const RECENT_MAX = 5_000;
-/** The most buckets with their own time of loss. Beyond this, a single time covers all buckets. */
+/**
+ * The maximum number of buckets with their own time of loss. Beyond this, a single time covers all
+ * buckets.
+ */
 const LOST_MAX = 10_000;
 const HEADER_BYTES = 9;
 const kinds = ["insert", "update", "replace", "delete"] as const;

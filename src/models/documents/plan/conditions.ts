@@ -4,7 +4,10 @@ import type { QueryContext } from "../../../mql/query-context.ts";
 import { impliedByExpression } from "./expression-conditions.ts";
 import type { KeyRanges } from "./key-ranges.ts";
 
-/** The most conditions and choices that are planned. The rest are only checked on documents. */
+/**
+ * The maximum number of conditions and choices that are planned. The rest are only checked on
+ * documents.
+ */
 const COLLECTED_MAX = 100;
 
 /** The scope of an $elemMatch. All its conditions apply to the same element of the array. */

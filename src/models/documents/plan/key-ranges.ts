@@ -44,7 +44,8 @@ export interface KeyField {
 }
 
 /**
- * The most values of an $in or $or to sort. More would block too long, as the planner cannot pause.
+ * The maximum number of values of an $in or $or to sort. More would block too long, as the planner
+ * cannot pause.
  */
 const POINTS_MAX = 50_000;
 /** The maximum total key length of collated strings, arrays and documents, which encode slowly. */

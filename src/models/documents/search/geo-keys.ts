@@ -26,7 +26,10 @@ import { ALL_GROUP, EntryGroups } from "./entry-groups.ts";
 import type { SearchConditions } from "./entry-groups.ts";
 import { sameFieldsTest } from "./same-fields.ts";
 
-/** The most line and polygon cells per document. They are much slower to compute than points. */
+/**
+ * The maximum number of line and polygon cells per document. They are much slower to compute than
+ * points.
+ */
 const SHAPE_CELLS_MAX = 160;
 const LEAF_LEVEL = 30;
 

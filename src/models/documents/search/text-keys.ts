@@ -20,7 +20,10 @@ import type { SearchConditions } from "./entry-groups.ts";
 import { sameFieldsTest } from "./same-fields.ts";
 
 const TERM_BYTES_MAX = 64;
-/** The most terms indexed per document. This many take a few megabytes and tens of milliseconds. */
+/**
+ * The maximum number of terms indexed per document. This many take a few megabytes and tens of
+ * milliseconds.
+ */
 export const TERMS_MAX = 10_000;
 const TOO_MANY = "";
 
