@@ -18,7 +18,7 @@ import { keyAfterPrefix, keyFromBytes, keyU16, keyU32, keyU8 } from "../../../ba
 import { sha256 } from "../../../base/sha256.ts";
 import type { PendingChange } from "./measurement.ts";
 
-/** First bytes of every row of the catalog. */
+/** The key prefix of every catalog row. */
 export const catalogPrefix: Key = "Sc";
 
 const NAME_KEY_BYTES_MAX = 1024;
@@ -32,21 +32,23 @@ export interface Counters {
   readonly database: number;
   readonly policy: number;
   readonly measurement: number;
-  /** Whether shard groups are kept: they are since the first write of a release that has them. */
+  /**
+   * Whether shard groups are recorded. The first write of a release that supports them sets this.
+   */
   readonly hasGroups?: boolean;
 }
 
 export interface PolicyRow {
   readonly id: number;
   readonly name: string;
-  /** Nanoseconds as decimal text. */
+  /** The duration in nanoseconds, as decimal text. */
   readonly duration: string;
   readonly shardDuration: string;
   readonly replication: number;
   readonly windowHours: number;
-  /** While a policy that was made shorter still keeps points as long as before. */
+  /** The grace period during which a shortened policy still applies its previous duration. */
   readonly grace?: { readonly duration: string; readonly until: string };
-  /** Absent in rows of older releases. */
+  /** The end of the newest removed window, in nanoseconds. Rows of older releases lack it. */
   readonly cutBefore?: string;
 }
 
@@ -87,12 +89,12 @@ export function fieldKey(measurementId: number, fieldId: number): Key {
   return fieldsOf(measurementId) + keyU16(fieldId);
 }
 
-/** What the keys of a measurement's fields start with. */
+/** Returns the key prefix of a measurement's field rows. */
 export function fieldsOf(measurementId: number): Key {
   return fieldPrefix + keyU32(measurementId);
 }
 
-/** The end of the rows whose keys start with `prefix`. */
+/** Returns the exclusive upper bound of the keys that start with `prefix`. */
 export function prefixEnd(prefix: Key): Key {
   return keyAfterPrefix(prefix) as Key;
 }
@@ -101,13 +103,13 @@ export function jsonBytes(content: object): Buffer {
   return Buffer.from(JSON.stringify(content));
 }
 
-/** Reads what jsonBytes made. */
+/** Parses a value that jsonBytes() encoded. */
 export function readJson<T>(value: Uint8Array): T {
   const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("utf8");
   return JSON.parse(text) as T;
 }
 
-/** A name as the end of a key. */
+/** Encodes a name as the last part of a key. A long name is truncated and its hash appended. */
 export function nameKey(name: string): Key {
   const bytes = keyFromBytes(Buffer.from(name, "utf8"));
   if (bytes.length <= NAME_KEY_BYTES_MAX) return bytes;

@@ -16,7 +16,7 @@ async function openCatalog(): Promise<{
   return { catalog: new Catalog(shard.tip), shard, run: (operation) => shard.run(operation) };
 }
 
-test("Catalog.createDatabase gives the default policy, and again what is there", async () => {
+test("Catalog.createDatabase adds the default policy, and is idempotent", async () => {
   const { catalog, run } = await openCatalog();
   const created = run((tx) => catalog.createDatabase(tx, "db"));
   assert.deepEqual(created.policies, [
@@ -39,7 +39,7 @@ test("Catalog.createDatabase gives the default policy, and again what is there",
   assert.throws(() => catalog.needPolicy(created, "x"), /retention policy not found: x/);
 });
 
-test("Catalog refuses names and policies in the words of 1.x", async () => {
+test("Catalog rejects invalid names and policies with the messages of InfluxDB 1.x", async () => {
   const { catalog, run } = await openCatalog();
   run((tx) => catalog.createDatabase(tx, "db"));
   const create =
@@ -121,7 +121,7 @@ test("Catalog alters and drops policies; the window length stays", async () => {
   assert.equal(catalog.needPolicy(catalog.needDatabase("db")).name, "p");
 });
 
-test("Catalog holds what its rows say, after undone operations too", async () => {
+test("Catalog matches its rows, also after operations are undone", async () => {
   const { catalog, shard, run } = await openCatalog();
   const fill = (tx: Transaction): void => {
     const database = catalog.createDatabase(tx, "db");
@@ -170,7 +170,7 @@ function contentOf({ id, name, about, fields }: Measurement): object {
   return { id, name, about, fields: [...fields] };
 }
 
-test("Catalog renames measurements and fields, and takes it back when it is undone", async () => {
+test("Catalog renames measurements and fields, and restores the names on undo", async () => {
   const { catalog, run, shard } = await openCatalog();
   const { database, m } = run((tx) => {
     const made = catalog.createDatabase(tx, "db");

@@ -1,10 +1,10 @@
 /**
- * The databases of time series, their retention policies, measurements and fields: rows
- * (catalog-rows.ts), and all of it in memory as the tip has it. Names given to methods are looked
- * up exactly; errors have the words of 1.x.
+ * The catalog of time-series databases, retention policies, measurements and fields. It is stored
+ * in rows (catalog-rows.ts) and mirrored in memory as of the tip (the newest state). Names must
+ * match exactly, and error messages are those of InfluxDB 1.x.
  *
- * Removing a measurement or a database removes catalog rows only. The caller, in the same
- * operation, removes the rows of the index (SeriesIndex.removeMeasurement) and of storage.
+ * Removing a measurement or a database removes only catalog rows. The caller must remove the index
+ * rows (SeriesIndex.removeMeasurement) and the stored points in the same operation.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
@@ -49,44 +49,44 @@ import {
 } from "./shard-groups.ts";
 import { HOUR_S } from "./series-time.ts";
 
-/** Named maxima of what is held in memory. */
+/** Limits on the size of the catalog, which is held in memory. */
 export const DATABASES_MAX = 10_000;
 export const MEASUREMENTS_MAX = 1_000_000;
 export const FIELDS_MAX = 65_535;
 
-/** A database as it is now; a change makes a new object. */
+/** An immutable description of a database. Every change creates a new object. */
 export interface SeriesDatabase {
   readonly id: number;
   readonly name: string;
   /** Name of the default policy; "" when it was dropped. */
   readonly defaultPolicy: string;
-  /** In the order in which they were made. */
+  /** The retention policies, in creation order. */
   readonly policies: readonly RetentionPolicy[];
 }
 
 export class Catalog implements DerivedState {
   readonly #databases = new Map<string, SeriesDatabase>();
-  /** Of each database, by name. */
+  /** The measurements, keyed by database id and then by name. */
   readonly #measurements = new Map<number, Map<string, Measurement>>();
   readonly #measurementsById = new Map<number, Measurement>();
-  /** Of databases by id, as they were when one was last not found. */
+  /** A cache of database names by id, which is rebuilt whenever a lookup misses. */
   #names = new Map<number, string>();
   #generation = 0;
   #hasGroups = false;
 
-  /** Reads everything; attach it to the shard, so that it follows when the tip rolls back. */
+  /**
+   * Loads the catalog. The caller attaches it to the shard so that it is rebuilt after a rollback.
+   */
   constructor(view: ReadView) {
     this.rebuild(view);
   }
 
-  /**
-   * Changes whenever something was removed, renamed or rolled back: cached ids are invalid then.
-   */
+  /** A counter that changes on every removal, rename or rollback, which invalidates cached ids. */
   get generation(): number {
     return this.#generation;
   }
 
-  /** In the order in which they were made. */
+  /** All databases, in creation order. */
   get databases(): readonly SeriesDatabase[] {
     return [...this.#databases.values()].toSorted((a, b) => a.id - b.id);
   }
@@ -102,27 +102,27 @@ export class Catalog implements DerivedState {
     return this.#databases.get(this.#names.get(id) ?? "");
   }
 
-  /** Throws "database not found: x". */
+  /** Returns the named database, or throws "database not found: x". */
   needDatabase(name: string): SeriesDatabase {
     const found = this.#databases.get(name);
     if (found === undefined) throw databaseNotFound(name);
     return found;
   }
 
-  /** The policy of this name, or the default one for no name or "". */
+  /** Returns the named policy, or the default policy if the name is empty or omitted. */
   policy(database: SeriesDatabase, name = ""): RetentionPolicy | undefined {
     const wanted = name === "" ? database.defaultPolicy : name;
     return database.policies.find((policy) => policy.name === wanted);
   }
 
-  /** Throws "retention policy not found: x". */
+  /** Works like policy(), but throws "retention policy not found: x" if the policy is missing. */
   needPolicy(database: SeriesDatabase, name = ""): RetentionPolicy {
     const found = this.policy(database, name);
     if (found === undefined) throw policyNotFound(name === "" ? database.defaultPolicy : name);
     return found;
   }
 
-  /** Of a database, in no order that matters. */
+  /** Returns the measurements of a database in no particular order. */
   measurements(database: SeriesDatabase): Iterable<Measurement> {
     return this.#measurements.get(database.id)?.values() ?? [];
   }
@@ -136,8 +136,8 @@ export class Catalog implements DerivedState {
   }
 
   /**
-   * CREATE DATABASE. It may be there already; throws "retention policy conflicts with an existing
-   * policy" if `spec` is given and differs from the policy of the database.
+   * Implements CREATE DATABASE. The database may already exist. In that case, a `spec` that differs
+   * from its default policy throws "retention policy conflicts with an existing policy".
    */
   createDatabase(tx: Transaction, name: string, spec?: PolicySpec): SeriesDatabase {
     checkDatabaseName(name);
@@ -160,7 +160,7 @@ export class Catalog implements DerivedState {
     return database;
   }
 
-  /** DROP DATABASE; returns what was dropped; undefined: it was not there. */
+  /** Implements DROP DATABASE. Returns the dropped database, or undefined if it did not exist. */
   dropDatabase(tx: Transaction, name: string): SeriesDatabase | undefined {
     const database = this.#databases.get(name);
     if (database === undefined) return undefined;
@@ -173,7 +173,7 @@ export class Catalog implements DerivedState {
     return database;
   }
 
-  /** Renames a database. Throws if another one has it. */
+  /** Renames a database. Throws if the new name is taken. */
   renameDatabase(tx: Transaction, name: string, newName: string): void {
     const database = this.needDatabase(name);
     checkDatabaseName(newName);
@@ -188,7 +188,7 @@ export class Catalog implements DerivedState {
     this.#void(tx);
   }
 
-  /** CREATE RETENTION POLICY; the same one again changes nothing. */
+  /** Implements CREATE RETENTION POLICY. Does nothing if an identical policy exists. */
   createPolicy(
     tx: Transaction,
     databaseName: string,
@@ -215,7 +215,7 @@ export class Catalog implements DerivedState {
     return policy;
   }
 
-  /** ALTER RETENTION POLICY. */
+  /** Implements ALTER RETENTION POLICY. */
   alterPolicy(
     tx: Transaction,
     place: { readonly database: string; readonly policy: string },
@@ -225,7 +225,7 @@ export class Catalog implements DerivedState {
       ...spec
     }: Omit<PolicySpec, "name"> & {
       readonly isDefault?: boolean;
-      /** ns since 1970. */
+      /** The current time in nanoseconds since 1970. */
       readonly now: bigint;
     },
   ): void {
@@ -240,7 +240,7 @@ export class Catalog implements DerivedState {
     });
   }
 
-  /** Notes that the policy, if it is still there, removes points before a time, ns. */
+  /** Records that a policy removes points before `cutBefore` (ns). Ignores a dropped policy. */
   noteCut(tx: Transaction, policyId: number, cutBefore: bigint): void {
     const isBehind = (policy: RetentionPolicy): boolean => {
       return policy.id === policyId && (policy.cutBefore ?? cutBefore - 1n) < cutBefore;
@@ -254,8 +254,9 @@ export class Catalog implements DerivedState {
   }
 
   /**
-   * DROP RETENTION POLICY; returns what was dropped; undefined: it was not there. The default
-   * policy is still called so: errors name it, and it is the default again when it is made again.
+   * Implements DROP RETENTION POLICY. Returns the dropped policy, or undefined if it did not exist.
+   * The database keeps the name of a dropped default policy: errors mention that name, and a new
+   * policy with that name becomes the default.
    */
   dropPolicy(tx: Transaction, databaseName: string, name: string): RetentionPolicy | undefined {
     const database = this.#databases.get(databaseName);
@@ -270,7 +271,7 @@ export class Catalog implements DerivedState {
     return policy;
   }
 
-  /** The measurement of this name, made if it is new. */
+  /** Returns the named measurement, creating it if necessary. */
   ensureMeasurement(tx: Transaction, database: SeriesDatabase, name: string): Measurement {
     return this.measurement(database, name) ?? this.#createMeasurement(tx, database, name);
   }
@@ -295,8 +296,8 @@ export class Catalog implements DerivedState {
   }
 
   /**
-   * Makes groups of the windows that there are, if this is the first write of a release that keeps
-   * shard groups.
+   * Creates shard groups for the existing windows, if this is the first write of a release that
+   * records shard groups.
    */
   beginGroups(tx: Transaction, windows: () => readonly WindowPlace[]): void {
     const bytes = this.#hasGroups ? undefined : tx.get(countersKey);
@@ -316,7 +317,7 @@ export class Catalog implements DerivedState {
     this.#void(tx);
   }
 
-  /** Removes the groups that had points in a window that is gone, and have none in others. */
+  /** Removes the shard groups that overlap a deleted window and no remaining window. */
   removeEmptyGroups(
     tx: Transaction,
     { id, windowHours }: RetentionPolicy,
@@ -335,8 +336,8 @@ export class Catalog implements DerivedState {
   }
 
   /**
-   * A new field, or a new form of one. Throws if there are too many; that it is new is the caller's
-   * to know.
+   * Creates a field, or a variant of a field with another type. The caller must check that it does
+   * not exist yet. Throws if the measurement has too many fields.
    */
   createField(
     tx: Transaction,
@@ -357,7 +358,7 @@ export class Catalog implements DerivedState {
     return field;
   }
 
-  /** Renames a measurement. Throws if another one has it. */
+  /** Renames a measurement. Throws if the new name is taken. */
   renameMeasurement(tx: Transaction, measurement: Measurement, name: string): void {
     const { databaseId, name: before } = measurement;
     const named = this.#measurements.get(databaseId);
@@ -378,8 +379,8 @@ export class Catalog implements DerivedState {
   }
 
   /**
-   * Gives a field one type at all times. Values of other types stay as they were written, and are
-   * converted when they are read.
+   * Sets the type of a field across all shard groups. Values of other types stay as they were
+   * written, and are converted when they are read.
    */
   setFieldType(
     tx: Transaction,
@@ -387,7 +388,7 @@ export class Catalog implements DerivedState {
     { field: { name }, type }: { readonly field: Field; readonly type: FieldType },
   ): void {
     const newest = measurement.field(name);
-    // A form that is not the newest would lose to later ones.
+    // An older variant cannot be reused, because newer variants take precedence over it.
     const form = newest?.type === type ? newest : this.createField(tx, measurement, { name, type });
     if (form.isSet === true) return;
     const set: Field = { ...form, isSet: true };
@@ -397,7 +398,7 @@ export class Catalog implements DerivedState {
     this.#void(tx);
   }
 
-  /** Renames a field. Throws if another field of the measurement has it. */
+  /** Renames a field. Throws if the measurement already has a field with the new name. */
   renameField(
     tx: Transaction,
     measurement: Measurement,
@@ -413,7 +414,7 @@ export class Catalog implements DerivedState {
     this.#void(tx);
   }
 
-  /** Hides all forms of a field; returns their ids. Removing the values is up to the caller. */
+  /** Hides all type variants of a field and returns their ids. The caller removes the values. */
   dropField(tx: Transaction, measurement: Measurement, name: string): number[] {
     this.#void(tx);
     return measurement.formsOf(name).map((form) => {
@@ -425,7 +426,7 @@ export class Catalog implements DerivedState {
     });
   }
 
-  /** Notes that a change of all points begins, or that it has ended. */
+  /** Records the start of a change to all points of a measurement, or its end if undefined. */
   setPending(tx: Transaction, measurement: Measurement, change: PendingChange | undefined): void {
     const before = measurement.pending;
     measurement.pending = change;
@@ -436,7 +437,7 @@ export class Catalog implements DerivedState {
     this.#void(tx);
   }
 
-  /** Describes a measurement. */
+  /** Sets the unit and description of a measurement. */
   describeMeasurement(tx: Transaction, measurement: Measurement, about: Description): void {
     const before = measurement.about;
     measurement.about = about;
@@ -446,7 +447,7 @@ export class Catalog implements DerivedState {
     putMeasurement(tx, measurement);
   }
 
-  /** Describes a field. */
+  /** Sets the unit and description of a field. */
   describeField(
     tx: Transaction,
     measurement: Measurement,
@@ -462,7 +463,7 @@ export class Catalog implements DerivedState {
     }
   }
 
-  /** Brings everything to what the rows say. */
+  /** Reloads the in-memory catalog from its rows. */
   rebuild(view: ReadView): void {
     this.#generation++;
     this.#hasGroups = keepsGroups(view);
@@ -537,7 +538,7 @@ export class Catalog implements DerivedState {
     this.#measurementsById.delete(measurement.id);
   }
 
-  /** Ids that others hold are void from now on, and again should the operation be undone. */
+  /** Invalidates cached ids now, and again if the operation is undone. */
   #void(tx: Transaction): void {
     this.#generation++;
     tx.onUndone(() => this.#generation++);

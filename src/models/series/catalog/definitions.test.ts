@@ -1,4 +1,4 @@
-/** Definitions: listed as they were made, changed in place, there after opening, undone whole. */
+/** Tests the ordering, updating, persistence and rollback of definitions. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode, openTestShard } from "../../../../test/support/test-shard.ts";
@@ -11,7 +11,7 @@ interface Content {
 const names = (definitions: Definitions<Content>, database?: number): string[] =>
   definitions.list(database).map(({ name, content }) => `${name}=${content.text}`);
 
-test("Definitions lists them in the order they were made, also after opening again", async () => {
+test("Definitions lists in creation order, also after reopening", async () => {
   const { shard } = await openTestShard();
   const kind = definitionKind.subscription;
   const definitions = new Definitions<Content>(kind, shard.tip);
@@ -32,7 +32,7 @@ test("Definitions lists them in the order they were made, also after opening aga
   assert.deepEqual(names(definitions), ["b=second"]);
 });
 
-test("Definitions takes back what an operation that throws has done", async () => {
+test("Definitions undoes the changes of an operation that throws", async () => {
   const { shard } = await openTestShard();
   const definitions = new Definitions<Content>(definitionKind.binding, shard.tip);
   const content = { text: "kept" };

@@ -1,12 +1,11 @@
 /**
- * Things that are defined in a database by a statement and have a name there: continuous queries,
- * subscriptions, bindings of topics, API keys. Rows of the catalog (catalog-rows.ts), all in memory
- * too.
+ * Named objects that are defined in a database: continuous queries, subscriptions, topic bindings
+ * and API keys. They are stored as catalog rows (catalog-rows.ts) and mirrored in memory.
  *
  *   key    "Sc", kind u8, database id u32, name
- *   value  JSON: order u32, and what the kind has
+ *   value  JSON: order u32, name, content (depends on the kind)
  *
- * `order` grows with each definition of the kind: they are listed in the order they were made.
+ * `order` increases with each definition of a kind, so that they can be listed in creation order.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32, keyU8, readKeyU32 } from "../../../base/key.ts";
@@ -16,7 +15,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { catalogPrefix, jsonBytes, nameKey, prefixEnd, readJson } from "./catalog-rows.ts";
 import { seriesError } from "./series-error.ts";
 
-/** Numbers of kinds in rows; never change one. */
+/** The number of each kind of definition. These numbers are stored and must never change. */
 export const definitionKind = {
   continuousQuery: 16,
   subscription: 17,
@@ -24,12 +23,12 @@ export const definitionKind = {
   apiKey: 19,
 } as const;
 
-/** Definitions of one kind in all databases. */
+/** The maximum number of definitions of one kind across all databases. */
 export const DEFINITIONS_MAX = 10_000;
 
 const NAME_BYTES_MAX = 255;
 
-/** A definition and where it is. */
+/** A definition together with its database and name. */
 export interface Defined<T> {
   readonly databaseId: number;
   readonly name: string;
@@ -42,21 +41,21 @@ interface Row<T> {
   readonly content: T;
 }
 
-/** The definitions of one kind. `T` is what JSON can hold. */
+/** The definitions of one kind. `T` must be serializable as JSON. */
 export class Definitions<T extends object> implements DerivedState {
   readonly #prefix: Key;
-  /** By row key. */
+  /** The definitions, keyed by row key. */
   readonly #rows = new Map<Key, Row<T> & { readonly databaseId: number }>();
   #lastOrder = 0;
   #version = 0;
 
-  /** Attach it to the shard, so that it follows when the tip rolls back. */
+  /** The caller attaches the new object to the shard so that it is rebuilt after a rollback. */
   constructor(kind: (typeof definitionKind)[keyof typeof definitionKind], view: ReadView) {
     this.#prefix = catalogPrefix + keyU8(kind);
     this.rebuild(view);
   }
 
-  /** Grows whenever something changes, or is rolled back. */
+  /** A counter that increases on every change or rollback. */
   get version(): number {
     return this.#version;
   }
@@ -72,7 +71,7 @@ export class Definitions<T extends object> implements DerivedState {
     }
   }
 
-  /** In the order they were made; of one database or of all. */
+  /** Returns the definitions of one database, or of all databases, in creation order. */
   list(databaseId?: number): readonly Defined<T>[] {
     return [...this.#rows.values()]
       .filter((row) => databaseId === undefined || row.databaseId === databaseId)
@@ -83,7 +82,7 @@ export class Definitions<T extends object> implements DerivedState {
     return this.#rows.get(this.#key(databaseId, name))?.content;
   }
 
-  /** Adds a definition, or changes the one that exists. */
+  /** Adds or replaces a definition. */
   put(tx: Transaction, { databaseId, name, content }: Defined<T>): void {
     const key = this.#key(databaseId, name);
     const before = this.#rows.get(key);
@@ -96,7 +95,7 @@ export class Definitions<T extends object> implements DerivedState {
     tx.onUndone(() => this.#restore(key, before));
   }
 
-  /** Returns whether it was there. */
+  /** Removes a definition and returns whether it existed. */
   remove(tx: Transaction, databaseId: number, name: string): boolean {
     const key = this.#key(databaseId, name);
     const before = this.#rows.get(key);
@@ -108,7 +107,7 @@ export class Definitions<T extends object> implements DerivedState {
     return true;
   }
 
-  /** For DROP DATABASE. */
+  /** Removes all definitions of a database that is being dropped. */
   removeAll(tx: Transaction, databaseId: number): void {
     for (const { name } of this.list(databaseId)) this.remove(tx, databaseId, name);
   }

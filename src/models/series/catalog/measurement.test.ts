@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Measurement } from "./measurement.ts";
 
-test("Measurement keeps the forms of a field together, the newest first", () => {
+test("Measurement lists the type variants of a field, newest first", () => {
   const m = new Measurement({ id: 1, databaseId: 1, name: "m" }, {});
   const a = { id: 0, name: "v", type: 1 } as const;
   const b = { id: 1, name: "w", type: 1 } as const;

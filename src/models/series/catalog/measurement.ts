@@ -1,33 +1,38 @@
 /**
- * A measurement: its number, its fields and their types. All of it is in memory.
+ * The in-memory description of a measurement: its id, its fields and their types.
  *
- * A field whose type differs between shard groups (shard-groups.ts), or was changed, is several
- * fields of one name here, a *form* for each type. In storage they are as separate as fields of
- * different names. Where a point has several forms of a field, it was given the newest one last.
+ * A field whose type differs between shard groups (shard-groups.ts), or was changed, is represented
+ * by several fields with the same name: one *variant* (or form) per type. Storage treats variants
+ * like unrelated fields. If a point has values in several variants of a field, the value in the
+ * newest variant was written last.
  */
 import { assert } from "../../../base/assert.ts";
 import type { FieldType } from "../columns/field-type.ts";
 
-/** What people say about a measurement or a field. */
+/** User-supplied documentation of a measurement or a field. */
 export interface Description {
   readonly unit?: string;
   readonly description?: string;
 }
 
 export interface Field extends Description {
-  /** Number within the measurement. */
+  /** The field's id, which is unique within its measurement. */
   readonly id: number;
   readonly name: string;
   readonly type: FieldType;
-  /** Whether every shard group that has it says so; not of fields from before there were groups. */
+  /**
+   * Whether every shard group containing the field lists it. Fields that predate groups lack this.
+   */
   readonly isGrouped?: boolean;
-  /** Whether the field has this type at all times: it was set, and older forms are read as it. */
+  /**
+   * Whether the type was set explicitly. Older variants are then converted to this type on read.
+   */
   readonly isSet?: boolean;
-  /** It has no name for users any more; its id stays taken. */
+  /** Whether the field was dropped. A dropped field is hidden, and its id is not reused. */
   readonly isDropped?: boolean;
 }
 
-/** A change of all points that has begun. It is continued after a restart. */
+/** A change to all points of a measurement that is in progress. It resumes after a restart. */
 export type PendingChange =
   | { readonly kind: "drop field"; readonly fieldIds: readonly number[] }
   | ({ readonly kind: "rename value" } & ValueRename);
@@ -35,23 +40,23 @@ export type PendingChange =
 export interface ValueRename {
   readonly tag: string;
   readonly from: string;
-  /** "": the tag is removed. */
+  /** The new tag value, or "" to remove the tag. */
   readonly to: string;
 }
 
-/** Changed by the catalog only; the same object for as long as the measurement exists. */
+/** A measurement keeps the same object for its whole lifetime. Only the catalog modifies it. */
 export class Measurement {
   readonly id: number;
   readonly databaseId: number;
-  /** Changed by a rename. */
+  /** The current name, which a rename changes in place. */
   name: string;
   about: Description;
   pending: PendingChange | undefined;
   #hasDropped = false;
   readonly #byId: Field[] = [];
-  /** The newest form of each. */
+  /** The newest variant of each field, keyed by name. */
   readonly #byName = new Map<string, Field>();
-  /** All forms of fields that have several, the newest first. */
+  /** The variants, newest first, of each field that has more than one. */
   readonly #forms = new Map<string, readonly Field[]>();
 
   constructor(place: { id: number; databaseId: number; name: string }, about: Description) {
@@ -61,29 +66,29 @@ export class Measurement {
     this.about = about;
   }
 
-  /** In the order in which they were made: a field's place is its id. */
+  /** All fields in creation order. A field's index is its id. */
   get fields(): readonly Field[] {
     return this.#byId;
   }
 
-  /** Its newest form. */
+  /** Returns the newest variant of the named field. */
   field(name: string): Field | undefined {
     return this.#byName.get(name);
   }
 
-  /** All forms of a field, the newest first. */
+  /** Returns all type variants of a field, newest first. */
   formsOf(name: string): readonly Field[] {
     const only = this.#byName.get(name);
     return this.#forms.get(name) ?? (only === undefined ? [] : [only]);
   }
 
-  /** The newest form of each field, in the order in which they were made. */
+  /** The newest variant of each field, in creation order. */
   get newestFields(): readonly Field[] {
     if (this.#forms.size === 0 && !this.#hasDropped) return this.#byId;
     return this.#byId.filter((field) => this.#byName.get(field.name) === field);
   }
 
-  /** For the catalog: a new field, or one that was described or dropped. */
+  /** Adds a field, or replaces the field with the same id. Only the catalog calls this. */
   setField(field: Field): void {
     assert(field.id <= this.#byId.length, "Field ids must be dense");
     this.#byId[field.id] = field;
@@ -105,14 +110,14 @@ export class Measurement {
     );
   }
 
-  /** For the catalog: gives a field another name, which no other field has. */
+  /** Renames a field. The new name must be unused. Only the catalog calls this. */
   renameField(name: string, newName: string): void {
     const forms = this.formsOf(name);
     this.#setForms(name, []);
     for (const form of forms) this.setField({ ...form, name: newName });
   }
 
-  /** For the catalog: takes the newest field back. */
+  /** Removes the most recently added field, so that the catalog can undo its creation. */
   dropNewestField(): void {
     const field = this.#byId.pop();
     if (field === undefined) return;

@@ -20,7 +20,7 @@ test("timeOfText reads every precision, before 1970 too", () => {
   }
 });
 
-test("timeOfText refuses what is no time, in the words of 1.x", () => {
+test("timeOfText rejects invalid timestamps with the messages of InfluxDB 1.x", () => {
   const outside = "time outside range -9223372036854775806 - 9223372036854775806";
   const parse = 'strconv.ParseInt: parsing "';
   const cases = [
@@ -36,7 +36,7 @@ test("timeOfText refuses what is no time, in the words of 1.x", () => {
   }
 });
 
-test("timeOfMs cuts down to whole units", () => {
+test("timeOfMs rounds down to whole units", () => {
   assert.deepEqual(timeOfMs(90_123, precisionOf("n")), { seconds: 90, nanos: 123_000_000 });
   assert.deepEqual(timeOfMs(90_123, precisionOf("s")), { seconds: 90, nanos: 0 });
   assert.deepEqual(timeOfMs(90_123, precisionOf("m")), { seconds: 60, nanos: 0 });

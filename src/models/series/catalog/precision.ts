@@ -1,17 +1,19 @@
-/** The units that timestamps are written in, and times made of them. */
+/** Timestamp precisions, and the conversion of timestamps to point times. */
 import { INT64_MAX, isInt64 } from "../../../base/bigints.ts";
 import { seriesError } from "./series-error.ts";
 import { SECOND_NS, TIME_MAX, TIME_MIN } from "./series-time.ts";
 
 export interface Precision {
-  /** Nanoseconds of a unit. */
+  /** The length of one unit in nanoseconds. */
   readonly ns: bigint;
-  /** Digits of a timestamp that are after the second. */
+  /** The number of trailing digits of a timestamp that are fractions of a second. */
   readonly digits: number;
-  /** What the last of those digits counts, ns; what the one before them counts, s. */
+  /**
+   * The nanoseconds per unit of the fractional part, and the seconds per unit of the whole part.
+   */
   readonly nanosEach: number;
   readonly secondsEach: number;
-  /** Each timestamp has the unit that precisionBySize() returns. */
+  /** Whether precisionBySize() infers the unit of each timestamp. */
   readonly isAuto?: boolean;
 }
 
@@ -54,15 +56,17 @@ const bySize = [wholes(1), fractions(3), fractions(6)] as const;
 const FIVE = 0x35;
 
 /**
- * As InfluxDB 3 guesses: seconds below 5e9, ms below 5e12, µs below 5e15. `first` is the code of
- * the first digit, which is not 0.
+ * Infers a timestamp's precision as InfluxDB 3 does: seconds below 5e9, ms below 5e12, µs below
+ * 5e15. `first` is the character code of the first nonzero digit.
  */
 export function precisionBySize(digits: number, first: number): Precision {
   const beyondSeconds = digits + (first >= FIVE ? 1 : 0) - 10;
   return bySize[Math.max(0, Math.ceil(beyondSeconds / 3))] ?? nanosecondPrecision;
 }
 
-/** The precision of this name; of "" nanoseconds. Throws for what is none, as 1.8 does. */
+/**
+ * Returns the named precision ("" means nanoseconds). Like InfluxDB 1.8, throws if it is unknown.
+ */
 export function precisionOf(name: string): Precision {
   const found = precisions.get(name);
   if (found !== undefined) return found;
@@ -72,7 +76,10 @@ export function precisionOf(name: string): Precision {
 
 const INTEGER_DIGITS_MAX = 19;
 
-/** The time of a timestamp's text: a minus and digits, not checked otherwise. Throws as 1.x. */
+/**
+ * Parses a timestamp. The caller ensures that the text has only an optional minus sign and digits.
+ * Errors match InfluxDB 1.x.
+ */
 export function timeOfText(text: string, precision: Precision): PointTime {
   const digits = text.replace(/^-?0*/, "");
   if (!/\d/.test(text)) throw parseFault(text, "invalid syntax");
@@ -82,7 +89,7 @@ export function timeOfText(text: string, precision: Precision): PointTime {
   return timeOfCount(value, precisionBySize(digits.length, digits.charCodeAt(0)));
 }
 
-/** The time of a count of units. Throws if no point can have it. */
+/** Converts a number of units since 1970 to a time. Throws if the time is out of range. */
 export function timeOfCount(count: bigint, { ns }: Precision): PointTime {
   const time = count * ns;
   if (time < TIME_MIN || time > TIME_MAX) {
@@ -92,7 +99,7 @@ export function timeOfCount(count: bigint, { ns }: Precision): PointTime {
   return { seconds: Number((time - BigInt(nanos)) / SECOND_NS), nanos };
 }
 
-/** The time `ms` (since 1970), cut down to whole units. */
+/** Converts milliseconds since 1970 to a time, rounded down to the precision. */
 export function timeOfMs(ms: number, { digits, secondsEach }: Precision): PointTime {
   const seconds = Math.floor(ms / 1000 / secondsEach) * secondsEach;
   return { seconds, nanos: digits === 0 ? 0 : (ms - Math.floor(ms / 1000) * 1000) * 1e6 };

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { expiryOf, graceAfter, RETENTION_GRACE_NS as day } from "./retention-grace.ts";
 import { HOUR_NS_BIG as hour } from "./series-time.ts";
 
-test("graceAfter() begins when points would go earlier, and ends when they stay", () => {
+test("graceAfter() starts a grace period when the duration shrinks, and ends it when it is restored", () => {
   const forEver = { duration: 0n };
   const shortened = { duration: hour, grace: { duration: 0n, until: 9n + day } };
   const cases = [
@@ -12,12 +12,12 @@ test("graceAfter() begins when points would go earlier, and ends when they stay"
     [{ duration: hour }, hour, undefined],
     [{ duration: hour }, 2n * hour, undefined],
     [{ duration: 3n * hour }, 2n * hour, { duration: 3n * hour, until: 10n + day }],
-    // Said again, or longer but not as long as before: the time goes on.
+    // Repeating the change, or reverting only part of it, does not restart the grace period.
     [shortened, hour, shortened.grace],
     [shortened, 2n * hour, shortened.grace],
     [{ ...shortened, duration: 2n * hour }, hour, { duration: 0n, until: 10n + day }],
     [shortened, 0n, undefined],
-    // It is over: what was longer is gone.
+    // After the grace period, the previous duration no longer matters.
     [{ duration: hour, grace: { duration: 0n, until: 10n } }, 2n * hour, undefined],
   ] as const;
   for (const [policy, duration, grace] of cases) {
@@ -25,7 +25,7 @@ test("graceAfter() begins when points would go earlier, and ends when they stay"
   }
 });
 
-test("expiryOf() is as before until the grace is over", () => {
+test("expiryOf() uses the previous duration until the grace period ends", () => {
   const until = 100n * hour;
   const duration = hour;
   const grace = { duration: 10n * hour, until };

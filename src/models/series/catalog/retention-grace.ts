@@ -1,25 +1,25 @@
 /**
- * A policy that is made shorter keeps what it has for a day, in case it was a slip: whoever makes
- * it longer again within that time has lost nothing.
+ * A retention policy that is shortened keeps its points for a grace period of one day, in case the
+ * change was a mistake. Restoring the duration within that time loses no data.
  */
 import { HOUR_NS_BIG } from "./series-time.ts";
 
 export const RETENTION_GRACE_NS = 24n * HOUR_NS_BIG;
 
 export interface RetentionGrace {
-  /** How long points lived before, ns; 0: for ever. */
+  /** The previous retention duration in nanoseconds, or 0 for unlimited. */
   readonly duration: bigint;
-  /** When it is over, ns since 1970. */
+  /** The end of the grace period, in nanoseconds since 1970. */
   readonly until: bigint;
 }
 
 export interface KeptPolicy {
-  /** How long points live, ns; 0: for ever. */
+  /** The retention duration in nanoseconds, or 0 for unlimited. */
   readonly duration: bigint;
   readonly grace?: RetentionGrace | undefined;
 }
 
-/** The grace of a policy whose duration changes; undefined: nothing is deleted because of it. */
+/** Returns the grace period after a change of duration, or undefined if none is needed. */
 export function graceAfter(
   { duration: before, grace }: KeptPolicy,
   duration: bigint,
@@ -28,12 +28,12 @@ export function graceAfter(
   const running = grace !== undefined && grace.until > now ? grace : undefined;
   const longest = running?.duration ?? before;
   if (!isShorter(duration, longest)) return undefined;
-  // The same statement again, or a step back: what is to go is known already.
+  // An equal or longer duration expires no additional points, so the current period continues.
   if (!isShorter(duration, before)) return running;
   return { duration: longest, until: now + RETENTION_GRACE_NS };
 }
 
-/** When the window of points before `end` is dropped; undefined: never. */
+/** Returns when the window that ends at `end` expires, or undefined if it never does. */
 export function expiryOf({ duration, grace }: KeptPolicy, end: bigint): bigint | undefined {
   if (duration === 0n) return undefined;
   const expiry = end + duration;

@@ -12,7 +12,7 @@ import { HOUR_NS_BIG as hour, TIME_MIN } from "./series-time.ts";
 
 const policy = { id: 3, ...newPolicy({ name: "p", duration: 48n * hour }) };
 
-test("matchesPolicy compares what the spec says, and the shard duration it would get", () => {
+test("matchesPolicy compares the given options and the resulting shard duration", () => {
   assert.ok(matchesPolicy(policy, {}));
   assert.ok(matchesPolicy(policy, { name: "p", duration: 48n * hour, replication: 1 }));
   for (const spec of [{ name: "q" }, { duration: hour }, { replication: 2 }]) {
@@ -21,20 +21,20 @@ test("matchesPolicy compares what the spec says, and the shard duration it would
   assert.equal(matchesPolicy(policy, { shardDuration: 2n * hour }), false);
 });
 
-test("alteredPolicy holds the new duration against the shard duration of before", () => {
+test("alteredPolicy checks the new duration against the previous shard duration", () => {
   assert.throws(() => alteredPolicy(policy, { duration: 2n * hour }, 0n), /greater than the shard/);
   const shorter = alteredPolicy(policy, { duration: 2n * hour, shardDuration: hour }, 0n);
   assert.equal(shorter.duration, 2n * hour);
   assert.equal(alteredPolicy(policy, { replication: 2 }, 0n).replication, 2);
 });
 
-test("policyOfRow gives back what rowOfPolicy made", () => {
+test("policyOfRow reverses rowOfPolicy", () => {
   for (const each of [policy, alteredPolicy(policy, { duration: 24n * hour }, 5n)]) {
     assert.deepEqual(policyOfRow(rowOfPolicy(each)), each);
   }
 });
 
-test("a policy of an older release is taken to have removed what had expired", () => {
+test("a policy of an older release is assumed to have removed all expired windows", () => {
   const { cutBefore: _, ...row } = rowOfPolicy(policy);
   const now = 100n * 24n * hour;
   const cutAfterAlter = (before: typeof row): bigint => {
@@ -44,6 +44,6 @@ test("a policy of an older release is taken to have removed what had expired", (
   assert.equal(cutAfterAlter(row), now - 48n * hour);
   const grace = { duration: String(96n * hour), until: String(now + 1n) };
   assert.equal(cutAfterAlter({ ...row, grace }), now - 96n * hour);
-  // A newer one knows that it has removed nothing.
+  // A policy of the current release records that it has removed nothing.
   assert.equal(cutAfterAlter(rowOfPolicy(policy)), TIME_MIN);
 });

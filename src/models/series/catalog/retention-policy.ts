@@ -1,10 +1,10 @@
 /**
- * Retention policies: how long points live and how they are cut into windows. The rules, their
- * order and their words are those of 1.x.
+ * Retention policies define how long points are kept and how time is split into windows. The
+ * validation rules, their order and their messages match InfluxDB 1.x.
  *
- * `windowHours` is what storage cuts time by. It comes from the shard duration when the policy is
- * made and stays: a later ALTER changes what the policy shows and how long it keeps, not how rows
- * that exist are cut.
+ * Storage partitions time by `windowHours`, which is derived from the shard duration when the
+ * policy is created and never changes. A later ALTER changes the reported settings and the
+ * retention, but not the partitioning of existing rows.
  */
 import type { PolicyRow } from "./catalog-rows.ts";
 import { graceAfter } from "./retention-grace.ts";
@@ -20,22 +20,22 @@ const HOUR = HOUR_NS_BIG;
 const DAY = 24n * HOUR;
 
 export interface RetentionPolicy extends KeptPolicy {
-  /** Number over all databases, never given twice. */
+  /** The policy's id, which is unique across all databases and never reused. */
   readonly id: number;
   readonly name: string;
-  /** Length of a shard group, ns. */
+  /** The length of a shard group in nanoseconds. */
   readonly shardDuration: bigint;
   readonly replication: number;
-  /** Length of storage's windows. */
+  /** The length of a storage window in hours. */
   readonly windowHours: number;
   /**
-   * The end of the newest window that it removed, ns; TIME_MIN: none. Absent: it is from a release
-   * that did not note this, and has been neither altered nor applied since.
+   * The end of the newest window that the policy has removed, in nanoseconds, or TIME_MIN if it has
+   * removed none. Policies from older releases lack this until they are altered or enforced.
    */
   readonly cutBefore?: bigint;
 }
 
-/** What CREATE RETENTION POLICY may say; the rest has defaults. */
+/** The options of CREATE RETENTION POLICY. Omitted options have defaults. */
 export interface PolicySpec {
   readonly name?: string;
   readonly duration?: bigint;
@@ -43,7 +43,7 @@ export interface PolicySpec {
   readonly replication?: number;
 }
 
-/** A policy without its number. Throws as 1.x words it. */
+/** Validates `spec` and returns a policy without an id. Errors match InfluxDB 1.x. */
 export function newPolicy(spec: PolicySpec): Omit<RetentionPolicy, "id"> {
   const name = spec.name ?? autogenName;
   checkName(name);
@@ -59,7 +59,7 @@ export function newPolicy(spec: PolicySpec): Omit<RetentionPolicy, "id"> {
   return { name, duration, shardDuration, replication, windowHours, cutBefore: TIME_MIN };
 }
 
-/** The policy after ALTER RETENTION POLICY at `now`, ns. Throws as 1.x words it. */
+/** Returns the result of ALTER RETENTION POLICY at `now` (ns). Errors match InfluxDB 1.x. */
 export function alteredPolicy(
   policy: RetentionPolicy,
   spec: PolicySpec,
@@ -80,20 +80,25 @@ export function alteredPolicy(
   return { ...policy, duration, shardDuration, replication, grace, cutBefore };
 }
 
-/** The time from which on the policy has removed no points, and is not about to at `now`. */
+/**
+ * Returns the time from which the policy's data is complete: no later point was removed or has
+ * expired at `now`.
+ */
 export function wholeFrom(policy: RetentionPolicy, now: bigint): bigint {
   const { duration, windowHours, cutBefore = TIME_MIN } = policy;
   const due = expiredBefore({ duration, windowHours }, now);
   return due > cutBefore ? due : cutBefore;
 }
 
-/** Without a note of what was removed: all that may have been. */
+/**
+ * Estimates the cutoff of a policy that has not recorded one: all expired windows count as removed.
+ */
 function assumedCut({ duration, grace, windowHours }: RetentionPolicy, now: bigint): bigint {
   const kept = grace !== undefined && grace.until > now ? grace.duration : duration;
   return expiredBefore({ duration: kept, windowHours }, now);
 }
 
-/** Only whole windows are removed. */
+/** Returns the start of the oldest window that has not expired. Only whole windows expire. */
 function expiredBefore(
   { duration, windowHours }: Pick<RetentionPolicy, "duration" | "windowHours">,
   now: bigint,
@@ -110,9 +115,7 @@ export function matchesPolicy(policy: RetentionPolicy, spec: PolicySpec): boolea
   return normalShardDuration(spec.shardDuration, policy.duration) === policy.shardDuration;
 }
 
-/**
- * The shard duration of a policy: the requested one if possible, else the default for its duration.
- */
+/** Returns the requested shard duration (at least one hour), or the default for `duration`. */
 export function normalShardDuration(asked: bigint | undefined, duration: bigint): bigint {
   if (asked === undefined || asked === 0n) return defaultShardDuration(duration);
   return asked < HOUR ? HOUR : asked;
@@ -128,7 +131,7 @@ function checkDuration(duration: bigint | undefined): void {
   throw seriesError("INVALID_ARGUMENT", "retention policy duration must be at least 1h0m0s");
 }
 
-/** Throws for a name that could be no folder, for databases and policies alike. */
+/** Throws if a database or policy name would not be a valid directory name. */
 export function checkName(name: string): void {
   if (/^\.{0,2}$|[/\\\p{C}\p{Zl}\p{Zp}]|(?! )\p{Zs}/u.test(name)) {
     throw seriesError("INVALID_ARGUMENT", "invalid name");

@@ -6,7 +6,7 @@ import { blockKeyIn, blocksBetween, blockWindowPrefix, readBlockKey, spanOf } fr
 const window = 168 * 3.6e12;
 const offsets = fc.integer({ min: 0, max: window / 1000 }).map((each) => each * 1000);
 
-test("readBlockKey() reads what blockKeyIn() made, before 1970 too", () => {
+test("readBlockKey() reverses blockKeyIn(), also before 1970", () => {
   const places = fc.record({
     policyId: fc.nat(0xffffffff),
     startHour: fc.integer({ min: -2_562_048, max: 2_562_047 }),
@@ -22,7 +22,7 @@ test("readBlockKey() reads what blockKeyIn() made, before 1970 too", () => {
   );
 });
 
-test("blocksBetween() has every block that has points in the range", () => {
+test("blocksBetween() covers every block that has points in the range", () => {
   const spread = fc.tuple(offsets, offsets).map(([a, b]) => [Math.min(a, b), Math.max(a, b)]);
   fc.assert(
     fc.property(spread, spread, (block, range) => {

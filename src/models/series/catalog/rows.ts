@@ -2,22 +2,23 @@
  * The keys of the rows that hold points. docs/design/formats/series.md describes their values.
  *
  *   row       key                                                                value
- *   chunk     "Sw", head u32, record u48, place u32                              chunk.ts
+ *   chunk     "Sw", head u32, record u48, position u32                           chunk.ts
  *   block     "Sb", policy u32, window u32, series u32, span u8, first u56,
  *             head u32                                                           block.ts
- *   newest    "Sb", policy u32, window u32, 0 u32, series u32                     newest-point.ts
+ *   newest    "Sb", policy u32, window u32, 0 u32, series u32                    newest-point.ts
  *   window    "St", policy u32, window u32                                       window-stats.ts
  *   seal      "Sp", head u32                                                     sealer.ts
  *   drop      "Sd", number u48                                                   drop.ts
  *   sealed    "Sn"                                                               sealer.ts
- *   outbox    "So", record u48, place u32                                        outbox-entry.ts
+ *   outbox    "So", record u48, position u32                                     outbox-entry.ts
  *   delivered "Sm"                                                               outbox-entry.ts
  *   brought   "Sq"                                                               outbox-entry.ts
  *   removal   "Sr"                                                               removal-note.ts
  *
- * A window is the hour it starts at plus 2^31. `first` is the offset of a block's first point, and
- * `span` is roughly how far its last one is from that: a reader of a range goes back from its start
- * by no more than the blocks of that span are long, and finds all it needs.
+ * A window is encoded as its start hour plus 2^31. `first` is the time offset of a block's first
+ * point, and `span` is a size class for the time between its first and last points. To find all
+ * blocks that overlap a time range, a reader starts each span class that class's maximum length
+ * before the range.
  */
 import { assert } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
@@ -46,7 +47,7 @@ export const broughtKey: Key = "Sq";
 const HOUR_BIAS = 0x80000000;
 const U32 = 2 ** 32;
 const U48 = 2 ** 48;
-/** Where parts of a block's key stand. */
+/** The byte offsets of the parts of a block key. */
 const WINDOW_AT = 6;
 const SERIES_AT = 10;
 const SPAN_AT = 14;
@@ -54,25 +55,25 @@ const FIRST_AT = 15;
 const HEAD_AT = 22;
 const BLOCK_KEY_BYTES = 26;
 
-/** Longest distance, ns, of the first and the last point of a block, by span: 16^span minutes. */
+/** The maximum duration of a block in each span class: 16^span minutes, in nanoseconds. */
 const spanLengths = [0, 1, 2, 3, 4].map((span) => 16 ** span * 60e9);
 
-/** A bit for each span there is. */
+/** A bit mask that selects every span class. */
 export const allSpans = 2 ** spanLengths.length - 1;
 
-/** Start and end of all keys that begin so. */
+/** A range of keys from `start` (inclusive) to `end` (exclusive). */
 export interface KeyRange {
   readonly start: Key;
   readonly end: Key | undefined;
 }
 
-/** A policy's window. */
+/** Identifies a time window of a retention policy. */
 export interface WindowPlace {
   readonly policyId: number;
   readonly startHour: number;
 }
 
-/** A block as stored in its key. */
+/** The decoded parts of a block key. */
 export interface BlockPlace extends WindowPlace {
   readonly seriesId: number;
   readonly span: number;
@@ -84,7 +85,7 @@ export function rangeOf(prefix: Key): KeyRange {
   return { start: prefix, end: keyAfterPrefix(prefix) };
 }
 
-/** Where a chunk is: in a record of the log, at a place among the chunks of that record. */
+/** Identifies a chunk by its head, its log record and its position among that record's chunks. */
 export interface ChunkPlace {
   readonly head: number;
   readonly record: number;
@@ -95,7 +96,7 @@ export function chunkKey({ head, record, place }: ChunkPlace): Key {
   return chunkPrefix + keyU32(head) + keyU48(record) + keyU32(place);
 }
 
-/** All chunks of a head. */
+/** Returns the key range of all chunks of a head. */
 export function chunksOf(head: number): KeyRange {
   return rangeOf(chunkPrefix + keyU32(head));
 }
@@ -130,12 +131,12 @@ export function spanOf(distance: number): number {
   return span;
 }
 
-/** What the keys of all blocks of a window begin with. */
+/** Returns the key prefix of all blocks of a window. */
 export function blockWindowPrefix(at: WindowPlace): Key {
   return blockPrefix + windowPart(at);
 }
 
-/** Key of a block in the window of that prefix. */
+/** Returns a block's key, given the prefix from blockWindowPrefix(). */
 export function blockKeyIn(
   windowPrefixKey: Key,
   block: {
@@ -147,7 +148,7 @@ export function blockKeyIn(
 ): Key {
   const { seriesId, span, first, sequence } = block;
   const high = Math.floor(first / U32);
-  // One call: there are many keys, and a concatenated string would be flattened later.
+  // This is a hot path. A single call avoids a concatenated string that V8 must flatten later.
   const place = String.fromCharCode(
     seriesId >>> 24,
     (seriesId >>> 16) & 0xff,
@@ -181,26 +182,26 @@ export function readBlockKey(key: Key): BlockPlace {
   };
 }
 
-/** Blocks of a window and the newest points beside them. */
+/** Returns the key range of a window's blocks and newest-point rows. */
 export function allOfWindow(at: WindowPlace): KeyRange {
   return rangeOf(blockWindowPrefix(at));
 }
 
-/** All blocks of a policy, and newest points. */
+/** Returns the key range of a policy's blocks and newest-point rows. */
 export function blocksOfPolicy(policyId: number): KeyRange {
   return rangeOf(blockPrefix + keyU32(policyId));
 }
 
-/** Blocks of a window, from a series on. */
+/** Returns the key range of a window's blocks, starting at the series `fromSeries`. */
 export function blocksOfWindow(at: WindowPlace, fromSeries: number): KeyRange {
   const prefix = blockWindowPrefix(at);
-  // No series has the id 0: newest points are there.
+  // Series id 0 is reserved for the newest-point rows.
   return { start: prefix + keyU32(Math.max(1, fromSeries)), end: keyAfterPrefix(prefix) };
 }
 
 /**
- * Where blocks of a series that have points from `from` to `to` may be: one range of keys for each
- * of `spans`, a bit per span.
+ * Returns the key ranges that may contain blocks of a series with points between `from` and `to`.
+ * There is one range for each span class in the bit mask `spans`.
  */
 export function blocksBetween(
   at: WindowPlace & { readonly seriesId: number },

@@ -1,13 +1,16 @@
-/** Errors about databases, policies and measurements, in the words that clients of 1.x look for. */
+/**
+ * Errors about databases, policies and measurements, with the messages that InfluxDB 1.x clients
+ * expect.
+ */
 import { CronosError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 
-/** An error of the series model: its message is shown to clients as it is. */
+/** Creates a time-series error whose message is passed to clients unchanged. */
 export function seriesError(code: ErrorCode, message: string): CronosError {
   return new CronosError(code, message, { details: {} });
 }
 
-/** Whether the caller caused the error, not a fault of the database. */
+/** Returns whether the error is an expected CronosError rather than an internal failure. */
 export function isSeriesError(thrown: unknown): thrown is CronosError {
   return thrown instanceof CronosError;
 }

@@ -1,10 +1,10 @@
-/** Times as windows and offsets: exact on both sides of 1970. */
+/** Tests that times convert exactly to windows and offsets, before and after 1970. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { offsetIn, offsetOf, TIME_MAX, TIME_MIN, timeAt, windowStartOf } from "./series-time.ts";
 
-test("timeAt gives back the time whose window and offset were taken", () => {
+test("timeAt restores a time from its window and offset", () => {
   const times = fc.bigInt({ min: TIME_MIN, max: TIME_MAX });
   fc.assert(
     fc.property(times, fc.constantFrom(1, 24, 168), (time, hours) => {

@@ -25,7 +25,7 @@ const policy: RetentionPolicy = {
   windowHours: 168,
 };
 
-test("ensureGroup() cuts time where InfluxDB does", async () => {
+test("ensureGroup() uses the same boundaries as InfluxDB", async () => {
   const { shard } = await openTestShard();
   const cases = [
     [168, "1969-12-31T23:59:59Z", "1969-12-29T00:00:00Z", "1970-01-05T00:00:00Z"],
@@ -65,12 +65,12 @@ test("groups of an altered policy do not overlap", async () => {
   assert.equal([...groupsBetween(shard.tip, policy.id, span)].length, 2);
 });
 
-test("old groups have the fields from before there were groups", async () => {
+test("legacy groups contain the fields that predate shard groups", async () => {
   const { shard } = await openTestShard();
   const catalog = new Catalog(shard.tip);
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   const m = shard.run((tx) => catalog.ensureMeasurement(tx, database, "m"));
-  // As an earlier release has it.
+  // This is the state that an earlier release leaves.
   m.setField({ id: 0, name: "old", type: fieldType.integer });
   const policyId = catalog.needPolicy(database).id;
   const windows = [
@@ -92,7 +92,7 @@ test("old groups have the fields from before there were groups", async () => {
   });
 });
 
-test("groups go with their last window, and what they have of a measurement with it", async () => {
+test("a group is removed with its last window, and its field lists with their measurement", async () => {
   const { shard } = await openTestShard();
   const catalog = new Catalog(shard.tip);
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
@@ -107,7 +107,7 @@ test("groups go with their last window, and what they have of a measurement with
   });
   const [first, second] = [-168, 0].map((startHour) => ({ policyId: own.id, startHour }));
   assert.ok(first !== undefined && second !== undefined);
-  // The first group, from Monday on, is in both windows.
+  // The first group starts on a Monday and overlaps both windows.
   shard.run((tx) => catalog.removeEmptyGroups(tx, own, { gone: first, left: [second] }));
   assert.equal(count(), 2);
   shard.run((tx) => catalog.removeMeasurement(tx, m));

@@ -1,18 +1,20 @@
 /**
- * Shard groups: the spans of a policy's time in which a field has one type, as in 1.x. They are as
- * long as the policy's shard duration and counted from the year 1, as there: what 1.x exports
- * changes its types where its groups end, which is inside of storage's windows.
+ * A shard group is a time span of a retention policy in which each field has a single type. As in
+ * InfluxDB 1.x, groups last for the policy's shard duration and are aligned to the year 1. The
+ * alignment matters because data exported from 1.x changes types at group boundaries, which fall
+ * inside our storage windows.
  *
  *   row      key after "Sc" + kind                          value
  *   group    policy id u32, first second u48                JSON: to, isOld
  *   fields   policy id u32, first second u48, measurement   JSON: ids of the measurement's fields
  *            id u32                                         that were written into the group
  *
- * A group is made with its first point and stays as it is, so a policy whose shard duration was
- * altered has groups of several lengths, which never overlap. *Old* groups have points from before
- * there were groups: where they have no row of a measurement, they have all its fields from then.
+ * A group is created with its first point and never changes. A policy whose shard duration was
+ * altered thus has groups of several lengths, which never overlap. Legacy groups (`isOld`) cover
+ * points from releases without shard groups. If a legacy group has no fields row for a measurement,
+ * it contains all fields that those releases created.
  *
- * Writers remember the groups that they write into, and queries share a GroupCache.
+ * Writers cache the groups that they write into, and queries share a GroupCache.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32, keyU48, keyU8, readKeyU48 } from "../../../base/key.ts";
@@ -28,18 +30,18 @@ import { HOUR_S, SECOND_NS } from "./series-time.ts";
 const groupPrefix: Key = catalogPrefix + keyU8(4);
 const fieldsPrefix: Key = catalogPrefix + keyU8(5);
 
-/** From the year 1 to 1970. */
+/** The number of seconds from the year 1 to 1970. */
 const ORIGIN_S = 62_135_596_800;
-/** Makes all seconds positive in keys. */
+/** The bias that is added to seconds in keys to make them positive. */
 const SECOND_BIAS = 2 ** 40;
-/** More than points can have. */
+/** A range of seconds that includes every valid point time. */
 export const allSeconds = { from: 1 - SECOND_BIAS, to: SECOND_BIAS - 1 };
-/** Of more groups, all fields are taken to be there. */
+/** If a query spans this many groups, all fields are assumed to be present. */
 const GROUPS_SEEN_MAX = 10_000;
-/** Old groups that one operation makes: of more windows, some share one. */
+/** The maximum number of legacy groups to create. Beyond it, adjacent windows share a group. */
 const OLD_GROUPS_MAX = 10_000;
 
-/** Seconds since 1970, whole: `from` is in it, `to` is not. */
+/** A shard group covers `from` (inclusive) to `to` (exclusive), in whole seconds since 1970. */
 export interface ShardGroup {
   readonly policyId: number;
   readonly from: number;
@@ -52,24 +54,27 @@ interface GroupRow {
   readonly isOld?: boolean;
 }
 
-/** Whether there are groups: not before the first write of a release that has them. */
+/**
+ * Returns whether shard groups are recorded, which starts with the first write of a release that
+ * supports them.
+ */
 export function keepsGroups(view: ReadView): boolean {
   const bytes = view.get(countersKey);
   return bytes !== undefined && readJson<Counters>(bytes).hasGroups === true;
 }
 
-/** The group that a second is in; undefined: there is none yet. */
+/** Returns the group that contains `second`, or undefined if none exists yet. */
 export function groupAt(view: ReadView, policyId: number, second: number): ShardGroup | undefined {
   const before = neighbour(view, policyId, { before: second + 1 });
   return before !== undefined && second < before.to ? before : undefined;
 }
 
-/** The group that a second is in, made if it is new. */
+/** Returns the group that contains `second`, creating it if necessary. */
 export function ensureGroup(tx: Transaction, policy: RetentionPolicy, second: number): ShardGroup {
   return groupAt(tx, policy.id, second) ?? makeGroup(tx, policy, second);
 }
 
-/** Makes the group of a second that is in none. */
+/** Creates the group for a second that no existing group contains. */
 export function makeGroup(
   tx: Transaction,
   { id: policyId, shardDuration }: RetentionPolicy,
@@ -87,7 +92,7 @@ export function makeGroup(
   return group;
 }
 
-/** Groups of a policy that have any of the seconds, in the order of time. */
+/** Yields the groups of a policy that overlap a range of seconds, in time order. */
 export function* groupsBetween(
   view: ReadView,
   policyId: number,
@@ -98,7 +103,7 @@ export function* groupsBetween(
   for (const row of view.range(groupKey(policyId, first), end)) yield groupOf(policyId, row);
 }
 
-/** Ids of the measurement's fields that were written into the group. */
+/** Returns the ids of the measurement's fields that were written into the group. */
 export function fieldsIn(
   view: ReadView,
   group: ShardGroup,
@@ -112,7 +117,10 @@ export function fieldsIn(
 
 const CACHED_GROUPS_MAX = 10_000;
 
-/** For views of one state: by measurement, a group that was found to have all its fields. */
+/**
+ * Caches, for each measurement, a group that is known to contain all of its fields. The cache is
+ * valid only for views of the same database state.
+ */
 export class GroupCache {
   readonly #complete = new Map<number, { readonly group: ShardGroup; readonly fields: number }>();
 
@@ -121,7 +129,7 @@ export class GroupCache {
     this.#complete.set(id, { group, fields: fields.length });
   }
 
-  /** False: not known. */
+  /** Returns true if the span is known to contain all fields, and false if that is unknown. */
   hasAllFields({ id, fields }: Measurement, { policyIds, from, to }: Span): boolean {
     const known = this.#complete.get(id);
     if (known?.fields !== fields.length) return false;
@@ -130,7 +138,7 @@ export class GroupCache {
   }
 }
 
-/** Groups of some policies between two seconds, read once for all measurements. */
+/** The groups of a set of policies within a time range. They are read once for all measurements. */
 export class GroupSpan {
   readonly #view: ReadView;
   readonly #span: Span;
@@ -143,14 +151,14 @@ export class GroupSpan {
     this.#span = span;
   }
 
-  /** Ids of the measurement's fields that were written into them; undefined: all of them. */
+  /** Returns the ids of the measurement's fields in these groups, or undefined for all fields. */
   fieldsOf(measurement: Measurement): ReadonlySet<number> | undefined {
     const { cache } = this.#span;
     if (cache?.hasAllFields(measurement, this.#span) === true) return undefined;
     this.#isKept ??= keepsGroups(this.#view);
     if (!this.#isKept) return undefined;
     const { length } = measurement.fields;
-    // Most groups have all fields, so the first one tells.
+    // Most groups contain all fields, so checking the first group is usually enough.
     this.#first ??= this.#read(1);
     const [first] = this.#first;
     if (first === undefined) return new Set();
@@ -194,7 +202,7 @@ export function putFieldsIn(
   tx.put(fieldsKey(group, measurement.id), jsonBytes([...ids]));
 }
 
-/** Makes groups of windows that have points from before there were groups. */
+/** Creates legacy groups for windows that were written before shard groups were recorded. */
 export function makeOldGroups(
   tx: Transaction,
   windows: readonly (WindowPlace & { readonly windowHours: number })[],
@@ -213,14 +221,14 @@ export function makeOldGroups(
   if (open !== undefined) putGroup(tx, open);
 }
 
-/** Removes a group: later points make it anew. */
+/** Removes a group. A later write to its time span recreates it. */
 export function removeGroup(tx: Transaction, { policyId, from }: ShardGroup): void {
   tx.delete(groupKey(policyId, from));
   const fields = fieldsPrefix + placeKey(policyId, from);
   tx.deleteRange(fields, prefixEnd(fields));
 }
 
-/** Removes the groups of a policy, whose id is not used again. */
+/** Removes the groups of a dropped policy. Policy ids are never reused. */
 export function removeGroupsOf(tx: Transaction, policyId: number): void {
   for (const prefix of [groupPrefix, fieldsPrefix]) {
     const ofPolicy = prefix + keyU32(policyId);
@@ -228,7 +236,7 @@ export function removeGroupsOf(tx: Transaction, policyId: number): void {
   }
 }
 
-/** Removes what the groups of a policy have of a measurement, whose id is not used again. */
+/** Removes a dropped measurement's field lists from a policy's groups. Its id is never reused. */
 export function forgetFields(tx: Transaction, policyId: number, measurementId: number): void {
   const groups = [...groupsBetween(tx, policyId, allSeconds)];
   for (const group of groups) {
@@ -237,7 +245,7 @@ export function forgetFields(tx: Transaction, policyId: number, measurementId: n
   }
 }
 
-/** The last group that begins before a second, or the first that begins after it. */
+/** Returns the last group that begins before a second, or the first that begins after it. */
 function neighbour(
   view: ReadView,
   policyId: number,

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { bitsOf, GROUP, load, pack, packedBytes, unpack } from "./bit-pack.ts";
 
-test("unpack() gives the numbers that pack() took, of every width and count", () => {
+test("unpack() reverses pack() for every width and count", () => {
   for (let width = 1; width <= 32; width++) {
     for (const count of [1, 2, 31, 32, 33, 127, GROUP]) {
       const most = 2 ** width - 1;
@@ -20,11 +20,11 @@ test("unpack() gives the numbers that pack() took, of every width and count", ()
   }
 });
 
-test("load() of more than there is throws CORRUPTION", () => {
+test("load() throws CORRUPTION if the input is too short", () => {
   assert.throws(() => load(new Uint8Array(10), 4, 7), hasCode("CORRUPTION"));
 });
 
-test("bitsOf() tells the bits of integers up to 2^53 - 1", () => {
+test("bitsOf() returns the bit width of integers up to 2^53 - 1", () => {
   const cases = [0, 1, 2, 255, 256, 2 ** 32 - 1, 2 ** 32, 2 ** 53 - 1];
   assert.deepEqual(
     cases.map((value) => bitsOf(value)),

@@ -1,22 +1,22 @@
 /**
- * Numbers of up to 32 bits, packed: the first takes the lowest bits of the first word, words are
- * little-endian. What is packed is padded to whole bytes.
+ * Bit-packs numbers of up to 32 bits. The first number occupies the lowest bits of the first word,
+ * words are little-endian, and the output is padded to whole bytes.
  */
 import { corruption } from "./series-bytes.ts";
 
-/** Numbers packed together, with one width. */
+/** The number of values that are packed together with the same bit width. */
 export const GROUP = 128;
-/** Groups that are loaded at once, at most: those of a block's column. */
+/** The maximum number of groups loaded at once, which is enough for one column of a block. */
 const GROUPS_MAX = 8;
-/** Groups of numbers of 64 bits, and a word that is read but not used. */
+/** Space for that many groups of 64-bit numbers, plus one word that unpack() reads ahead. */
 const WORDS_MAX = (GROUPS_MAX * GROUP * 64) / 32 + 1;
 
-/** Where numbers are packed and unpacked. */
+/** The scratch buffer for packing and unpacking. */
 const words = new Int32Array(WORDS_MAX);
 const wordBytes = new Uint8Array(words.buffer);
 const doubles = new Float64Array(words.buffer, 0, (WORDS_MAX - 1) / 2);
 
-/** Bits that an integer from 0 to 2^53 - 1 takes. */
+/** Returns the number of bits needed for an integer from 0 to 2^53 - 1. */
 export function bitsOf(value: number): number {
   if (value < 0x100000000) return 32 - Math.clz32(value);
   return 64 - Math.clz32(Math.floor(value / 0x100000000));
@@ -46,8 +46,8 @@ export function pack(numbers: Uint32Array, count: number, width: number): Uint8A
 }
 
 /**
- * Loads packed numbers, of up to 8 groups, for unpack() and loadedDoubles(). Full groups take whole
- * words, so that each begins with one.
+ * Loads up to 8 packed groups for unpack() and loadedDoubles(). Full groups occupy whole words, so
+ * every group starts on a word boundary.
  */
 export function load(bytes: Uint8Array, at: number, length: number): void {
   if (at + length > bytes.length) throw corruption("packed numbers end too early");
@@ -75,19 +75,19 @@ export function unpack(
     if (shift >= 32) {
       word = words[++at] as number;
       shift -= 32;
-      // A shift by 32 would be one by 0, and no bit of the next word is needed then.
+      // JavaScript treats a shift by 32 as a shift by 0. That case needs no bits of the next word.
       if (shift > 0) number |= word << (width - shift);
     }
     into[i] = number & mask;
   }
 }
 
-/** `count` doubles that are not packed and begin at byte `at`. */
+/** Returns `count` unpacked doubles that start at byte `at` of the loaded data. */
 export function loadedDoubles(at: number, count: number): Float64Array {
   return doubles.subarray(at >>> 3, (at >>> 3) + count);
 }
 
-/** Bytes of `count` numbers of up to 64 bits. */
+/** Returns the packed size in bytes of `count` numbers of up to 64 bits. */
 export function groupBytes(count: number, width: number): number {
   if (width <= 32) return packedBytes(count, width);
   return count * 4 + packedBytes(count, width - 32);

@@ -14,7 +14,7 @@ const columns: readonly Column[] = [
   { type: 4, values: Uint8Array.of(1, 0, 0, 1, 0), present },
 ];
 
-test("decodeColumn() gives a column of each type back, with the points that lack it", () => {
+test("decodeColumn() restores a column of each type, including missing values", () => {
   for (const column of columns) {
     const writer = new SeriesWriter();
     const { kind, count } = encodeColumn(writer, column, { start: 0, end: 5 });
@@ -27,7 +27,7 @@ test("decodeColumn() gives a column of each type back, with the points that lack
   }
 });
 
-test("encodeColumn() of rows that all have a value needs no flags", () => {
+test("encodeColumn() omits the presence flags if every row has a value", () => {
   for (const column of columns) {
     const writer = new SeriesWriter();
     const { kind, count } = encodeColumn(writer, column, { start: 2, end: 4 });

@@ -1,4 +1,4 @@
-/** Values of one column of a block as bytes; see block.ts for what stands around them. */
+/** Encodes and decodes one column of a block. block.ts describes the surrounding layout. */
 import type { Column, Presence } from "./column.ts";
 import { fieldType } from "./field-type.ts";
 import type { FieldType } from "./field-type.ts";
@@ -11,11 +11,11 @@ import type { NumberSummary } from "./summary.ts";
 import { decodeTexts, encodeTexts } from "./text-codec.ts";
 import { corruption } from "./series-bytes.ts";
 
-/** What the directory of the block says of an encoded column. */
+/** The metadata of an encoded column, which is stored in the block's directory. */
 interface CodedColumn {
-  /** Bits of `columnKinds` without the type. */
+  /** The `columnKinds` flags, without the type bits. */
   readonly kind: number;
-  /** Points that have a value. */
+  /** The number of points that have a value. */
   readonly count: number;
   readonly summary: NumberSummary | undefined;
 }
@@ -25,7 +25,7 @@ interface Rows {
   readonly end: number;
 }
 
-/** Writes the values of some rows, of which at least one has one. */
+/** Encodes a range of a column's rows. At least one of the rows must have a value. */
 export function encodeColumn(writer: SeriesWriter, column: Column, rows: Rows): CodedColumn {
   const { start, end } = rows;
   const present = column.present?.subarray(start, end);
@@ -60,7 +60,7 @@ export function encodeColumn(writer: SeriesWriter, column: Column, rows: Rows): 
   return { kind: sparse | columnKinds.summary | sum, count, summary };
 }
 
-/** The values of points that have one. */
+/** Returns only the values that are present, without gaps. */
 function dense<T extends Float64Array | BigInt64Array | BigUint64Array | Uint8Array>(
   values: T,
   present: Presence,
@@ -77,7 +77,7 @@ interface StoredColumn {
   readonly points: number;
 }
 
-/** Reads what encodeColumn() wrote. Throws CORRUPTION. */
+/** Decodes the output of encodeColumn(). Throws CORRUPTION if the bytes are invalid. */
 export function decodeColumn(reader: SeriesReader, column: StoredColumn): Column {
   const { type, count, points } = column;
   const present = readPresence(reader, column);
@@ -111,7 +111,7 @@ function readPresence(reader: SeriesReader, column: StoredColumn): Presence {
   return present;
 }
 
-/** Puts the values where the points are that have them. */
+/** Reverses dense() by moving each value to the index of its point. */
 function spread<T extends Float64Array | Uint8Array>(
   values: T,
   ArrayType: new (length: number) => T,

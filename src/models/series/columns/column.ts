@@ -1,7 +1,7 @@
 /**
- * Columns of decoded points: the values of one field for a span of points, and which of the points
- * have it. Integers are doubles while all of the column's are safe integers, which is nearly
- * always, and 64-bit otherwise: code that computes with them handles both.
+ * A decoded column holds the values of one field for a run of points, and records which points have
+ * the field. Integers are doubles if the whole column consists of safe integers, which is nearly
+ * always the case, and 64-bit integers otherwise. Consumers must handle both forms.
  */
 import type { fieldType } from "./field-type.ts";
 
@@ -28,10 +28,10 @@ export type Column =
     }
   | {
       readonly type: typeof fieldType.boolean;
-      /** 0 or 1. */
+      /** Each value is 0 (false) or 1 (true). */
       readonly values: Uint8Array;
       readonly present: Presence;
     };
 
-/** 1 where the point has the field; undefined: all have it. */
+/** One flag per point, which is 1 if the point has the field. It is undefined if all points do. */
 export type Presence = Uint8Array | undefined;

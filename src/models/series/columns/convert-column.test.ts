@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { convertColumn, convertValue } from "./convert-column.ts";
 import { fieldType } from "./field-type.ts";
 
-test("convertValue() reads numbers and booleans of texts, and nothing of others", () => {
+test("convertValue() parses numeric and boolean strings, and returns undefined for other strings", () => {
   const { float, integer, string, boolean } = fieldType;
   const cases = [
     [1.9, integer, 1],
@@ -34,7 +34,7 @@ test("convertValue() reads numbers and booleans of texts, and nothing of others"
   }
 });
 
-test("convertColumn() leaves out what cannot be converted", () => {
+test("convertColumn() omits values that cannot be converted", () => {
   const texts = { type: fieldType.string, values: ["1", "x", "3"] } as const;
   assert.deepEqual(convertColumn({ ...texts, present: Uint8Array.of(1, 1, 0) }, fieldType.float), {
     type: fieldType.float,

@@ -1,6 +1,6 @@
 /**
- * Columns converted to another type, for fields whose type was set: numbers as for a cast, texts as
- * they are read, and booleans as 0 and 1. A text that is no such value has none.
+ * Converts columns for fields whose type was set explicitly. Numbers are cast, strings are parsed,
+ * and booleans become 0 or 1. A string that cannot be parsed becomes a missing value.
  */
 import { INT64_MAX, INT64_MIN, UINT64_MAX } from "../../../base/bigints.ts";
 import type { Column } from "./column.ts";
@@ -17,7 +17,7 @@ const booleanTexts = new Map([
 
 type FieldValue = number | bigint | string | boolean;
 
-/** Undefined: no value can be converted. */
+/** Converts a column to `type`. Returns undefined if none of its values can be converted. */
 export function convertColumn(column: Column, type: FieldType): Column | undefined {
   if (column.type === type) return column;
   const count = column.values.length;
@@ -34,7 +34,10 @@ export function convertColumn(column: Column, type: FieldType): Column | undefin
   return converted.finish();
 }
 
-/** Undefined: it cannot be converted. An integer is a bigint only if it is not safe. */
+/**
+ * Converts a value to `type`, or returns undefined if that is impossible. Only integers outside the
+ * safe range are returned as bigints.
+ */
 export function convertValue(value: FieldValue, type: FieldType): FieldValue | undefined {
   switch (type) {
     case fieldType.string:

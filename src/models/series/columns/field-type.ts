@@ -1,11 +1,11 @@
-/** The types of field values, as they are numbered in rows. */
+/** The types of field values and their stored codes. */
 
-/** Number of a type in rows; never change one. */
+/** The code of each type. These numbers are stored and must never change. */
 export const fieldType = { float: 1, integer: 2, string: 3, boolean: 4, unsigned: 5 } as const;
 
 export type FieldType = (typeof fieldType)[keyof typeof fieldType];
 
-/** The names users see, in the order of the numbers. */
+/** The user-visible type names, in the order of their codes. */
 export const fieldTypeNames = ["float", "integer", "string", "boolean", "unsigned"] as const;
 
 export type FieldTypeName = (typeof fieldTypeNames)[number];
@@ -18,7 +18,7 @@ const byStrength: readonly FieldType[] = [
   fieldType.boolean,
 ];
 
-/** The type that wins where a field has several, as in 1.x. */
+/** Returns the type that takes precedence when a field has several, as in InfluxDB 1.x. */
 export function strongestType(types: readonly FieldType[]): FieldType {
   return byStrength.find((type) => types.includes(type)) as FieldType;
 }

@@ -1,5 +1,5 @@
 /**
- * Booleans of a column, and which points have a value, as bits: the first is the lowest bit of the
+ * Encodes boolean columns and presence flags as bitmaps. The first flag is the lowest bit of the
  * first byte.
  */
 import { corruption } from "./series-bytes.ts";
@@ -19,7 +19,7 @@ export function encodeFlags(writer: SeriesWriter, flags: Uint8Array, count: numb
   writer.at = at;
 }
 
-/** Reads `count` flags. Throws CORRUPTION. */
+/** Reads `count` flags. Throws CORRUPTION if the input is too short. */
 export function decodeFlags(reader: SeriesReader, count: number): Uint8Array {
   const length = (count + 7) >>> 3;
   if (length > reader.left) throw corruption("flags end too early");

@@ -1,13 +1,14 @@
 /**
- * Doubles of a column as bytes.
+ * Encodes and decodes a column of doubles.
  *
- *   kind u8: 0 … 15  decimals: each is an integer divided by 10^kind, exactly; integer-codec.ts
- *            16      bits: headers of all groups, packed bits of all groups
+ *   kind u8: 0 … 15  decimals: each value is exactly an integer / 10^kind; see integer-codec.ts
+ *            16      XOR: the headers of all groups, then the packed bits of all groups
  *
- * Bits: a group is 128 doubles, the last one fewer. Each double's 64 bits are XORed with those of
- * the one before (0 before the first), and shifted to the right by the zeros that all of the group
- * end with. The header is two bytes, that shift and the width of what is left; then the lower 32
- * bits of all, then the upper. 64-bit integers that are not all safe are written so too.
+ * The XOR encoding uses groups of 128 doubles (the last group may be smaller). Each double's 64
+ * bits are XORed with those of its predecessor (0 for the first), and shifted right by the number
+ * of trailing zeros that the whole group shares. A group's header is two bytes: that shift and the
+ * remaining width. Its data is the lower 32 bits of all values, followed by the upper bits. Integer
+ * columns with values outside the safe range use this encoding too.
  */
 import { GROUP, groupBytes, load, pack, unpack } from "./bit-pack.ts";
 import { decodeIntegers, encodeIntegers } from "./integer-codec.ts";
@@ -16,7 +17,7 @@ import type { SeriesReader } from "./series-bytes.ts";
 
 const EXPONENT_MAX = 15;
 const BITS = 16;
-/** Decimals that take more bytes than this each are tried as bits, too. */
+/** If the decimal encoding needs more bytes per value than this, the XOR encoding is also tried. */
 const DECIMAL_BYTES = 4;
 
 const powers = Array.from({ length: EXPONENT_MAX + 1 }, (_, exponent) => 10 ** exponent);
@@ -39,7 +40,9 @@ export function encodeFloats(writer: SeriesWriter, values: Float64Array, count: 
   writer.raw(other.written());
 }
 
-/** The doubles as integers of the least exponent that fits all, if there is one. */
+/**
+ * Scales the doubles by the smallest power of ten that makes all of them integers, if one exists.
+ */
 function decimalsOf(
   values: Float64Array,
   count: number,
@@ -54,7 +57,7 @@ function decimalsOf(
         if (++exponent > EXPONENT_MAX) return undefined;
         integer = Math.round(value * (powers[exponent] as number));
       } while (!isExact(integer, value, exponent));
-      // What came before is tried again with more decimals.
+      // Start over, because the earlier values must be scaled with the larger exponent.
       i = -1;
       continue;
     }
@@ -68,7 +71,7 @@ function isExact(integer: number, value: number, exponent: number): boolean {
   return Number.isSafeInteger(integer) && (value !== 0 || 1 / value > 0);
 }
 
-/** Writes the bits of the first `count` doubles. */
+/** Writes the first `count` doubles in the XOR encoding. */
 export function encodeBits(writer: SeriesWriter, values: Float64Array, count: number): void {
   writer.u8(BITS);
   const bits = new Uint32Array(values.buffer, values.byteOffset, count * 2);
@@ -88,7 +91,7 @@ export function encodeBits(writer: SeriesWriter, values: Float64Array, count: nu
   }
 }
 
-/** Fills lows and highs with what differs; returns the shift and the width of what is left. */
+/** Fills `lows` and `highs` with a group's XORed values, and returns their shift and width. */
 function xorGroup(
   bits: Uint32Array,
   group: { readonly start: number; readonly count: number },
@@ -110,7 +113,7 @@ function xorGroup(
   return [shift, width - shift];
 }
 
-/** Zeros at the end of 64 bits; 0 if there is nothing else. */
+/** Counts the trailing zero bits of a 64-bit value. Returns 0 if the value is zero. */
 function trailingZeros(low: number, high: number): number {
   if (low !== 0) return 31 - Math.clz32(low & -low);
   return high === 0 ? 0 : 63 - Math.clz32(high & -high);
@@ -129,7 +132,7 @@ function shiftRight(i: number, shift: number): void {
   }
 }
 
-/** Reads what encodeFloats() or encodeBits() wrote. Throws CORRUPTION. */
+/** Decodes the output of encodeFloats() or encodeBits(). Throws CORRUPTION if it is invalid. */
 export function decodeFloats(reader: SeriesReader, count: number): Float64Array {
   const kind = reader.u8();
   if (kind > BITS) throw corruption(`unknown encoding ${kind} of doubles`);
@@ -141,13 +144,13 @@ export function decodeFloats(reader: SeriesReader, count: number): Float64Array 
   return values;
 }
 
-/** Reads what encodeBits() wrote. Throws CORRUPTION. */
+/** Decodes the output of encodeBits(). Throws CORRUPTION if it is invalid. */
 export function decodeBits(reader: SeriesReader, count: number): Float64Array {
   if (reader.u8() !== BITS) throw corruption("doubles are not bits");
   return decodeBitGroups(reader, count);
 }
 
-/** Reads what encodeBits() wrote after its kind. */
+/** Decodes the output of encodeBits() that follows the kind byte. */
 function decodeBitGroups(reader: SeriesReader, count: number): Float64Array {
   const headers = readHeaders(reader, count);
   const bits = new Uint32Array(count * 2);
@@ -175,7 +178,7 @@ function decodeBitGroups(reader: SeriesReader, count: number): Float64Array {
   return new Float64Array(bits.buffer);
 }
 
-/** Shift and width of each group, and loads what is packed. */
+/** Returns the shift and width of each group, and loads the packed data for unpacking. */
 function readHeaders(reader: SeriesReader, count: number): Uint8Array {
   const headers = new Uint8Array(Math.ceil(count / GROUP) * 2);
   let length = 0;
@@ -190,7 +193,7 @@ function readHeaders(reader: SeriesReader, count: number): Uint8Array {
   return headers;
 }
 
-/** Fills lows and highs. */
+/** Unpacks one group into `lows` and `highs`. */
 function unpackBits(at: number, count: number, width: number): void {
   if (width === 0) lows.fill(0);
   else unpack(lows, count, { at, width: Math.min(width, 32) });

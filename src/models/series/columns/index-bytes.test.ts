@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { IndexReader, IndexWriter } from "./index-bytes.ts";
 
-test("IndexReader gives back what IndexWriter wrote", () => {
+test("IndexReader reads back the output of IndexWriter", () => {
   const binary = fc.uint8Array({ maxLength: 100 }).map((bytes) => {
     return Buffer.from(bytes).toString("latin1");
   });

@@ -1,6 +1,6 @@
 /**
- * Numbers and binary strings (one character per byte) in the values of the series index. Numbers
- * are LEB128: seven bits a byte, the lowest first; up to 2^32 - 1.
+ * Reads and writes the numbers and binary strings (one character per byte) in rows of the series
+ * index. Numbers go up to 2^32 - 1 and use LEB128: seven bits per byte, lowest bits first.
  */
 
 import type { Key } from "../../../base/key.ts";
@@ -8,12 +8,12 @@ import { writeVarint } from "../../../base/protobuf.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 
 const FIRST_BYTES = 1024;
-/** Most bytes of a number. */
+/** The maximum encoded size of a number. */
 export const LEB_BYTES_MAX = 5;
-/** Up to this length a loop is faster than a call that leaves JavaScript. */
+/** Up to this length, copying in a loop is faster than a native call. */
 const LOOP_BYTES_MAX = 40;
 
-/** Bytes that grow, used again for each value. */
+/** A growable buffer that is reused for each row value. */
 export class IndexWriter {
   bytes = Buffer.allocUnsafe(FIRST_BYTES);
   at = 0;
@@ -30,7 +30,7 @@ export class IndexWriter {
     this.at = writeVarint(this.bytes, this.at, value);
   }
 
-  /** The bytes of a binary string, without their length. */
+  /** Writes the bytes of a binary string without a length prefix. */
   binary(text: string): void {
     const { length } = text;
     this.reserve(length);
@@ -40,7 +40,7 @@ export class IndexWriter {
     this.at = at + length;
   }
 
-  /** Bytes of another value. */
+  /** Appends a range of bytes from another buffer. */
   raw(from: Uint8Array, start: number, end: number): void {
     const length = end - start;
     this.reserve(length);
@@ -50,13 +50,13 @@ export class IndexWriter {
     this.at = at + length;
   }
 
-  /** What was written; the next writes overwrite it once `at` is 0 again. */
+  /** Returns a view of the written bytes, which is valid until the writer is reset and reused. */
   written(): Buffer {
     return this.bytes.subarray(0, this.at);
   }
 }
 
-/** Reads a value from its start. */
+/** Reads a row value sequentially. */
 export class IndexReader {
   readonly bytes: Buffer;
   at: number;
@@ -90,14 +90,14 @@ export class IndexReader {
 
 const isBigEndian = new Uint8Array(Uint16Array.of(1).buffer)[0] === 0;
 
-/** Writes a row of numbers of 32 bits, little-endian. */
+/** Stores a row whose value is an array of little-endian 32-bit numbers. */
 export function putWords(tx: Transaction, key: Key, words: Uint32Array): void {
   const bytes = tx.reserve(key, words.byteLength);
   bytes.set(new Uint8Array(words.buffer, words.byteOffset, words.byteLength));
   if (isBigEndian) bytes.swap32();
 }
 
-/** The numbers that putWords() wrote, a copy. */
+/** Returns a copy of the numbers that putWords() stored. */
 export function readWords(bytes: Uint8Array): Uint32Array {
   const words = new Uint32Array(bytes.length / 4);
   const copy = Buffer.from(words.buffer);

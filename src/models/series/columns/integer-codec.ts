@@ -1,19 +1,20 @@
 /**
- * Integers of a column, or times, as bytes.
+ * Encodes and decodes a column of integers or times.
  *
- *   kind u8: 0  all are `first`                  first
- *            1  each is `step` more              first, step
- *            2  groups                           first, headers of groups, packed numbers
+ *   kind u8: 0  all values equal `first`         first
+ *            1  values increase by `step`        first, step
+ *            2  groups                           first, group headers, packed numbers
  *
- * A group is 128 integers, the last one fewer. Its header is a byte, width plus 128 if it has
- * deltas, and a base. The packed numbers, of `width` bits, are
+ * A group has 128 integers (the last group may be smaller). Its header is one byte (the width, plus
+ * 128 for deltas) and a base. The packed numbers have `width` bits and take whichever of these
+ * forms is smaller:
  *
- *   values   each minus the base, the least of them
- *   deltas   each minus the one before (of the group before too; `first` before the first), minus
- *            the base, the least delta
+ *   values   each value minus the base, which is the group's minimum
+ *   deltas   each value minus its predecessor (across groups; `first` precedes the first value),
+ *            minus the base, which is the minimum delta
  *
- * whichever takes fewer bits. Above 32 bits the lower 32 of all numbers come first, then the rest.
- * Width 64: doubles, not packed, where no difference of two is a safe integer.
+ * For widths above 32, the lower 32 bits of all numbers come first, followed by the upper bits.
+ * Width 64 means unpacked doubles, and is used when the differences exceed the safe integers.
  */
 import { bitsOf, GROUP, groupBytes, load, loadedDoubles, pack, unpack } from "./bit-pack.ts";
 import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
@@ -26,7 +27,7 @@ const DELTAS = 128;
 const RAW_WIDTH = 64;
 const WIDTH_MAX = 53;
 const U32 = 0x100000000;
-/** Differences up to this are exact, and those of two of them. */
+/** Deltas up to this size are exact in a double, and so is the difference of two such deltas. */
 const DELTA_MAX = 2 ** 52;
 
 const lows = new Uint32Array(GROUP);
@@ -63,7 +64,7 @@ export function encodeIntegers(writer: SeriesWriter, values: Float64Array, count
   for (const group of groups) if (group.width > 0) packGroup(writer, values, group);
 }
 
-/** What each is more than the one before, if that is the same and safe everywhere. */
+/** Returns the difference between consecutive values if it is constant and exact, or undefined. */
 function stepOf(values: Float64Array, count: number): number | undefined {
   const step = (values[1] as number) - (values[0] as number);
   const distance = (values[count - 1] as number) - (values[0] as number);
@@ -123,7 +124,7 @@ function packGroup(writer: SeriesWriter, values: Float64Array, group: Group): vo
   if (width > 32) writer.raw(pack(highs, count, width - 32));
 }
 
-/** Reads what encodeIntegers() wrote; at most `count` integers are there. Throws CORRUPTION. */
+/** Decodes `count` integers that encodeIntegers() wrote. Throws CORRUPTION if they are invalid. */
 export function decodeIntegers(reader: SeriesReader, count: number): Float64Array {
   const kind = reader.u8();
   const first = reader.safe();
@@ -175,7 +176,7 @@ function decodeGroups(reader: SeriesReader, values: Float64Array, first: number)
   }
 }
 
-/** Fills lows, and highs if there are more than 32 bits. */
+/** Unpacks one group into `lows`, and also into `highs` if it is wider than 32 bits. */
 function unpackGroup(at: number, count: number, width: number): void {
   if (width === 0) lows.fill(0);
   else unpack(lows, count, { at, width: Math.min(width, 32) });
@@ -205,7 +206,7 @@ function addBase(values: Float64Array, { start, count, base }: GroupPart): void 
   for (let i = 0; i < count; i++) values[start + i] = (lows[i] as number) + base;
 }
 
-/** Wide deltas are in `values` already. */
+/** Accumulates deltas into values. Deltas wider than 32 bits are read from `values`, not `lows`. */
 function addDeltas(
   values: Float64Array,
   { start, count, base }: GroupPart,

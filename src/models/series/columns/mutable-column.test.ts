@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { fieldType } from "./field-type.ts";
 import { MutableColumn } from "./mutable-column.ts";
 
-test("MutableColumn widens integers of both kinds, and keeps what was set before", () => {
+test("MutableColumn widens signed and unsigned integers, and keeps earlier values", () => {
   const cases = [
     [fieldType.integer, BigInt64Array.of(5n, 0n, -(2n ** 63n))],
     [fieldType.unsigned, BigUint64Array.of(5n, 0n, 2n ** 64n - 1n)],

@@ -1,4 +1,4 @@
-/** A column that is being filled, in any order of places; integers become 64-bit when they must. */
+/** Builds a column whose values are set in any order. Integers widen to 64 bits when necessary. */
 import type { Column } from "./column.ts";
 import { fieldType } from "./field-type.ts";
 import type { FieldType } from "./field-type.ts";
@@ -10,7 +10,7 @@ export class MutableColumn {
   readonly #count: number;
   readonly #present: Uint8Array;
   #numbers: Float64Array = noNumbers;
-  /** Unsigned integers have the same 64 bits here. */
+  /** The values after widening. Unsigned integers are stored with the same bit pattern. */
   #bigs: BigInt64Array | undefined;
   #texts: string[] = [];
   #set = 0;
@@ -27,7 +27,7 @@ export class MutableColumn {
     return this.#present[at] === 1;
   }
 
-  /** A float, a safe integer or a boolean. */
+  /** Sets a float, a safe integer or a boolean. */
   setNumber(at: number, value: number): void {
     this.#mark(at);
     if (this.#bigs === undefined) this.#numbers[at] = value;
@@ -45,7 +45,7 @@ export class MutableColumn {
     this.#texts[at] = value;
   }
 
-  /** Takes the value that another column has at `from`, which must be there. */
+  /** Copies the value at index `from` of another column. The value must be present. */
   copy(at: number, column: Column, from: number): void {
     if (column.type === fieldType.string) this.setText(at, column.values[from] as string);
     else if (typeof column.values[from] === "bigint") {
@@ -56,7 +56,7 @@ export class MutableColumn {
     } else this.setNumber(at, column.values[from] as number);
   }
 
-  /** Undefined when nothing was set. */
+  /** Returns the finished column, or undefined if no value was set. */
   finish(): Column | undefined {
     if (this.#set === 0) return undefined;
     const present = this.#set === this.#count ? undefined : this.#present;

@@ -28,7 +28,7 @@ test("SeriesWriter.integer() takes as few bytes as the integer needs", () => {
   }
 });
 
-test("SeriesReader.integer() is NaN for an integer that is not safe, and big has it", () => {
+test("SeriesReader.integer() returns NaN for an unsafe integer and stores it in big", () => {
   const writer = new SeriesWriter();
   writer.bigInteger(-(2n ** 63n));
   const reader = new SeriesReader(writer.written());
@@ -36,7 +36,7 @@ test("SeriesReader.integer() is NaN for an integer that is not safe, and big has
   assert.equal(reader.big, -(2n ** 63n));
 });
 
-test("SeriesReader.double() gives every double back", () => {
+test("SeriesReader.double() round-trips every double", () => {
   for (const value of [0, -0, 0.1, -1, 5e-324, Number.MAX_VALUE, 2 ** 31]) {
     const writer = new SeriesWriter();
     writer.double(value);
@@ -44,7 +44,7 @@ test("SeriesReader.double() gives every double back", () => {
   }
 });
 
-test("SeriesReader throws CORRUPTION at the end and for what no number begins with", () => {
+test("SeriesReader throws CORRUPTION at the end of input and for an invalid first byte", () => {
   for (const bytes of [[], [0xf0], [0xf8, 1], [0xfa, 1, 2], [0xff], [0xfc, 0]]) {
     const read = (): number => new SeriesReader(Uint8Array.from(bytes)).integer();
     assert.throws(read, hasCode("CORRUPTION"), `${bytes}`);

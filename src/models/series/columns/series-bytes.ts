@@ -1,23 +1,23 @@
 /**
- * Numbers in the bytes of chunks and blocks. An integer is its zigzag number z (0, -1, 1, -2 … are
- * 0, 1, 2, 3 …) in as few bytes as it needs; the first byte tells how many:
+ * The encoding of numbers in chunks and blocks. An integer is stored as its zigzag number z (0, -1,
+ * 1, -2 … become 0, 1, 2, 3 …) in as few bytes as possible. The first byte selects the form:
  *
  *   00 … ef        z itself
  *   f0 … f7, u8    z = 256 * (first - f0) + second
  *   f8, u16        z
  *   f9, u32        z
  *   fa, i64        the integer, not its z
- *   fb, f64        a double that is none of the above; -0 too
+ *   fb, f64        any other double, including -0
  *
- * Fixed numbers are little-endian. A reader never reads past its bytes: damaged ones are
- * CORRUPTION.
+ * Fixed-width numbers are little-endian. A reader never reads past the end of its input, and throws
+ * CORRUPTION for damaged bytes.
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { CronosError } from "../../../base/errors.ts";
 
-/** Most bytes that one number takes. */
+/** The maximum encoded size of a number. */
 export const NUMBER_BYTES_MAX = 9;
-/** Integers of which z is less than 2^31 are handled without doubles. */
+/** Integers below this magnitude have a zigzag number under 2^31 and use 32-bit arithmetic. */
 const SMALL_MAX = 0x40000000;
 const FIRST_BYTES = 1024;
 
@@ -28,7 +28,7 @@ export function corruption(what: string): CronosError {
   return new CronosError("CORRUPTION", `Points cannot be read: ${what}`);
 }
 
-/** Bytes that grow. The hot loops of chunk.ts reserve room first and then only write. */
+/** A growable buffer. The hot loops of chunk.ts reserve capacity once and then write directly. */
 export class SeriesWriter {
   bytes = Buffer.allocUnsafe(FIRST_BYTES);
   at = 0;
@@ -46,25 +46,25 @@ export class SeriesWriter {
     this.bytes[this.at++] = value;
   }
 
-  /** A safe integer. */
+  /** Writes a safe integer. */
   integer(value: number): void {
     this.reserve(NUMBER_BYTES_MAX);
     this.at = putInteger(this.bytes, this.at, value);
   }
 
-  /** Any 64-bit integer. */
+  /** Writes any 64-bit integer. */
   bigInteger(value: bigint): void {
     this.reserve(NUMBER_BYTES_MAX);
     this.at = putBig(this.bytes, this.at, value);
   }
 
-  /** Any double. */
+  /** Writes any double. */
   double(value: number): void {
     this.reserve(NUMBER_BYTES_MAX);
     this.at = putDouble(this.bytes, this.at, value);
   }
 
-  /** Length and UTF-8. */
+  /** Writes a string as length-prefixed UTF-8. */
   text(text: string): void {
     this.reserve(NUMBER_BYTES_MAX + text.length * 3);
     const length = Buffer.byteLength(text);
@@ -78,13 +78,13 @@ export class SeriesWriter {
     this.at += bytes.length;
   }
 
-  /** What was written; the next writes overwrite it once `at` is 0 again. */
+  /** Returns a view of the written bytes, which is valid until the writer is reset and reused. */
   written(): Buffer {
     return this.bytes.subarray(0, this.at);
   }
 }
 
-/** Writes an integer at `at`, where there is room; returns where the next one goes. */
+/** Writes an integer at `at` and returns the next position. The caller must reserve the space. */
 export function putInteger(bytes: Uint8Array, at: number, value: number): number {
   if (value >= SMALL_MAX || value < -SMALL_MAX) return putBig(bytes, at, BigInt(value));
   const z = (value << 1) ^ (value >> 31);
@@ -125,7 +125,7 @@ export function putDouble(bytes: Uint8Array, at: number, value: number): number 
   return at + 9;
 }
 
-/** Reads what SeriesWriter wrote. */
+/** Decodes the output of SeriesWriter. */
 export class SeriesReader {
   readonly bytes: Buffer;
   readonly end: number;
@@ -136,7 +136,7 @@ export class SeriesReader {
     this.end = bytes.byteLength;
   }
 
-  /** Bytes that are left. */
+  /** The number of unread bytes. */
   get left(): number {
     return this.end - this.at;
   }
@@ -146,7 +146,9 @@ export class SeriesReader {
     return this.bytes[this.at++] as number;
   }
 
-  /** A safe integer, or NaN for any other; `big` has it then. */
+  /**
+   * Reads an integer. If it is outside the safe range, returns NaN and stores the value in `big`.
+   */
   integer(): number {
     const first = this.u8();
     if (first < 0xf0) return (first >>> 1) ^ -(first & 1);
@@ -172,12 +174,12 @@ export class SeriesReader {
     return this.count(-SMALL_MAX, SMALL_MAX);
   }
 
-  /** A safe integer. */
+  /** Reads an integer, and throws CORRUPTION if it is outside the safe range. */
   safe(): number {
     return this.count(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
   }
 
-  /** An integer from `min` to `max`. */
+  /** Reads an integer, and throws CORRUPTION unless it is between `min` and `max`. */
   count(min: number, max: number): number {
     const value = this.integer();
     if (value >= min && value <= max) return value;
@@ -191,7 +193,7 @@ export class SeriesReader {
     return this.bytes.toString("utf8", this.at - length, this.at);
   }
 
-  /** The next `count` bytes, not copied. */
+  /** Returns the next `count` bytes without copying them. */
   raw(count: number): Buffer {
     return this.#take(count);
   }

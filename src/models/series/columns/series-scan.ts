@@ -1,46 +1,47 @@
 /**
- * Reading points: what storage offers to the executor of queries and to everything else that reads.
+ * The interface through which the query executor and other readers get points from storage.
  *
- * A view is one consistent state of everything stored, blocks and recent points alike, and stays so
- * until it is released. A scan of one series gives its points in the order of time as batches;
- * times do not repeat (the newer value of a field won already), batches do not overlap, each lies
- * in one window. A batch decodes a column when it is requested, and often can tell the column's
- * summary without decoding it.
+ * A view is a consistent snapshot of both blocks and recent points, and is valid until it is
+ * released. A scan returns the points of one series in time order, as batches. Times are unique,
+ * because the newest value of each field has already been chosen. Batches do not overlap, and each
+ * lies in one window. A batch decodes a column on demand, and can often return the column's summary
+ * without decoding it.
  */
 import type { Column } from "./column.ts";
 
 export interface ScanRange {
-  /** Nanoseconds since 1970, both included. */
+  /** The inclusive bounds of the scan, in nanoseconds since 1970. */
   readonly from: bigint;
   readonly to: bigint;
-  /** Newest batch first. Inside a batch the order of time stays. */
+  /** Whether the newest batch comes first. The points within a batch are always ascending. */
   readonly descending?: boolean;
-  /** Whether it is likely that only the first batch is taken: it is read apart from the rest. */
+  /** A hint that the caller probably needs only the first batch, which is then read separately. */
   readonly takesFew?: boolean;
 }
 
-/** What is known of a column's values without looking at each; none: no point has the field. */
+/** Statistics of a column that are available without decoding its values. */
 export interface ColumnSummary {
   readonly count: number;
-  /** Of numbers only (else NaN); sum is exact or undefined. */
+  /** `min` and `max` are NaN for non-numeric columns. `sum` is either exact or undefined. */
   readonly min: number;
   readonly max: number;
   readonly sum: number | undefined;
 }
 
 export interface PointBatch {
-  /** Start of the window that offsets count from: hours since 1970. */
+  /** The start of the window that the offsets are relative to, in hours since 1970. */
   readonly startHour: number;
   readonly count: number;
-  /** First and last offset, ns: known without decoding. */
+  /** The first and last time offsets in nanoseconds, which are available without decoding. */
   readonly firstOffset: number;
   readonly lastOffset: number;
-  /** Offsets, ascending; `count` of them. */
+  /** Returns the `count` time offsets in ascending order. */
   offsets(): Float64Array;
-  /** Column of the field at a place of the scan's field list; undefined: no point has the field. */
+  /** Returns the column at an index of the scan's field list, or undefined if no point has it. */
   column(field: number): Column | undefined;
   /**
-   * Summary of that column; undefined: it has to be decoded to know, "absent": no point has it.
+   * Returns a column's summary, "absent" if no point has the field, or undefined if the column has
+   * no stored summary and must be decoded.
    */
   summary(field: number): ColumnSummary | "absent" | undefined;
 }
@@ -53,8 +54,8 @@ export interface SeriesPlace {
 
 export interface SeriesView {
   /**
-   * Points of a series of a measurement, with the fields of these ids (within the measurement). A
-   * point with none of these fields may be in a batch. No field ids: only times, of all points.
+   * Returns the points of a series with the given fields. A batch may include points that have none
+   * of these fields. With an empty field list, the scan returns only the times of all points.
    */
   scan(series: SeriesPlace, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch>;
   release(): void;

@@ -1,22 +1,26 @@
-/** The summary of a column in a block: it can be read without the values. */
+/**
+ * Column summaries (minimum, maximum and sum), which a query can read without decoding the values.
+ */
 import { fieldType } from "./field-type.ts";
 import type { SeriesReader } from "./series-bytes.ts";
 import type { ColumnSummary } from "./series-scan.ts";
 
-/** Bits of a column's kind, above its type. */
+/** The bit masks of a column's kind byte: the type in the low bits, and flags above it. */
 export const columnKinds = { type: 7, sparse: 8, summary: 16, sum: 32, wide: 64 } as const;
 
-/** Columns of fewer values are decoded as fast as their summary is read. */
+/** Shorter columns get no summary, because decoding them is as fast as reading one. */
 const SUMMARY_VALUES_MIN = 17;
 
 export interface NumberSummary {
   readonly min: number;
   readonly max: number;
-  /** Undefined if adding up loses digits, so that the order of adding counts. */
+  /** The exact sum, or undefined if rounding could make it depend on the order of addition. */
   readonly sum: number | undefined;
 }
 
-/** Summary of the first `count` numbers, if it is worth its bytes. */
+/**
+ * Summarizes the first `count` numbers. Returns undefined if they are too few to need a summary.
+ */
 export function summarise(values: Float64Array, count: number): NumberSummary | undefined {
   if (count < SUMMARY_VALUES_MIN) return undefined;
   let min = values[0] as number;
@@ -28,7 +32,7 @@ export function summarise(values: Float64Array, count: number): NumberSummary | 
     if (value < min) min = value;
     if (value > max) max = value;
     sum += value;
-    // An integer and safe up to here: then nothing was lost.
+    // The sum is exact as long as every value and every partial sum is a safe integer.
     if (!Number.isSafeInteger(value) || !Number.isSafeInteger(sum)) isExact = false;
   }
   return { min, max, sum: isExact ? sum : undefined };

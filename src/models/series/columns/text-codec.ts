@@ -1,8 +1,8 @@
 /**
- * Strings of a column as bytes.
+ * Encodes and decodes a column of strings.
  *
- *   kind u8: 0  plain: lengths of their UTF-8 (integer-codec.ts), all UTF-8
- *            1  dictionary: how many there are, each (length, UTF-8), numbers (integer-codec.ts)
+ *   kind u8: 0  plain: the UTF-8 lengths (integer-codec.ts), then all UTF-8 bytes
+ *            1  dictionary: entry count, entries (length, UTF-8), indexes (integer-codec.ts)
  */
 import { decodeIntegers, encodeIntegers } from "./integer-codec.ts";
 import { corruption } from "./series-bytes.ts";
@@ -10,10 +10,13 @@ import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
 
 const PLAIN = 0;
 const DICTIONARY = 1;
-/** Characters that plain strings may repeat: merged blocks are hardly larger than their parts. */
+/**
+ * The maximum total length of duplicate strings in the plain encoding. The limit keeps a merged
+ * block from becoming much larger than its inputs.
+ */
 const REPEATED_MAX = 64 * 1024;
 
-/** Writes the strings, at least one. */
+/** Writes a non-empty list of strings. */
 export function encodeTexts(writer: SeriesWriter, texts: readonly string[]): void {
   const numbers = new Map<string, number>();
   let repeated = 0;
@@ -39,7 +42,7 @@ export function encodeTexts(writer: SeriesWriter, texts: readonly string[]): voi
   encodeIntegers(writer, ofTexts, texts.length);
 }
 
-/** Reads what encodeTexts() wrote. Throws CORRUPTION. */
+/** Decodes the output of encodeTexts(). Throws CORRUPTION if it is invalid. */
 export function decodeTexts(reader: SeriesReader, count: number): string[] {
   const kind = reader.u8();
   if (kind === PLAIN) return decodePlain(reader, count);

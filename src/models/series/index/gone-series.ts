@@ -1,6 +1,7 @@
 /**
- * Series that were removed but may still be in segments of their tags: removing them there at once
- * would rewrite a block for each tag of each of them. Readers of segments leave them out.
+ * Tombstones for deleted series that may still appear in tag segments. Removing a series from the
+ * segments immediately would rewrite a block for each of its tags, so readers filter it out
+ * instead.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32 } from "../../../base/key.ts";
@@ -11,7 +12,7 @@ import { countKey, goneOf, prefixEnd } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { noSeries, uniteIds } from "./series-ids.ts";
 
-/** How many series a measurement has, and how many that are gone. */
+/** The numbers of live series (`count`) and tombstones (`gone`) of a measurement. */
 export interface SeriesCounts {
   readonly count: number;
   readonly gone: number;
@@ -35,7 +36,7 @@ export function readCounts(value: Uint8Array | undefined): SeriesCounts {
   return { count: bytes.readUInt32LE(0), gone: bytes.readUInt32LE(4) };
 }
 
-/** `ids` are ascending, and were not gone before. */
+/** Stores tombstones for `ids`, which must be ascending and must not have tombstones yet. */
 export function putGone(tx: Transaction, measurementId: number, ids: SeriesIds): void {
   const writer = new IndexWriter();
   let before = 0;
@@ -46,7 +47,7 @@ export function putGone(tx: Transaction, measurementId: number, ids: SeriesIds):
   tx.put(goneOf(measurementId) + keyU32(ids[0] as number), writer.written());
 }
 
-/** The series that are gone, and the rows that say so. */
+/** The ids of deleted series, and the keys of their tombstone rows. */
 export interface Gone {
   readonly ids: SeriesIds;
   readonly keys: readonly Key[];

@@ -17,7 +17,7 @@ function openHashes(shard: Shard): HashIndex {
   return hashes;
 }
 
-/** Adds series whose ids are from `from` to `to`; each third is of a measurement that is gone. */
+/** Adds series with ids from `from` to `to`. Every third one belongs to a dropped measurement. */
 function add(shard: Shard, hashes: HashIndex, [from, to]: readonly [number, number]): void {
   shard.run((tx) => {
     hashes.begin(tx);
@@ -36,7 +36,7 @@ function check(shard: Shard, hashes: HashIndex, end: number): void {
   }
 }
 
-test("HashIndex finds what was added before, while and after it is merged", async () => {
+test("HashIndex finds series that were added before, during and after a merge", async () => {
   const { shard } = await openTestShard();
   const hashes = openHashes(shard);
   let end = 1;
@@ -53,14 +53,14 @@ test("HashIndex finds what was added before, while and after it is merged", asyn
     }
     check(shard, hashes, end);
   }
-  // All but the newest are in buckets, those of the measurement that is gone are nowhere.
+  // All but the newest entries are in buckets, and the dropped measurement has no entries left.
   const buckets = [...shard.tip.range("Si\x01", "Si\x02")];
   const entries = buckets.reduce((sum, [, { length }]) => sum + length / 12, 0);
   assert.ok(entries > 30_000 && entries < 37_000, `${entries}`);
   assert.ok(buckets.length >= 64);
 });
 
-test("HashIndex goes on merging where another process stopped", async () => {
+test("HashIndex resumes a merge that another process started", async () => {
   const { shard } = await openTestShard();
   let hashes = openHashes(shard);
   add(shard, hashes, [1, 60_000]);
@@ -75,7 +75,7 @@ test("HashIndex goes on merging where another process stopped", async () => {
   }
 });
 
-test("HashIndex takes back what was undone, and leaves out what is gone", async () => {
+test("HashIndex rolls back undone additions, and omits deleted series", async () => {
   const { shard } = await openTestShard();
   const hashes = openHashes(shard);
   add(shard, hashes, [1, 3000]);

@@ -1,19 +1,19 @@
 /**
- * From the hash of a series' tags to the series. Hashes are stored in buckets, by their first bits;
- * new ones are gathered in rows of their own and in memory, and merged into the buckets when they
- * are many, so that a new series costs a few bytes and not a row.
+ * Maps the hash of a series' tags to the series id. Hashes are stored in buckets by their leading
+ * bits. New hashes accumulate in memory and in one row per operation, and are merged into the
+ * buckets in bulk, so that a new series costs a few bytes rather than a row.
  *
  *   new series ─▶ table in memory, row of the operation ── work() ──▶ buckets
  *
  *   row       key after "Si" + kind     value
  *   bucket    lowest hash u32           entries: hash u32, measurement u32, series u32
- *   new       sequence u32              entries, as above; a measurement with its top bit set: the
- *                                       series is gone
- *   layout                              how buckets are cut, and how far merging is (Layout)
+ *   new       sequence u32              entries, as above; the top bit of the measurement marks a
+ *                                       deleted series
+ *   layout                              the bucket boundaries and the merge progress (Layout)
  *
- * An entry may stand for a series that is gone, and stand twice: so a look-up compares the tags.
- * Merging goes through the buckets in operations of bounded work; after a crash it continues where
- * it was. On its way it makes the filter, without which each new series costs a read.
+ * An entry may refer to a deleted series or appear twice, so a lookup also compares the tags. A
+ * merge walks the buckets in operations of bounded size, and resumes after a crash. It also builds
+ * the Bloom filter, without which every new series would cost a read.
  */
 import { addToFilter, filterHas, filterWords } from "../../../base/bloom-filter.ts";
 import type { Key } from "../../../base/key.ts";
@@ -32,42 +32,46 @@ import {
   prefixEnd,
 } from "./index-rows.ts";
 
-/** New hashes at which they are merged; with many in buckets, this part of those. */
+/** A merge starts when the new hashes reach MERGE_MIN and 1/MERGE_PART of the stored hashes. */
 const MERGE_MIN = 128 * 1024;
 const MERGE_PART = 16;
-/** Entries that a bucket has on average, at most, after a merge. */
+/** The maximum average number of entries per bucket after a merge. */
 const BUCKET_ENTRIES = 384;
-/** Of the filter, for each entry: one in 250 hashes that do not exist costs a read. */
+/** The Bloom filter's bits per entry. About one in 250 lookups of a missing hash costs a read. */
 const FILTER_BITS = 12;
-/** Entries that one operation goes through. */
+/** The number of entries that one merge operation processes. */
 const STEP_ENTRIES = 24 * 1024;
 const GONE = 0x80000000;
 
 interface Layout {
-  /** Buckets are cut by so many bits of the hash; those before `done` by `nextBits`. */
+  /** The number of hash bits that select a bucket. Buckets before `done` already use `nextBits`. */
   readonly bits: number;
   readonly nextBits: number;
   readonly done: number;
-  /** New hashes of rows before this one are being merged; 0: none are. */
+  /** The current merge covers the new-hash rows below this sequence number. It is 0 when idle. */
   readonly until: number;
-  /** Entries in buckets. */
+  /** The total number of entries in the buckets. */
   readonly count: number;
 }
 
 const emptyLayout: Layout = { bits: 0, nextBits: 0, done: 0, until: 0, count: 0 };
 
-/** What is merged: the oldest entries of the table. */
+/** The state of a merge in progress, which covers the oldest entries of the in-memory table. */
 interface Merging {
   readonly entries: number;
-  /** Their places by bucket, and where those of each bucket start. */
+  /** The entry indexes sorted by bucket, and the position in `order` where each bucket starts. */
   readonly order: Uint32Array;
   readonly starts: Uint32Array;
-  /** Has all of the buckets before `done`; undefined: another process began with some of them. */
+  /**
+   * The Bloom filter of the buckets merged so far, or undefined if the merge was resumed midway.
+   */
   readonly filter: Uint32Array | undefined;
 }
 
 export interface HashIndexOptions {
-  /** Whether a measurement has series; entries of others are left out when merging. */
+  /**
+   * Returns whether a measurement still exists. A merge drops the entries of other measurements.
+   */
   readonly isAlive: (measurementId: number) => boolean;
   readonly mergeMin?: number | undefined;
 }
@@ -76,15 +80,15 @@ export class HashIndex {
   readonly #isAlive: (measurementId: number) => boolean;
   readonly #mergeMin: number;
   #table = new HashTable();
-  /** Entries of the table that are in rows. */
+  /** The number of table entries that have been written to rows. */
   #written = 0;
-  /** Of the next row of new hashes. */
+  /** The sequence number of the next new-hash row. */
   #sequence = 1;
   #layout = emptyLayout;
   /** Bloom filter of all hashes in buckets. */
   #filter: Uint32Array | undefined;
   #merging: Merging | undefined;
-  /** Entries of the table that a merge was begun with before this process started. */
+  /** The number of table entries that belong to a merge that an earlier process started. */
   #begunEntries = 0;
 
   constructor({ isAlive, mergeMin = MERGE_MIN }: HashIndexOptions) {
@@ -92,7 +96,7 @@ export class HashIndex {
     this.#mergeMin = mergeMin;
   }
 
-  /** Reads what is in memory from the rows. */
+  /** Reloads the in-memory state from the rows. */
   rebuild(view: ReadView): void {
     this.#table = new HashTable();
     this.#sequence = 1;
@@ -114,7 +118,7 @@ export class HashIndex {
     this.#written = this.#table.count;
   }
 
-  /** The series of this hash and measurement for which `isSeries` holds; 0: none. */
+  /** Returns the id of the series with this hash and measurement that `isSeries` accepts, or 0. */
   find(view: ReadView, { hash, measurementId }: HashPlace, isSeries: IsSeries): number {
     const seriesId = this.#table.find(hash, measurementId, isSeries);
     if (seriesId !== 0 || this.#layout.count === 0) return seriesId;
@@ -132,7 +136,7 @@ export class HashIndex {
     return 0;
   }
 
-  /** To be called in an operation before it adds or removes. */
+  /** Registers the undo handler. An operation must call this before add() or remove(). */
   begin(tx: Transaction): void {
     const count = this.#table.count;
     const sequence = this.#sequence;
@@ -147,12 +151,12 @@ export class HashIndex {
     this.#table.add(series);
   }
 
-  /** The series is gone: its entry is left out when merging. */
+  /** Marks a series as deleted, so that the next merge drops its entry. */
   remove({ hash, measurementId, seriesId }: HashedSeries): void {
     this.#table.add({ hash, measurementId: (measurementId | GONE) >>> 0, seriesId });
   }
 
-  /** Writes what was added and removed. */
+  /** Writes the pending additions and removals as one row. */
   flush(tx: Transaction): void {
     const words = this.#table.words.subarray(this.#written * ENTRY_WORDS);
     if (words.length === 0) return;
@@ -160,14 +164,16 @@ export class HashIndex {
     this.#written = this.#table.count;
   }
 
-  /** Whether work() has something to do that is worth it. */
+  /** Whether a merge is in progress or should start. */
   get isWorkDue(): boolean {
     const { count, until } = this.#layout;
     if (until > 0 || (count > 0 && this.#filter === undefined)) return true;
     return this.#table.count >= Math.max(this.#mergeMin, count / MERGE_PART);
   }
 
-  /** Merges some buckets, in an operation of its own; true: all of them are done. */
+  /**
+   * Merges the next few buckets in a dedicated operation. Returns true when the merge is complete.
+   */
   work(tx: Transaction): boolean {
     const isBegun = this.#layout.until > 0;
     const layout = isBegun ? this.#layout : this.#firstLayout();
@@ -209,7 +215,7 @@ export class HashIndex {
     const { bits, count } = this.#layout;
     const wanted = Math.ceil(Math.log2((count + this.#table.count) / BUCKET_ENTRIES));
     const nextBits = Math.max(bits, wanted);
-    // Without entries in buckets there is nothing to cut anew.
+    // If the buckets are empty, the new layout applies immediately and nothing has to be split.
     return { bits: count === 0 ? nextBits : bits, nextBits, done: 0, until: this.#sequence, count };
   }
 
@@ -237,7 +243,7 @@ export class HashIndex {
     return { entries, order, starts, filter };
   }
 
-  /** Merges the bucket `done`; returns how many entries it had and has. */
+  /** Merges bucket number `done`, and returns its entry counts before and after. */
   #mergeBucket(
     tx: Transaction,
     { bits, nextBits, done }: Layout,
@@ -264,7 +270,7 @@ export class HashIndex {
     return { before, after };
   }
 
-  /** The entries of a bucket and those of the table that are added, without what is gone. */
+  /** Combines a bucket's entries with the added table entries, omitting deleted series. */
   #merged(old: Uint8Array, added: Uint32Array): Uint32Array {
     const { words } = this.#table;
     const gone = new Set<number>();
@@ -297,7 +303,7 @@ export class HashIndex {
     return merged.subarray(0, end);
   }
 
-  /** Where the entries of a hash are. */
+  /** Returns the key of the bucket that holds a hash. */
   #bucketOf(hash: number): Key {
     const { bits, nextBits, done } = this.#layout;
     const bucket = bucketAt(hash, bits);
@@ -306,7 +312,7 @@ export class HashIndex {
   }
 }
 
-/** The part of a series' place that says which entries may be its own. */
+/** The hash and measurement id by which a series is looked up. */
 export type HashPlace = Omit<HashedSeries, "seriesId">;
 
 const noBytes = new Uint8Array(0);
@@ -319,7 +325,7 @@ function lowestHash(bucket: number, bits: number): number {
   return bucket * 2 ** (32 - bits);
 }
 
-/** Entries of a bucket, by the buckets of `nextBits` that they are in. */
+/** Splits a bucket's entries into the smaller buckets that `nextBits` selects. */
 function cut(entries: Uint32Array, bits: number, nextBits: number): readonly Uint32Array[] {
   if (bits === nextBits) return [entries];
   const last = 2 ** (nextBits - bits) - 1;

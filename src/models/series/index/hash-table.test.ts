@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HashTable } from "./hash-table.ts";
 
-/** Few hashes for many series: slots of the same hash lie one after the other. */
+/** Many series share few hashes, so that colliding entries occupy consecutive slots. */
 function entry(seriesId: number): { hash: number; measurementId: number; seriesId: number } {
   return { hash: (seriesId % 500) * 7, measurementId: seriesId % 2, seriesId };
 }
@@ -16,7 +16,7 @@ function check(table: HashTable, from: number, to: number): void {
   assert.equal(table.count, to - from);
 }
 
-test("HashTable finds its entries, whatever was taken back or forgotten", () => {
+test("HashTable finds its entries after the newest or oldest ones are removed", () => {
   const table = new HashTable();
   for (let id = 1; id < 3000; id++) table.add(entry(id));
   check(table, 1, 3000);

@@ -1,28 +1,29 @@
 /**
- * Hashes of tags that are not in buckets yet (hash-index.ts), and the series they stand for: in
- * memory, by hash, and in the order they came in. No objects: three numbers and a slot each.
+ * An in-memory hash table of the series whose hashes are not yet merged into buckets
+ * (hash-index.ts). It preserves insertion order. To avoid allocating objects, each entry is three
+ * numbers and a slot in typed arrays.
  */
 
-/** Numbers of an entry: hash, measurement, series. */
+/** The number of 32-bit words in an entry: hash, measurement id and series id. */
 export const ENTRY_WORDS = 3;
 export const ENTRY_BYTES = 4 * ENTRY_WORDS;
 const FIRST_ENTRIES = 1024;
-/** Slots for an entry, at least: most hashes that do not exist meet a free one at once. */
+/** The minimum number of slots per entry, so that most failed lookups end at the first probe. */
 const SLOTS_EACH = 4;
 
-/** A series by the hash of its tags. */
+/** A series together with the hash of its tags. */
 export interface HashedSeries {
   readonly hash: number;
   readonly measurementId: number;
   readonly seriesId: number;
 }
 
-/** Returns whether a series with the hash is the one that is looked for. */
+/** Returns whether a series with a matching hash is really the series being looked up. */
 export type IsSeries = (seriesId: number) => boolean;
 
 export class HashTable {
   #entries = new Uint32Array(FIRST_ENTRIES * ENTRY_WORDS);
-  /** Entry + 1; 0: free. */
+  /** Each slot holds an entry's index plus 1, or 0 if it is free. */
   #slots = new Int32Array(FIRST_ENTRIES * SLOTS_EACH);
   #count = 0;
 
@@ -30,7 +31,7 @@ export class HashTable {
     return this.#count;
   }
 
-  /** The words of all entries, one after the other. To be read at once. */
+  /** A view of the words of all entries, which is valid until the table changes. */
   get words(): Uint32Array {
     return this.#entries.subarray(0, this.#count * ENTRY_WORDS);
   }
@@ -44,7 +45,7 @@ export class HashTable {
     this.#put(this.#count++);
   }
 
-  /** The series of this hash and measurement for which `isSeries` holds; 0: none. */
+  /** Returns the id of the series with this hash and measurement that `isSeries` accepts, or 0. */
   find(hash: number, measurementId: number, isSeries: IsSeries): number {
     const entries = this.#entries;
     const slots = this.#slots;
@@ -58,10 +59,10 @@ export class HashTable {
     return 0;
   }
 
-  /** Removes what was added last: `count` entries are left. */
+  /** Removes the newest entries until `count` remain. */
   truncate(count: number): void {
     while (this.#count > count) {
-      // The slot of the last entry is the last one that was taken: nothing was put after it.
+      // No entry was inserted after this one, so clearing its slot cannot break a probe chain.
       const entry = this.#count--;
       const mask = this.#slots.length - 1;
       let slot = (this.#entries[(entry - 1) * ENTRY_WORDS] as number) & mask;
@@ -70,7 +71,7 @@ export class HashTable {
     }
   }
 
-  /** Forgets the oldest entries. */
+  /** Removes the `count` oldest entries. */
   dropFirst(count: number): void {
     const rest = this.#entries.slice(count * ENTRY_WORDS, this.#count * ENTRY_WORDS);
     const left = this.#count - count;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cutName, keyPart, readKeyPart } from "./index-rows.ts";
 
-test("readKeyPart gives back what keyPart wrote, and says where it was cut", () => {
+test("readKeyPart reverses keyPart, and reports truncated parts", () => {
   for (const binary of ["", "host", "a\0b", "\0\0", "x".repeat(798)]) {
     const part = keyPart(binary);
     assert.deepEqual(readKeyPart(`..${part}rest`, 2), { bytes: binary, next: 2 + part.length });

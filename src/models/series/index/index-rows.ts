@@ -1,21 +1,22 @@
 /**
- * The keys of the rows of the series index. Every key starts with "Si" and the number of its kind;
- * numbers never change.
+ * The keys of the rows of the series index. Every key starts with "Si" and the number of its kind.
+ * These numbers never change.
  *
  *   kind              key after "Si" + kind                           value
  *   0  counters       —                                               u32 next series, next segment
  *   1  hash bucket    lowest hash u32                                 hash-index.ts
  *   2  tags           measurement u32, first series u32               tag-block.ts
  *   3  segment        measurement u32, tag key, segment u32           tag-segment.ts
- *   4  segment block  measurement u32, tag key, segment u32, place u32  value-block.ts
- *   5  count          measurement u32                                 u32 series, u32 gone ones
+ *   4  segment block  measurement u32, tag key, segment u32, block u32  value-block.ts
+ *   5  count          measurement u32                                 u32 series, u32 tombstones
  *   6  new hashes     sequence u32                                    hash-index.ts
  *   7  hash layout    —                                               hash-index.ts
- *   8  gone           measurement u32, first series u32               gone-series.ts
+ *   8  tombstones     measurement u32, first series u32               gone-series.ts
  *   9  renamed tags   measurement u32                                 renamed-tags.ts
  *
- * Integers are big-endian in keys, little-endian in values. A tag key is escaped and ended
- * (keyBytes); one longer than PART_BYTES_MAX is cut, ended by 00 02, and its SHA-256 follows.
+ * Integers are big-endian in keys and little-endian in values. A tag key is escaped and terminated
+ * by keyBytes(). If it is longer than PART_BYTES_MAX, it is truncated and followed by 00 02 and its
+ * SHA-256.
  */
 import { assert } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
@@ -30,10 +31,10 @@ import {
 } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
 
-/** First bytes of every row of the index. */
+/** The key prefix of every index row. */
 export const indexPrefix: Key = "Si";
 
-/** Longest escaped tag key that stands whole in a row's key. */
+/** The maximum length of an escaped tag key that is stored in a row key without truncation. */
 const PART_BYTES_MAX = 800;
 
 export const countersKey: Key = indexPrefix + keyU8(0);
@@ -55,27 +56,27 @@ export function newHashesKey(sequence: number): Key {
   return newHashesPrefix + keyU32(sequence);
 }
 
-/** The row with the tags of a series, if it is the first of its row. */
+/** Returns the key of the tag block that starts with the given series. */
 export function tagsKey(measurementId: number, seriesId: number): Key {
   return joinKey(tagsPrefix, keyU32(measurementId) + keyU32(seriesId));
 }
 
-/** What the keys of all segments of a measurement start with. */
+/** Returns the key prefix of all segments of a measurement. */
 export function segmentsOfMeasurement(measurementId: number): Key {
   return segmentPrefix + keyU32(measurementId);
 }
 
-/** What the keys of all segments of a tag start with; the key is binary. */
+/** Returns the key prefix of all segments of a tag. `key` is a binary string. */
 export function segmentsOf(measurementId: number, key: string): Key {
   return segmentsOfMeasurement(measurementId) + keyPart(key);
 }
 
-/** The measurement of a segment, given the start of its key. */
+/** Extracts the measurement id from a segment key prefix. */
 export function measurementOfSegments(prefix: Key): number {
   return readKeyU32(prefix, segmentPrefix.length);
 }
 
-/** What the keys of the blocks of a segment start with, given the key of the segment. */
+/** Returns the key prefix of a segment's blocks. */
 export function blocksOfSegment(segmentKey: Key): Key {
   return segmentBlockPrefix + segmentKey.slice(segmentPrefix.length);
 }
@@ -92,29 +93,29 @@ export function renamedKey(measurementId: number): Key {
   return renamedPrefix + keyU32(measurementId);
 }
 
-/** What all rows of a measurement start with, one for each kind. */
+/** Returns the key prefixes of a measurement's rows, one for each kind of row. */
 export function measurementPrefixes(measurementId: number): readonly Key[] {
   const lists = [tagsPrefix, segmentPrefix, segmentBlockPrefix, gonePrefix];
   const kinds = [...lists, countPrefix, renamedPrefix];
   return kinds.map((kind) => kind + keyU32(measurementId));
 }
 
-/** The end of the rows whose keys start with `prefix`. */
+/** Returns the exclusive upper bound of the keys that start with `prefix`. */
 export function prefixEnd(prefix: Key): Key {
   return keyAfterPrefix(prefix) as Key;
 }
 
-/** A tag key (binary) as a part of a row's key. */
+/** Encodes a tag key, given as a binary string, for use in a row key. */
 export function keyPart(binary: string): Key {
   const whole = keyBytes(binary);
   if (whole.length <= PART_BYTES_MAX) return whole;
-  // An escape is not cut in two: 00 would end the part.
+  // Do not truncate inside an escape sequence, because its 00 byte would terminate the part.
   const isInEscape = whole.charCodeAt(PART_BYTES_MAX - 1) === 0;
   const cut = whole.slice(0, isInEscape ? PART_BYTES_MAX - 1 : PART_BYTES_MAX);
   return `${cut}\x00\x02${sha256(binary)}`;
 }
 
-/** The tag key if keyPart() cuts it, else "". */
+/** Returns the tag key if keyPart() would truncate it, and "" otherwise. */
 export function cutName(binary: string): string {
   const isCut = binary.length * 2 > PART_BYTES_MAX && keyBytes(binary).length > PART_BYTES_MAX;
   return isCut ? binary : "";
@@ -122,7 +123,9 @@ export function cutName(binary: string): string {
 
 const SHA_BYTES = 32;
 
-/** Where the part of a key that starts at `at` ends; undefined bytes: it was cut. */
+/**
+ * Decodes the tag key at `at` and returns where it ends. `bytes` is undefined if it was truncated.
+ */
 export function readKeyPart(key: Key, at: number): { bytes: string | undefined; next: number } {
   let end = at;
   for (;;) {

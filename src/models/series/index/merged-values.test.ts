@@ -7,7 +7,7 @@ import { MergedValues } from "./merged-values.ts";
 import { noSeries } from "./series-ids.ts";
 import { idsWithValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
 
-/** Values that share long starts: separators are cut. */
+/** The values share long prefixes, so that separators are truncated. */
 const value = fc.oneof(
   fc.stringMatching(/^[ab\0]{0,4}$/),
   fc.nat(400).map((n) => `host_${n}`),
@@ -15,7 +15,7 @@ const value = fc.oneof(
 );
 const run = fc.array(fc.tuple(value, fc.integer({ min: 1, max: 300 })), { maxLength: 300 });
 
-test("segments give back the series of each value, one by one and merged", async () => {
+test("segments return the series of each value, both separately and merged", async () => {
   const property = fc.asyncProperty(fc.array(run, { maxLength: 4 }), value, async (runs, other) => {
     const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
     const expected = new Map<string, number[]>();

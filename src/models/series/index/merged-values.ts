@@ -1,4 +1,4 @@
-/** Iterates over the values of a tag, each once, that have series which are not gone. */
+/** Iterates over the distinct values of a tag that belong to at least one live series. */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { MergedCursors } from "../../segments/merged-cursors.ts";
 import type { SeriesIds } from "./series-ids.ts";
@@ -13,33 +13,33 @@ export class MergedValues {
   #value: string | undefined;
   #ids: SeriesIds | undefined;
 
-  /** The view must keep showing the segments as they are. */
+  /** The segments must not change in `view` during the iteration. */
   constructor(view: ReadView, segments: readonly TagSegment[], gone: SeriesIds) {
     this.#view = view;
     this.#entries = mergedEntries(view, segments);
     this.#gone = gone;
   }
 
-  /** The value that next() went to, binary. */
+  /** The current value, as a binary string. */
   get value(): string {
     return this.#value ?? "";
   }
 
-  /** Its series. */
+  /** The ids of the series that have the current value. */
   get ids(): SeriesIds {
     return (this.#ids ??= this.#readIds());
   }
 
-  /** One of its series, without reading all of them. */
+  /** The id of one series with the current value. This is cheaper than reading `ids`. */
   get firstId(): number {
     return this.#ids?.[0] ?? this.#entries.first?.entry.firstId ?? 0;
   }
 
-  /** Moves to the next value; false: there is none. */
+  /** Advances to the next value. Returns false at the end. */
   next(): boolean {
     const entries = this.#entries;
     for (;;) {
-      // Reading the ids has gone over the entries of the value.
+      // Skip the entries of the current value, unless reading `ids` has already consumed them.
       if (this.#ids === undefined && this.#value !== undefined) {
         while (entries.first?.entry.value === this.#value) entries.advance(this.#view);
       }

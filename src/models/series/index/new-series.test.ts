@@ -52,7 +52,7 @@ test("NewSeries writes tags, and segments for each tag of each measurement", asy
   assert.deepEqual(stored.get(shard.tip, 2, 3), undefined);
 });
 
-test("NewSeries puts series that come one by one into shared rows", async () => {
+test("NewSeries packs series that are created one at a time into shared rows", async () => {
   const { shard } = await openTestShard();
   const made = new NewSeries();
   for (let id = 1; id <= 200; id++) {

@@ -1,6 +1,6 @@
 /**
- * Series that the running operation makes. Their rows are written when all of them are known: tags
- * in blocks of some series, and a segment for each tag key with all of its values.
+ * Buffers the series that the current operation creates, and writes their rows together at its end:
+ * blocks of tags for several series each, and one segment per tag key with all of its values.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32 } from "../../../base/key.ts";
@@ -16,34 +16,34 @@ import { TagSegmentWriter } from "./tag-segment.ts";
 /** A series that does not exist yet. */
 export interface UnknownSeries {
   readonly measurementId: number;
-  /** Binary, sorted by their keys. */
+  /** The tags as binary strings, sorted by key. */
   readonly tags: readonly Tag[];
-  /** Of measurement and tags. */
+  /** The hash of the measurement id and the tags. */
   readonly hash: number;
 }
 
-/** What is added to the index for a measurement. */
+/** The new series of one measurement. */
 interface Addition {
-  /** Whether it had series before. */
+  /** Whether the measurement already had series. */
   readonly isOld: boolean;
   readonly series: TaggedSeries[];
 }
 
-/** Where the segments are put. */
+/** The segment number to use for the new segments, and a callback for each of them. */
 export interface NewSegments {
   readonly number: number;
-  /** Called for each tag that got a segment, with the start of the keys of its segments. */
+  /** Called with the segment key prefix of each tag that received a new segment. */
   readonly onSegment: (prefix: Key) => void;
 }
 
 export class NewSeries {
   readonly #additions = new Map<number, Addition>();
   readonly #writer = new IndexWriter();
-  /** All of them, by id less the first one's. */
+  /** The tags of all buffered series, indexed by series id minus `#firstId`. */
   #tags: (readonly Tag[])[] = [];
   #firstId = 0;
 
-  /** Ids come ascending, without gaps. */
+  /** Buffers a series. Ids must be consecutive and ascending. */
   add({ measurementId, tags }: UnknownSeries, id: number, isOld: boolean): void {
     if (this.#tags.length === 0) this.#firstId = id;
     this.#tags.push(tags);
@@ -54,12 +54,12 @@ export class NewSeries {
     addition.series.push({ id, tags });
   }
 
-  /** The tags of a series whose rows are not written yet. */
+  /** Returns the tags of a series whose rows are not written yet. */
   tagsOf(id: number): readonly Tag[] | undefined {
     return this.#tags[id - this.#firstId];
   }
 
-  /** Writes their rows. */
+  /** Writes the rows of the buffered series and clears the buffer. */
   flush(tx: Transaction, segments: NewSegments): void {
     for (const [measurementId, { isOld, series }] of this.#additions) {
       this.#writeTags(tx, measurementId, isOld ? withLastBlock(tx, measurementId, series) : series);
@@ -76,7 +76,7 @@ export class NewSeries {
     this.clear();
   }
 
-  /** Forgets them. */
+  /** Discards the buffered series. */
   clear(): void {
     this.#additions.clear();
     this.#tags = [];
@@ -92,7 +92,10 @@ export class NewSeries {
   }
 }
 
-/** Series that are few join those of the last block, if it has room: else each had a row. */
+/**
+ * Prepends the series of the last stored block if all fit in one block. Otherwise, series that are
+ * created one at a time would each get a row.
+ */
 function withLastBlock(
   tx: Transaction,
   measurementId: number,
@@ -107,15 +110,15 @@ function withLastBlock(
   return last.length > room ? series : [...last, ...series];
 }
 
-/** The series of a value. Many values have one: that costs no array. */
+/** The ids of the series with a tag value. A single id, which is common, needs no array. */
 type Ids = number | number[];
 
-/** By tag key, then value; the empty key and value have all of them. */
+/** Groups series ids by tag key and then value. The empty key and value list all series. */
 function valuesOf(series: readonly TaggedSeries[]): ReadonlyMap<string, ReadonlyMap<string, Ids>> {
   const all = series.map(({ id }) => id);
   const byKey = new Map([["", new Map<string, Ids>([["", all]])]]);
   let last: readonly Tag[] = [];
-  // Where the tag at a place is that of the series before, the list is known.
+  // Cache the id list for each tag position, since consecutive series often share tags.
   const lists: (number[] | undefined)[] = [];
   for (const { id, tags } of series) {
     for (let place = 0; place < tags.length; place++) {
@@ -133,7 +136,7 @@ function isSameTag(a: Tag | undefined, b: Tag): boolean {
   return a === b || (a !== undefined && a[1] === b[1] && a[0] === b[0]);
 }
 
-/** Returns the list of the value, if it has more than one series. */
+/** Adds an id under a tag value, and returns the value's list if it now has several ids. */
 function addTo(
   byKey: Map<string, Map<string, Ids>>,
   [key, value]: Tag,

@@ -1,6 +1,6 @@
 /**
- * Removes series from the index: deletes their tags and hashes, and marks them as gone for the
- * segments.
+ * Removes series from the index by deleting their tags and hashes and writing tombstones for the
+ * tag segments.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -15,7 +15,9 @@ import { readSeriesId } from "./stored-tags.ts";
 import { readTagBlock, writeTagBlock } from "./tag-block.ts";
 import type { TaggedSeries } from "./tag-block.ts";
 
-/** With so many ids to each series, or fewer, rows are read one after the other. */
+/**
+ * If the average gap between ids is below this, rows are scanned instead of looked up one by one.
+ */
 const SPAN_EACH = 1024;
 
 export interface SeriesToRemove {
@@ -24,7 +26,7 @@ export interface SeriesToRemove {
   readonly hashes: HashIndex;
 }
 
-/** Passes over ids that do not exist; returns how many there were. */
+/** Removes the given series, ignoring unknown ids, and returns the number removed. */
 export function removeSeriesRows(
   tx: Transaction,
   { measurementId, ids, hashes }: SeriesToRemove,
@@ -39,7 +41,7 @@ export function removeSeriesRows(
   return gone.length;
 }
 
-/** Removes the tags of these series; `note` is called with each that exists. */
+/** Removes the tags of the given series, and calls `note` for each series that existed. */
 function removeTags(
   tx: Transaction,
   { measurementId, ids }: Omit<SeriesToRemove, "hashes">,
@@ -63,7 +65,7 @@ interface StoredBlock {
   readonly series: readonly TaggedSeries[];
 }
 
-/** The rows that have tags of these series, as they were before anything was changed. */
+/** Yields the tag blocks that contain the given series, with their contents before the removal. */
 function* blocksWith(
   tx: Transaction,
   measurementId: number,

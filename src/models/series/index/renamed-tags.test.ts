@@ -19,7 +19,7 @@ test("renameTag() keeps the points of the series, and finds them by the new name
   assert.match(await ask("SHOW SERIES EXACT CARDINALITY"), /\[\[4\]\]/);
 });
 
-test("renameTag() takes names that are too long for a key, there and back", async () => {
+test("renameTag() renames to and from names that are too long for a key", async () => {
   const { ask, write } = await openQueryFixture(lines);
   await ask(`ALTER MEASUREMENT m RENAME TAG a TO ${long}`);
   assert.match(await ask("SHOW TAG KEYS"), new RegExp(`"${long}"`));
@@ -29,7 +29,7 @@ test("renameTag() takes names that are too long for a key, there and back", asyn
   assert.match(await ask("SELECT v FROM m WHERE a = '1' AND v = 9"), /,9\]\]/);
 });
 
-test("renameTag() refuses names that are there, tags that are not, and time", async () => {
+test("renameTag() rejects a name that is taken, a missing tag, and the name time", async () => {
   const { ask } = await openQueryFixture(lines);
   const rename = (from: string, to: string): Promise<string> =>
     ask(`ALTER MEASUREMENT m RENAME TAG ${from} TO ${to}`);
@@ -38,7 +38,7 @@ test("renameTag() refuses names that are there, tags that are not, and time", as
   assert.match(await rename("a", "time"), /invalid tag name/);
 });
 
-test("renameTag() takes a name that was given away, and keeps all apart", async () => {
+test("renameTag() reuses a name that an earlier rename freed, and keeps the tags distinct", async () => {
   const { ask, write, models, shard } = await openQueryFixture("m,a=1 v=1 1");
   const rename = (from: string, to: string): Promise<string> =>
     ask(`ALTER MEASUREMENT m RENAME TAG ${from} TO ${to}`);
@@ -51,7 +51,7 @@ test("renameTag() takes a name that was given away, and keeps all apart", async 
   assert.match(await ask("SHOW SERIES"), /\[\["m,a=3"\],\["m,b=2"\],\["m,d=1"\]\]/);
   assert.match(await ask("SELECT sum(v) FROM m GROUP BY d"), /"d":"1".*,5\]/);
   const [measurement] = models.catalog.measurements(models.catalog.needDatabase("db"));
-  // As it is after a restart.
+  // Rebuild the in-memory state, as a restart does.
   const again = new SeriesIndex(shard.tip);
   assert.deepEqual(again.tagKeys(shard.tip, measurement?.id ?? 0), ["a", "b", "d"]);
   await ask("DROP MEASUREMENT m");

@@ -1,11 +1,11 @@
 /**
- * Tags that got another name. The rows of a series keep the names that its tags were made with; a
- * rename is one row, however many series there are, and holds for all of them at once:
+ * Maps the names of renamed tags to their stored names. The rows of a series keep the original tag
+ * names, so a rename writes one row and applies atomically to any number of series:
  *
- *   "Si" 9, measurement id u32    JSON: pairs of a name and the one that it is stored as
+ *   "Si" 9, measurement id u32    JSON: pairs of a visible name and its stored name
  *
- * No other tag has the new name, so the old name takes over what the new one would be stored as:
- * each name is stored as one, and no two as the same.
+ * A rename swaps the stored names of the old name and the unused new name, so the mapping remains
+ * one-to-one.
  */
 import { readKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -15,15 +15,15 @@ import { prefixEnd, renamedKey, renamedPrefix } from "./index-rows.ts";
 import { sortedTags } from "./series-tags.ts";
 import type { Tag } from "./series-tags.ts";
 
-/** Both ways; names stored unchanged are left out. */
+/** The mapping in both directions. Names that are stored unchanged are omitted. */
 interface Names {
   readonly stored: ReadonlyMap<string, string>;
   readonly named: ReadonlyMap<string, string>;
 }
 
-/** All names are binary. */
+/** Translates between visible and stored tag names. All names are binary strings. */
 export class RenamedTags {
-  /** By measurement. */
+  /** The mappings, keyed by measurement id. */
   readonly #names = new Map<number, Names>();
 
   rebuild(view: ReadView): void {
@@ -33,12 +33,12 @@ export class RenamedTags {
     }
   }
 
-  /** What a name is stored as. */
+  /** Returns the stored name for a visible name. */
   stored(measurementId: number, name: string): string {
     return this.#names.get(measurementId)?.stored.get(name) ?? name;
   }
 
-  /** The name of what is stored. */
+  /** Returns the visible name for a stored name. */
   named(measurementId: number, stored: string): string {
     return this.#names.get(measurementId)?.named.get(stored) ?? stored;
   }
@@ -47,12 +47,12 @@ export class RenamedTags {
     return replaced(tags, this.#names.get(measurementId)?.stored);
   }
 
-  /** Sorted by their names. */
+  /** Returns the tags with their visible names, sorted by those names. */
   namedTags(measurementId: number, tags: readonly Tag[]): readonly Tag[] {
     return replaced(tags, this.#names.get(measurementId)?.named);
   }
 
-  /** No series has the name `to`. */
+  /** Renames a tag. The caller ensures that no series has a tag named `to`. */
   rename(tx: Transaction, measurementId: number, { from, to }: { from: string; to: string }): void {
     const before = this.#names.get(measurementId);
     const stored = new Map(before?.stored);
@@ -65,7 +65,7 @@ export class RenamedTags {
     tx.onUndone(() => this.#restore(measurementId, before));
   }
 
-  /** The measurement is removed, and its rows with it. */
+  /** Discards the mapping of a dropped measurement. The caller deletes its row. */
   forget(tx: Transaction, measurementId: number): void {
     const before = this.#names.get(measurementId);
     this.#names.delete(measurementId);

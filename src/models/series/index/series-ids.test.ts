@@ -6,7 +6,7 @@ function ids(...values: readonly number[]): Uint32Array {
   return Uint32Array.from(values);
 }
 
-test("uniteIds() sorts and leaves out repeats, of few ids, many and far apart", () => {
+test("uniteIds() sorts and deduplicates small, large and sparse sets", () => {
   for (const [count, step] of [
     [10, 3],
     [10_000, 3],
@@ -21,7 +21,7 @@ test("uniteIds() sorts and leaves out repeats, of few ids, many and far apart", 
   assert.deepEqual([...uniteIds([ids(1, 2), ids(3)])], [1, 2, 3]);
 });
 
-test("intersectIds(), subtractIds() and placeOf() go by ids", () => {
+test("intersectIds(), subtractIds() and placeOf() work on sorted ids", () => {
   const many = Uint32Array.from({ length: 100 }, (_, i) => i * 2);
   assert.deepEqual([...intersectIds(many, ids(3, 4, 198))], [4, 198]);
   assert.deepEqual([...intersectIds(ids(1, 2, 3), ids(2, 3, 4))], [2, 3]);

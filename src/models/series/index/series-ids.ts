@@ -1,13 +1,16 @@
-/** Sets of series ids: ascending Uint32Arrays without repeats. What is given is not changed. */
+/**
+ * Operations on sets of series ids, which are ascending Uint32Arrays without duplicates. The
+ * functions do not modify their arguments unless noted.
+ */
 
 export type SeriesIds = Uint32Array;
 
 export const noSeries: SeriesIds = new Uint32Array(0);
 
-/** So many times fewer ids are looked up among the others; else both are walked side by side. */
+/** If one set is this many times smaller than the other, binary search replaces a linear merge. */
 const SPARSE = 16;
 
-/** Where `id` is or would be, from `low` on: the first place whose id is not smaller. */
+/** Returns the first index at or after `low` whose id is not less than `id`. */
 export function placeOf(ids: SeriesIds, id: number, low = 0): number {
   let high = ids.length;
   while (low < high) {
@@ -18,7 +21,7 @@ export function placeOf(ids: SeriesIds, id: number, low = 0): number {
   return low;
 }
 
-/** Ids in any order, ascending; those that are so already are not copied. */
+/** Returns the ids in ascending order. An array that is already sorted is not copied. */
 export function ascendingIds(ids: Iterable<number>): SeriesIds {
   const all = ids instanceof Uint32Array ? ids : Uint32Array.from(ids);
   for (let i = 1; i < all.length; i++) {
@@ -31,7 +34,7 @@ export function hasId(ids: SeriesIds, id: number): boolean {
   return ids[placeOf(ids, id)] === id;
 }
 
-/** Ids that are in both. */
+/** Returns the ids that are in both sets. */
 export function intersectIds(a: SeriesIds, b: SeriesIds): SeriesIds {
   const [few, many] = a.length <= b.length ? [a, b] : [b, a];
   const both = new Uint32Array(few.length);
@@ -48,7 +51,7 @@ export function intersectIds(a: SeriesIds, b: SeriesIds): SeriesIds {
   return both.slice(0, count);
 }
 
-/** Ids that are in `a` and not in `b`; `a` itself if `b` has none. */
+/** Returns the ids that are in `a` but not in `b`. Returns `a` itself if `b` is empty. */
 export function subtractIds(a: SeriesIds, b: SeriesIds): SeriesIds {
   if (b.length === 0) return a;
   const rest = new Uint32Array(a.length);
@@ -64,12 +67,12 @@ export function subtractIds(a: SeriesIds, b: SeriesIds): SeriesIds {
   return rest.slice(0, count);
 }
 
-/** So many ids are sorted through a bit for each id there could be, if they are dense enough. */
+/** The minimum number of ids for sorting with a bitmap, provided that they are dense enough. */
 const BITS_FROM = 4096;
-/** Ids of the span for each one that exists. */
+/** The maximum average gap between ids for sorting with a bitmap. */
 const SPARSE_MAX = 256;
 
-/** Sorts ids and leaves out repeats. */
+/** Sorts and deduplicates ids, using a bitmap if they are dense enough. */
 function throughBits(ids: SeriesIds): SeriesIds {
   let min = Number.POSITIVE_INFINITY;
   let max = 0;
@@ -95,7 +98,7 @@ function throughBits(ids: SeriesIds): SeriesIds {
   return ids.slice(0, count);
 }
 
-/** Ids that are in any of the sets. */
+/** Returns the ids that are in any of the sets. */
 export function uniteIds(sets: readonly SeriesIds[]): SeriesIds {
   if (sets.length === 0) return noSeries;
   if (sets.length === 1) return (sets[0] as SeriesIds).slice();
@@ -115,7 +118,7 @@ export function uniteIds(sets: readonly SeriesIds[]): SeriesIds {
   return distinctIds(all);
 }
 
-/** Ids in any order, ascending and each once; `ids` may be written over. */
+/** Sorts and deduplicates ids. The argument may be overwritten. */
 export function distinctIds(ids: SeriesIds): SeriesIds {
   if (ids.length >= BITS_FROM) return throughBits(ids);
   ids.sort();

@@ -1,6 +1,6 @@
 /**
- * The index against a plain list of series: whatever is created, removed, merged, rolled back and
- * read again from rows, in any order, every query returns what the list has; snapshots stay.
+ * Compares the index with a plain list of series. After any sequence of creations, removals,
+ * merges, rollbacks and reloads, every query must match the list and snapshots must be unchanged.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ class Pair {
   model: Model = new Map();
   #parts: TestShard;
   #index: SeriesIndex;
-  /** What background work is to be done, if any. */
+  /** The pending background work, if any. */
   #work: WorkStep | undefined;
   #lastId = 0;
   readonly #held: { readonly snapshot: Snapshot; readonly model: Model }[] = [];
@@ -35,13 +35,13 @@ class Pair {
     this.#work = undefined;
     const runWork = (step: WorkStep): Promise<void> => {
       this.#work = step;
-      // Never over: the work is done by work().
+      // The promise never resolves, because the test runs the steps itself in work().
       return new Promise(() => {});
     };
     return new SeriesIndex(this.#parts.shard.tip, { runWork, hashesMin: 20, goneMin: 5 });
   }
 
-  /** Makes series, or finds them; throws behind it if `isUndone`. */
+  /** Finds or creates series. If `isUndone` is set, the operation then throws. */
   create(measurementId: number, tagSets: readonly (readonly Tag[])[], isUndone: boolean): void {
     const model = new Map(this.model);
     let lastId = this.#lastId;
@@ -91,7 +91,7 @@ class Pair {
     }
   }
 
-  /** Reads everything again from the rows, as after a crash. */
+  /** Reloads the index from its rows, as after a crash. */
   reopen(): void {
     this.#index = this.#open();
   }
@@ -207,7 +207,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   { weight: 2, arbitrary: fc.constant<Step>((pair) => pair.checkHeld()) },
 );
 
-test("SeriesIndex gives what a list of series gives", async () => {
+test("SeriesIndex returns the same results as a plain list of series", async () => {
   const property = fc.asyncProperty(fc.array(steps, { maxLength: 80 }), async (all) => {
     const parts = await openTestShard();
     const pair = new Pair(parts);

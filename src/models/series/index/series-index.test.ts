@@ -75,7 +75,7 @@ test("SeriesIndex finds series by tags, ids by tag, keys and values in order", a
   assert.equal(index.tagsOf(tip, measurement, 99), undefined);
 });
 
-test("SeriesIndex keeps few rows of series that come one by one, if it may work", async () => {
+test("SeriesIndex merges series that are created one at a time into few rows", async () => {
   const { index, shard, add } = await openIndex();
   const ids = Array.from({ length: 1000 }, (_, i) => add({ region: "eu", host: `h${i}` })[0]);
   await turn();
@@ -84,7 +84,7 @@ test("SeriesIndex keeps few rows of series that come one by one, if it may work"
   assert.ok(rows.length < 60, `${rows.length} rows`);
 });
 
-test("SeriesIndex.tagKeys gives each view its own, whatever was asked of others", async () => {
+test("SeriesIndex.tagKeys returns the keys of each view, regardless of queries on other views", async () => {
   const { index, shard, add } = await openIndex();
   const remove = (ids: number[]): void => {
     shard.run((tx) => index.removeSeries(tx, measurement, Uint32Array.from(ids)));
@@ -98,12 +98,12 @@ test("SeriesIndex.tagKeys gives each view its own, whatever was asked of others"
   const before = await snapshot();
   remove(regions);
   const between = await snapshot();
-  // A newer snapshot does not show what an older one had.
+  // A newer snapshot does not show keys that only an older one had.
   assert.deepEqual(index.tagKeys(before, measurement), ["host", "region"]);
   assert.deepEqual(index.tagKeys(between, measurement), ["host"]);
   assert.deepEqual(index.tagKeys(shard.tip, measurement), ["host"]);
   add({ region: "eu" });
-  // An older one does not show what there is now.
+  // An older snapshot does not show keys that were added later.
   assert.deepEqual(index.tagKeys(shard.tip, measurement), ["host", "region"]);
   assert.deepEqual(index.tagKeys(between, measurement), ["host"]);
   assert.deepEqual(index.tagKeys(before, measurement), ["host", "region"]);
@@ -143,13 +143,13 @@ test("SeriesIndex.removeSeries and removeMeasurement leave nothing behind", asyn
   const r = { key: "r", value: "x" };
   assert.deepEqual([...index.seriesWithTag(shard.tip, measurement, r)], [ids[1], 4]);
   shard.run((tx) => index.removeMeasurement(tx, measurement));
-  // What is left is merged away later: hashes, and what counts.
+  // Only counters remain, and hashes that a later merge removes.
   const kinds = Array.from(shard.tip.range("Si", "Sj"), ([key]) => key.charCodeAt(2));
   assert.deepEqual([...new Set(kinds)], [0, 6]);
   assert.equal(index.seriesCount(measurement), 0);
 });
 
-test("SeriesIndex takes back what an undone operation made, and reads what rows say", async () => {
+test("SeriesIndex rolls back an undone operation, and reloads from its rows", async () => {
   const { index, shard, add } = await openIndex();
   add({ host: "a" });
   const before = rowsOf(shard.tip);
@@ -171,7 +171,7 @@ test("SeriesIndex takes back what an undone operation made, and reads what rows 
   );
 });
 
-test("SeriesIndex.tagValues gives a value with many series once", async () => {
+test("SeriesIndex.tagValues returns a value with many series once", async () => {
   const { index, shard } = await openIndex();
   shard.run((tx) => {
     for (let i = 0; i < 40_000; i++) create(index, tx, { r: "x", i: `${i}` });

@@ -1,15 +1,16 @@
 /**
- * The index of series: from tags to ids, from ids to tags, and from a tag to the series that have
- * it. Rows are in index-rows.ts. Memory holds the number of series of each measurement, hashes of
- * new ones and a filter of the others: a byte or two each, so that ten million series cost little.
+ * The series index maps tags to ids, ids to tags, and a tag value to the series that have it.
+ * index-rows.ts defines its rows. Memory holds only the series count of each measurement, the
+ * hashes of new series and a Bloom filter of the others. That is a byte or two per series, so even
+ * ten million series are cheap.
  *
  *   hash-index.ts     tags ─▶ id
  *   tag-block.ts      id ─▶ tags
  *   tag-segment.ts    tag key, value ─▶ ids
- *   gone-series.ts    ids that are in segments and should not be
+ *   gone-series.ts    ids of deleted series that are still in segments
  *
- * Reading takes a view: a snapshot, the tip or a transaction. Names are text; ids come as ascending
- * arrays (series-ids.ts).
+ * Read methods take a view: a snapshot, the tip (the newest state) or a transaction. Names are
+ * ordinary strings unless noted, and ids are returned as ascending arrays (series-ids.ts).
  */
 import { readKeyU32 } from "../../../base/key.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
@@ -42,36 +43,36 @@ import { idsWithValue, readTagSegments, tagsWithSegments } from "./tag-segment.t
 /** A value of a tag, and the series that have it. */
 export interface TagValue {
   readonly value: string;
-  /** To be called before the next value is requested. */
+  /** Returns the series ids. It must be called before the iterator advances. */
   readonly series: () => SeriesIds;
 }
 
-/** Names of a tag. */
+/** The key and value of a tag. */
 export interface TagNames {
   readonly key: string;
   readonly value: string;
 }
 
-/** Series that are gone, at least and as a part of all, for which segments are written again. */
+/** Segments are rewritten when the tombstones reach GONE_MIN and 1/GONE_PART of the live series. */
 const GONE_MIN = 4096;
 const GONE_PART = 4;
 
-/** Series of a measurement whose segments are looked at when the database opens. */
+/** At startup, measurements with at least this many series are checked for segments to merge. */
 const RESUMED_MIN = 10_000;
 
-/** An operation of background work; false: there is nothing left to do. */
+/** Runs one step of background work. Returns false if there is nothing left to do. */
 export type WorkStep = (tx: Transaction) => boolean;
 
-/** Runs steps until there is nothing left to do, or it failed; then it resolves. */
+/** Runs steps until the work is done or a step fails, and then resolves. */
 export type RunWork = (step: WorkStep) => Promise<void>;
 
-/** Tag keys of which a series is remembered. */
+/** The maximum number of tag keys for which a sample series is cached. */
 const TAGGED_MAX = 100_000;
 
 export interface SeriesIndexOptions {
-  /** Merges what was written, in the background. Without it, many series make the index slow. */
+  /** Runs merges in the background. Without it, the index slows down as series are added. */
   readonly runWork?: RunWork;
-  /** New hashes that are merged, and series that are gone for which segments are written again. */
+  /** The number of new hashes that triggers a merge, and of tombstones that triggers a purge. */
   readonly hashesMin?: number;
   readonly goneMin?: number;
 }
@@ -90,11 +91,11 @@ export class SeriesIndex implements DerivedState {
   readonly #runWork: RunWork | undefined;
   readonly #goneMin: number;
   #isWorking = false;
-  /** The counts before the operation that is making or removing series. */
+  /** The series counts from before the current operation, which are restored if it is undone. */
   #before: Map<number, SeriesCounts | undefined> | undefined;
   /**
-   * By measurement and tag key, a series that was found to have the tag. Merely that there is one
-   * would be true of the view that was read, and may be wrong in an older or a newer one.
+   * A sample series for each measurement and tag key. Caching only the fact that the tag exists
+   * would be wrong for older or newer views, whereas a sample can be checked in any view.
    */
   readonly #tagged = new Map<string, number>();
   #nextId = 1;
@@ -102,7 +103,7 @@ export class SeriesIndex implements DerivedState {
   #generation = 0;
   #version = 0;
 
-  /** Attach it to the shard, so that it follows when the tip rolls back. */
+  /** The caller attaches the index to the shard so that it is rebuilt after a rollback. */
   constructor(view: ReadView, options: SeriesIndexOptions = {}) {
     const { runWork, hashesMin, goneMin = GONE_MIN } = options;
     const isAlive = (measurementId: number): boolean => this.#counts.has(measurementId);
@@ -112,7 +113,7 @@ export class SeriesIndex implements DerivedState {
     this.rebuild(view);
   }
 
-  /** Changes whenever ids that were given out may be void: caches of ids are void then, too. */
+  /** A counter that changes whenever cached series ids may have become invalid. */
   get generation(): number {
     return this.#generation;
   }
@@ -122,47 +123,47 @@ export class SeriesIndex implements DerivedState {
     return this.#version;
   }
 
-  /** All series of a measurement. */
+  /** Returns the ids of all series of a measurement. */
   seriesOf(view: ReadView, measurementId: number): SeriesIds {
     return this.#idsOf(view, measurementId, { key: "", value: "" });
   }
 
-  /** How many that are, without reading. */
+  /** Returns the number of series of a measurement without reading any rows. */
   seriesCount(measurementId: number): number {
     return this.#countsOf(measurementId).count;
   }
 
-  /** Series of a measurement that have the tag with this value. */
+  /** Returns the ids of the series that have the given tag value. */
   seriesWithTag(view: ReadView, measurementId: number, { key, value }: TagNames): SeriesIds {
     const names = { key: this.#storedName(measurementId, key), value: binaryOf(value) };
     return this.#idsOf(view, measurementId, names);
   }
 
-  /** What the rows call a tag, binary. */
+  /** Returns the stored name of a tag, as a binary string. */
   #storedName(measurementId: number, key: string): string {
     return this.#renamed.stored(measurementId, binaryOf(key));
   }
 
-  /** The name of a tag of an unknown series, which has it as the rows call it. */
+  /** Converts a stored tag name, such as one in an UnknownSeries, to the name that users see. */
   tagName(measurementId: number, stored: string): string {
     return textOf(this.#renamed.named(measurementId, stored));
   }
 
-  /** Whether a series has the tag with this value; binary, and as the rows call it. */
+  /** Returns whether any series has a tag value. Takes binary strings and the tag's stored name. */
   hasTagValue(view: ReadView, measurementId: number, names: TagNames): boolean {
     return this.#idsOf(view, measurementId, names).length > 0;
   }
 
-  /** Series of a measurement that have the tag, with any value, piece by piece. */
+  /** Yields the ids of the series that have a tag, as one set per value. */
   *setsWithKey(view: ReadView, measurementId: number, key: string): Iterable<SeriesIds> {
     for (const { series } of this.tagValues(view, measurementId, key)) yield series();
   }
 
-  /** Tag keys of a measurement, in the order of their bytes. */
+  /** Returns the tag keys of a measurement in byte order. */
   tagKeys(view: ReadView, measurementId: number): string[] {
     const keys: Tag[] = [];
     for (const { key } of tagsWithSegments(view, measurementId)) {
-      // All series that had it may be gone.
+      // All series that had the tag may have been deleted.
       const isThere = key !== "" && this.#hasTag(view, measurementId, key);
       if (isThere) keys.push([key, ""]);
     }
@@ -170,7 +171,8 @@ export class SeriesIndex implements DerivedState {
   }
 
   /**
-   * To look at one series that had the tag is mostly enough, and less than to read its segments.
+   * Returns whether any series has the tag. Checking the cached sample series usually suffices, and
+   * is cheaper than reading the tag's segments.
    */
   #hasTag(view: ReadView, measurementId: number, stored: string): boolean {
     const name = `${measurementId} ${stored}`;
@@ -186,7 +188,7 @@ export class SeriesIndex implements DerivedState {
     return true;
   }
 
-  /** Iterates over the values of a tag in a measurement, binary, in the order of their bytes. */
+  /** Returns a cursor over the values of a tag, as binary strings in byte order. */
   valuesOf(view: ReadView, measurementId: number, key: string): MergedValues {
     return this.#valuesOf(view, measurementId, this.#storedName(measurementId, key));
   }
@@ -196,25 +198,32 @@ export class SeriesIndex implements DerivedState {
     return new MergedValues(view, segments, readGone(view, measurementId).ids);
   }
 
-  /** The same as text. */
+  /** Yields the values of a tag as ordinary strings, in byte order. */
   *tagValues(view: ReadView, measurementId: number, key: string): Iterable<TagValue> {
     const values = this.valuesOf(view, measurementId, key);
     const series = (): SeriesIds => values.ids;
     while (values.next()) yield { value: textOf(values.value), series };
   }
 
-  /** Tags of a series, ascending by the bytes of their keys; undefined: there is no such series. */
+  /**
+   * Returns the tags of a series in byte order of their keys, or undefined if it does not exist.
+   */
   tagsOf(view: ReadView, measurementId: number, seriesId: number): readonly Tag[] | undefined {
     return this.binaryTagsOf(view, measurementId, seriesId)?.map(textTag);
   }
 
-  /** The same, binary; to be read before anything else is requested. */
+  /**
+   * Works like tagsOf(), but returns binary strings. The array is valid only until the next call.
+   */
   binaryTagsOf(view: ReadView, measurementId: number, id: number): readonly Tag[] | undefined {
     const tags = this.#stored.get(view, measurementId, id);
     return tags === undefined ? undefined : this.#renamed.namedTags(measurementId, tags);
   }
 
-  /** Those of all series of a measurement, by id, in one walk; binary, to be read at once. */
+  /**
+   * Yields the tags of every series of a measurement in id order, as binary strings. Each array is
+   * valid only until the iterator advances.
+   */
   *tagsOfAll(view: ReadView, measurementId: number): Iterable<readonly Tag[]> {
     for (const tags of this.#stored.all(view, measurementId)) {
       yield this.#renamed.namedTags(measurementId, tags);
@@ -222,8 +231,9 @@ export class SeriesIndex implements DerivedState {
   }
 
   /**
-   * The id of the series with these tags (binary, in any order); or what create() makes it of. Only
-   * an operation sees the series that it has made itself.
+   * Returns the id of the series with these tags (binary strings, in any order), or the argument
+   * for create() if there is no such series. Series that are not flushed yet are visible only to
+   * the operation that created them.
    */
   look(view: ReadView, measurementId: number, tags: readonly Tag[]): number | UnknownSeries {
     const sorted = sortedTags(this.#renamed.storedTags(measurementId, tags));
@@ -236,8 +246,8 @@ export class SeriesIndex implements DerivedState {
   }
 
   /**
-   * Creates a series that look() did not find in the same operation, which has made no other one
-   * with these tags since; returns its id. The operation must call flush() before it ends.
+   * Creates a series and returns its id. `series` must come from look() in the same operation and
+   * must not have been created since. The operation must call flush() before it ends.
    */
   create(tx: Transaction, series: UnknownSeries): number {
     this.#watch(tx);
@@ -250,7 +260,7 @@ export class SeriesIndex implements DerivedState {
     return seriesId;
   }
 
-  /** Writes what is gathered over the series that an operation makes. */
+  /** Writes the rows of the series that the current operation has created. */
   flush(tx: Transaction): void {
     if (this.#before === undefined) return;
     const number = this.#nextSegment++;
@@ -258,7 +268,7 @@ export class SeriesIndex implements DerivedState {
     this.#endChange(tx);
   }
 
-  /** Removes series of a measurement; ids that do not exist are passed over. Returns how many. */
+  /** Removes series of a measurement, ignoring unknown ids, and returns the number removed. */
   removeSeries(tx: Transaction, measurementId: number, ids: SeriesIds): number {
     this.#watch(tx);
     this.#void(tx);
@@ -270,10 +280,7 @@ export class SeriesIndex implements DerivedState {
     return removed;
   }
 
-  /**
-   * Renames a tag of a measurement. Throws if a series has that one already, or if none
-   * has the tag.
-   */
+  /** Renames a tag of a measurement. Throws if the new name is in use or the tag does not exist. */
   renameTag(tx: Transaction, measurementId: number, names: { from: string; to: string }): void {
     const from = binaryOf(names.from);
     const to = binaryOf(names.to);
@@ -292,7 +299,7 @@ export class SeriesIndex implements DerivedState {
     this.#renamed.rename(tx, measurementId, { from, to });
   }
 
-  /** Removes everything about a measurement. */
+  /** Removes all index data of a measurement. */
   removeMeasurement(tx: Transaction, measurementId: number): void {
     this.#void(tx);
     for (const prefix of measurementPrefixes(measurementId)) {
@@ -304,7 +311,7 @@ export class SeriesIndex implements DerivedState {
     if (counts !== undefined) tx.onUndone(() => this.#counts.set(measurementId, counts));
   }
 
-  /** Brings what is in memory to what the rows say. */
+  /** Reloads the in-memory state from the rows. */
   rebuild(view: ReadView): void {
     this.#before = undefined;
     this.#forgetIds();
@@ -327,7 +334,7 @@ export class SeriesIndex implements DerivedState {
     return this.#counts.get(measurementId) ?? noCounts;
   }
 
-  /** Changes in memory are rolled back with the operation. */
+  /** Arranges for in-memory changes to be rolled back if the operation is undone. */
   #watch(tx: Transaction): void {
     this.#version++;
     if (this.#before !== undefined) return;
@@ -386,7 +393,7 @@ export class SeriesIndex implements DerivedState {
     this.#endChange(tx);
   }
 
-  /** Resumes merging that was not done when the process ended. */
+  /** Resumes the merges that were unfinished when the previous process ended. */
   resumeWork(view: ReadView): void {
     for (const [id, { count }] of this.#counts) {
       if (count < RESUMED_MIN) continue;

@@ -26,7 +26,7 @@ async function openLimits(max: SeriesMaxima): Promise<(...tags: Tag[]) => string
     });
 }
 
-test("SeriesLimits refuses a value too many of a tag, in the words of 1.x", async () => {
+test("SeriesLimits rejects a tag value over the limit with the message of InfluxDB 1.x", async () => {
   const make = await openLimits({ series: 0, valuesPerTag: 2 });
   assert.equal(make(["a", "1"]), "made");
   assert.equal(make(["a", "2"], ["b", "1"]), "made");
@@ -36,7 +36,7 @@ test("SeriesLimits refuses a value too many of a tag, in the words of 1.x", asyn
   assert.equal(make(["a", "1"]), "known");
 });
 
-test("SeriesLimits refuses a series too many", async () => {
+test("SeriesLimits rejects a series over the limit", async () => {
   const make = await openLimits({ series: 1, valuesPerTag: 0 });
   assert.equal(make(["a", "1"]), "made");
   assert.equal(make(["a", "2"]), "max-series-per-database limit exceeded: (1)");

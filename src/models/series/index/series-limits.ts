@@ -1,6 +1,6 @@
 /**
- * Limits on the series of a database and the values of a tag, checked before a series is created.
- * The counts for that are cached; they are void when ids are (see SeriesIndex.generation).
+ * Enforces the limits on series per database and values per tag before a series is created. The
+ * counts are cached, and must be cleared when SeriesIndex.generation changes.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Catalog, SeriesDatabase } from "../catalog/catalog.ts";
@@ -9,21 +9,21 @@ import type { UnknownSeries } from "./new-series.ts";
 import type { SeriesIndex } from "./series-index.ts";
 import { textOf } from "./series-tags.ts";
 
-/** 0: no limit. */
+/** The cardinality limits. A value of 0 means unlimited. */
 export interface SeriesMaxima {
-  /** Series of a database. */
+  /** The maximum number of series in a database. */
   readonly series: number;
-  /** Values of a tag of a measurement. */
+  /** The maximum number of values of one tag in a measurement. */
   readonly valuesPerTag: number;
 }
 
 export const noMaxima: SeriesMaxima = { series: 0, valuesPerTag: 0 };
 
-/** Limits of single databases. */
+/** Supplies series limits for individual databases. */
 export interface SeriesQuota {
-  /** Infinity: it has none. */
+  /** Returns the database's series limit, or Infinity if it has none. */
   seriesMax(database: SeriesDatabase): number;
-  /** A point was dropped because of it. */
+  /** Called when a point is dropped because of the quota. */
   refused(database: SeriesDatabase): void;
 }
 
@@ -34,16 +34,16 @@ interface Place {
 }
 
 export class SeriesLimits {
-  /** Besides the maxima, which are the same for all databases. */
+  /** The per-database quota, which applies in addition to the global limits. */
   quota: SeriesQuota | undefined;
   readonly #catalog: Catalog;
   readonly #index: SeriesIndex;
   #max: SeriesMaxima;
-  /** Of each database that got a new one: how many series it has. */
+  /** The series count of each database in which a series was created. */
   readonly #series = new Map<number, number>();
-  /** By measurement and tag key: how many values there are, those of this operation included. */
+  /** The number of values per measurement and tag key, including the current operation's values. */
   readonly #values = new Map<string, number>();
-  /** Values that this operation adds, for they are in no row yet. */
+  /** The tag values that the current operation adds, which are not in any row yet. */
   readonly #added = new Set<string>();
 
   constructor(parts: { catalog: Catalog; index: SeriesIndex; max: SeriesMaxima }) {
@@ -52,14 +52,17 @@ export class SeriesLimits {
     this.#max = parts.max;
   }
 
-  /** For the series that are made from now on. */
+  /** Changes the limits for series that are created from now on. */
   changeMaxima(max: SeriesMaxima): void {
     this.#max = max;
     // Values were counted only up to the old maximum.
     this.clear();
   }
 
-  /** Why a series cannot be made, in the words of 1.x; undefined: it can, and counts then. */
+  /**
+   * Returns the InfluxDB 1.x error message if the series exceeds a limit. Otherwise counts the
+   * series and returns undefined.
+   */
   refusal(place: Place, series: UnknownSeries): string | undefined {
     const { database } = place;
     const count = this.#seriesIn(database);
@@ -70,18 +73,18 @@ export class SeriesLimits {
     return refusal;
   }
 
-  /** A point is dropped for a refusal. That may have been asked for more than once. */
+  /** Reports a dropped point to the quota. refusal() cannot, as it may run twice for one point. */
   dropped(database: SeriesDatabase): void {
     const max = this.quota?.seriesMax(database) ?? Infinity;
     if (max < Infinity && this.#seriesIn(database) >= max) this.quota?.refused(database);
   }
 
-  /** The rows of the series that were counted are written. */
+  /** Must be called once the rows of the counted series have been written. */
   endSlice(): void {
     this.#added.clear();
   }
 
-  /** Counts are void. */
+  /** Discards the cached counts. */
   clear(): void {
     this.#series.clear();
     this.#values.clear();
@@ -117,7 +120,7 @@ export class SeriesLimits {
     let count = this.#values.get(name);
     if (count === undefined) {
       count = 0;
-      // More than the maximum need not be counted.
+      // Counting can stop at the limit.
       const tag = this.#index.tagName(measurementId, key);
       for (const _ of this.#index.tagValues(view, measurementId, tag)) {
         if (++count >= this.#max.valuesPerTag) break;

@@ -1,24 +1,24 @@
 /**
- * Newest row by series id: open addressing in two typed arrays, 8 bytes a slot, at most two thirds
- * full. A million series cost no million objects.
+ * Maps each series id to its newest row. The table uses open addressing in two typed arrays (8
+ * bytes per slot, at most two thirds full), so it allocates no object per series.
  */
 
 import { distinctIds } from "./series-ids.ts";
 
-/** The series has no row. */
+/** The row number of a series that has no row. */
 export const NO_ROW = -1;
 
 const FIRST_SLOTS = 16;
-/** Fibonacci hashing: ids that follow each other lie apart. */
+/** The multiplier for Fibonacci hashing, which scatters consecutive ids. */
 const MULTIPLIER = 0x9e3779b1;
 
 export class SeriesTable {
   #ids = new Uint32Array(FIRST_SLOTS);
-  /** NO_ROW: the slot is free. Else a row plus 1; 0: the series no longer has a row. */
+  /** Each slot holds a row plus 1, 0 if its series no longer has a row, or NO_ROW if it is free. */
   #rows = new Int32Array(FIRST_SLOTS).fill(NO_ROW);
   #size = 0;
 
-  /** Series that had a row at some time. */
+  /** The number of series that have ever had a row. */
   get size(): number {
     return this.#size;
   }
@@ -32,7 +32,7 @@ export class SeriesTable {
     return row <= 0 ? NO_ROW : row - 1;
   }
 
-  /** Sets the newest row (or NO_ROW) and returns the one before. */
+  /** Sets the newest row of a series (or NO_ROW) and returns the previous row. */
   exchange(seriesId: number, row: number): number {
     const slot = this.#slotOf(seriesId);
     const before = this.#rows[slot] as number;
@@ -45,7 +45,7 @@ export class SeriesTable {
     return NO_ROW;
   }
 
-  /** All ids, ascending. */
+  /** Returns the ids of the series that have a row, in ascending order. */
   sortedIds(): Uint32Array {
     const ids = new Uint32Array(this.#size);
     let count = 0;

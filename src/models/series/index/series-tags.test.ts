@@ -17,7 +17,7 @@ function hashTags(measurementId: number, tags: readonly Tag[]): number {
   return hasher.hash(measurementId, tags);
 }
 
-test("tags are the same, and hash alike, in whatever order they came", () => {
+test("tags compare and hash equally regardless of their input order", () => {
   const tag = fc.tuple(fc.string({ maxLength: 30 }), fc.string({ maxLength: 30 }));
   fc.assert(
     fc.property(fc.uniqueArray(tag, { selector: ([key]) => key, maxLength: 8 }), (tags) => {
@@ -40,7 +40,7 @@ test("SeriesKeyWriter writes series keys as 1.x does", () => {
   assert.equal(writer.write([["k", "v"]]), "a\\ b\\,c=d,k=v");
 });
 
-test("TagsHasher tells nearly all series apart", () => {
+test("TagsHasher has very few collisions", () => {
   const seen = new Set<number>();
   const n: Tag = ["n", "0"];
   for (let i = 0; i < 100_000; i++) {

@@ -1,15 +1,14 @@
 /**
- * The tags of a series, as they are kept and as people write them. Kept: binary strings (one
- * character per byte), ascending by the bytes of the tag key. Written: the series key of 1.x,
- * "cpu,host=a,region=eu", with commas, equals signs and spaces escaped.
+ * Helpers for the two representations of a series' tags. Internally, tags are binary strings (one
+ * character per byte) sorted by key. Users see the series key of InfluxDB 1.x, such as
+ * "cpu,host=a,region=eu", in which commas, equals signs and spaces are escaped.
  */
 import { mixBits } from "../../../base/mix-bits.ts";
 import type { ValueRename } from "../catalog/measurement.ts";
 
-/** Key and value. */
 export type Tag = readonly [key: string, value: string];
 
-/** Binary tags ascending by their keys; those that are so already are not copied. */
+/** Returns binary-string tags sorted by key. An array that is already sorted is not copied. */
 export function sortedTags(tags: readonly Tag[]): readonly Tag[] {
   for (let i = 1; i < tags.length; i++) {
     if ((tags[i - 1] as Tag)[0] > (tags[i] as Tag)[0]) {
@@ -29,7 +28,7 @@ export function isSameTags(a: readonly Tag[], b: readonly Tag[]): boolean {
   return true;
 }
 
-/** Binary tags, with the value of one replaced if it is `from`; the names are text. */
+/** Applies a tag value rename, given in ordinary strings, to binary-string tags. */
 export function withRenamedValue(tags: readonly Tag[], names: ValueRename): readonly Tag[] {
   const key = binaryOf(names.tag);
   const from = binaryOf(names.from);
@@ -39,12 +38,12 @@ export function withRenamedValue(tags: readonly Tag[], names: ValueRename): read
   });
 }
 
-/** The bytes of UTF-8 text as a binary string. */
+/** Encodes text as UTF-8 and returns the bytes as a binary string. */
 export function binaryOf(text: string): string {
   return Buffer.from(text, "utf8").toString("latin1");
 }
 
-/** The text of a binary string of UTF-8. */
+/** Decodes a binary string of UTF-8 bytes. */
 export function textOf(binary: string): string {
   return isPlain(binary) ? binary : Buffer.from(binary, "latin1").toString("utf8");
 }
@@ -55,8 +54,8 @@ function isPlain(binary: string): boolean {
 }
 
 /**
- * Writes series keys of one measurement as 1.x does. Tags that are the same objects as in the key
- * before are not written again.
+ * Formats the series keys of one measurement as InfluxDB 1.x does. It reuses the text of tags that
+ * are the same objects as in the previous key.
  */
 export class SeriesKeyWriter {
   readonly #name: string;
@@ -67,7 +66,7 @@ export class SeriesKeyWriter {
     this.#name = binaryOf(measurement.replaceAll(/[, ]/g, "\\$&"));
   }
 
-  /** Tags and the result are binary, so that they are ordered as their bytes are. */
+  /** Returns a series key. The tags and the key are binary strings, so keys sort in byte order. */
   write(tags: readonly Tag[]): string {
     let text = this.#name;
     for (let place = 0; place < tags.length; place++) {
@@ -82,25 +81,27 @@ export class SeriesKeyWriter {
   }
 }
 
-/** Nearly all names need no escapes, and to test is much faster than to replace nothing. */
+/**
+ * Escapes a tag key or value. Few names need escaping, and a test is much faster than a replace.
+ */
 export function escapeTag(text: string): string {
   return /[,= ]/.test(text) ? text.replaceAll(/[,= ]/g, "\\$&") : text;
 }
 
 const BASIS = 0x811c9dc5;
 const PRIME = 0x01000193;
-/** Stands between texts: no byte. */
+/** The separator between hashed strings, which differs from every byte value. */
 const END = 0x100;
 
 /**
- * Hashes series to 32 bits, which are rarely equal for two of them. Tags that are the same objects
- * as those of the series before are not hashed again.
+ * Computes 32-bit hashes of series. It reuses the hashes of tags that are the same objects as in
+ * the previous series.
  */
 export class TagsHasher {
   #tags: readonly Tag[] = [];
   readonly #hashes: number[] = [];
 
-  /** Tags are binary and sorted. */
+  /** The tags must be binary strings, sorted by key. */
   hash(measurementId: number, tags: readonly Tag[]): number {
     const before = this.#tags;
     let hash = Math.imul(measurementId ^ BASIS, 0x85ebca6b);

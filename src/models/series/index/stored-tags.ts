@@ -1,6 +1,6 @@
 /**
- * Tags of series by their ids, read from the rows that have some series each (tag-block.ts). For
- * ascending ids each row is read once: the place in the last one is kept.
+ * Looks up the tags of a series by id in the tag blocks (tag-block.ts). The reader keeps its
+ * position in the last block, so lookups with ascending ids read each row only once.
  */
 import { readKeyU32 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -9,7 +9,7 @@ import type { Tag } from "./series-tags.ts";
 import { TagBlock } from "./tag-block.ts";
 
 interface Place {
-  /** Not held: a snapshot keeps memory. */
+  /** The reference is weak because a snapshot retains memory. */
   readonly view: WeakRef<ReadView>;
   readonly measurementId: number;
   readonly block: TagBlock;
@@ -18,7 +18,10 @@ interface Place {
 export class StoredTags {
   #place: Place | undefined;
 
-  /** Binary, to be read before the next call; undefined: there is no such series. */
+  /**
+   * Returns the tags as binary strings, or undefined if the series does not exist. The array is
+   * valid only until the next call.
+   */
   get(view: ReadView, measurementId: number, seriesId: number): readonly Tag[] | undefined {
     const place = this.#place;
     const isNear =
@@ -33,7 +36,9 @@ export class StoredTags {
     return block.tags;
   }
 
-  /** Those of all series of a measurement, by id; binary, to be read before the next. */
+  /**
+   * Yields the binary-string tags of all series of a measurement in id order, reusing the array.
+   */
   *all(view: ReadView, measurementId: number): Iterable<readonly Tag[]> {
     const start = tagsKey(measurementId, 0);
     const end = tagsKey(measurementId + 1, 0);
@@ -43,13 +48,13 @@ export class StoredTags {
     }
   }
 
-  /** Rows were changed. */
+  /** Discards the cached position. It must be called when rows change. */
   clear(): void {
     this.#place = undefined;
   }
 }
 
-/** The block that has the series, if there is one. */
+/** Returns the block that would contain the series, if there is one. */
 function blockWith(view: ReadView, measurementId: number, seriesId: number): TagBlock | undefined {
   const start = tagsKey(measurementId, 0);
   const end = tagsKey(measurementId, seriesId + 1);
@@ -59,7 +64,7 @@ function blockWith(view: ReadView, measurementId: number, seriesId: number): Tag
   return undefined;
 }
 
-/** The first series of a row with tags. */
+/** Extracts the id of the first series from the key of a tag block. */
 export function readSeriesId(key: string): number {
   return readKeyU32(key, key.length - 4);
 }

@@ -27,7 +27,7 @@ const tagSets: readonly (readonly Tag[])[] = [
   ],
 ];
 
-test("readTagBlock gives back what writeTagBlock wrote, in blocks that are not too large", () => {
+test("readTagBlock reverses writeTagBlock, and blocks stay within their size limit", () => {
   const series = Array.from({ length: 150 }, (_, i): TaggedSeries => {
     return { id: 1000 + i * i, tags: tagSets[i % tagSets.length] ?? [] };
   });
@@ -43,7 +43,7 @@ test("readTagBlock gives back what writeTagBlock wrote, in blocks that are not t
   assert.deepEqual(read, series);
 });
 
-test("TagBlock.seek finds series that are there, going forward", () => {
+test("TagBlock.seek moves forward to existing series", () => {
   const writer = new IndexWriter();
   const ids = [5, 6, 9];
   writeTagBlock(

@@ -1,32 +1,32 @@
 /**
- * Tags of some series of one measurement that were made one after the other: the value of a row of
- * the index. Most of their tags are those of the series before, at the same place.
+ * A tag block is an index row with the tags of consecutively created series of one measurement.
+ * Most tags equal the tag at the same position in the previous series, so only changes are stored.
  *
- *   series   id less the one before (of the first: less that in the row's key), how many tags, tags
- *   tag      0: as the one at this place of the series before
- *            1, length, bytes: another value
- *            2, length, bytes, length, bytes: another key and value
+ *   series   id minus the previous id (initially the id in the row key), tag count, tags
+ *   tag      0: same as the tag at this position in the previous series
+ *            1, length, bytes: a different value
+ *            2, length, bytes, length, bytes: a different key and value
  *
- * Numbers are LEB128; keys and values binary, ascending by key.
+ * Numbers are LEB128. Keys and values are raw bytes, and tags are sorted by key.
  */
 import type { IndexWriter } from "../columns/index-bytes.ts";
 import { IndexReader } from "../columns/index-bytes.ts";
 import type { Tag } from "./series-tags.ts";
 
-/** Series in a block: finding one reads half of them. */
+/** The maximum number of series in a block. A lookup decodes half of them on average. */
 export const BLOCK_SERIES_MAX = 64;
-/** Bytes at which a block is full. */
+/** The size in bytes at which a block is considered full. */
 export const BLOCK_BYTES_FULL = 8 * 1024;
 
 const noTags: readonly Tag[] = [];
 
 export interface TaggedSeries {
   readonly id: number;
-  /** Binary, ascending by key. */
+  /** The tags as binary strings, sorted by key. */
   readonly tags: readonly Tag[];
 }
 
-/** Writes as many series from `start` on as a block takes; returns the place of the next one. */
+/** Writes one block of series beginning at `start`, and returns the index of the first one left. */
 export function writeTagBlock(
   writer: IndexWriter,
   series: readonly TaggedSeries[],
@@ -74,17 +74,17 @@ export class TagBlock {
     this.#id = firstId;
   }
 
-  /** Of the series that next() went to. */
+  /** The id of the current series. */
   get id(): number {
     return this.#id;
   }
 
-  /** Binary; the array changes with next(). */
+  /** The tags of the current series, as binary strings. next() modifies the array. */
   get tags(): readonly Tag[] {
     return this.#tags;
   }
 
-  /** Moves to the next series, false: there is none. */
+  /** Advances to the next series. Returns false at the end. */
   next(): boolean {
     const reader = this.#reader;
     if (reader.isDone) return false;
@@ -102,14 +102,14 @@ export class TagBlock {
     return true;
   }
 
-  /** Moves on to the series with this id; false: it does not exist, or was passed already. */
+  /** Advances to the series with this id. Returns false if it is missing or was already passed. */
   seek(id: number): boolean {
     while (this.#id < id || !this.#isBegun) if (!this.next()) return false;
     return this.#id === id;
   }
 }
 
-/** All series of a block. */
+/** Decodes all series of a block. */
 export function readTagBlock(firstId: number, bytes: Uint8Array): TaggedSeries[] {
   const block = new TagBlock(firstId, bytes);
   const series: TaggedSeries[] = [];

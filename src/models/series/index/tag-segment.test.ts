@@ -5,12 +5,12 @@ import { segmentsOf } from "./index-rows.ts";
 import { MergedValues } from "./merged-values.ts";
 import { idsWithValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
 
-test("a value with more series than an entry takes goes over entries and blocks", async () => {
+test("a value with too many series for one entry spans several entries and blocks", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   shard.run((tx) => {
     const writer = new TagSegmentWriter(`${segmentsOf(1, "k")}0001`, "");
     writer.add(tx, "a", 1);
-    // Descending: they are sorted where they are written together.
+    // The ids are added in descending order, and the writer sorts them within each entry.
     for (let id = 50_000; id > 1; id--) writer.add(tx, "b", id * 5);
     writer.add(tx, "c", 2);
     writer.finish(tx);

@@ -1,16 +1,16 @@
 /**
- * A segment: values of one tag of a measurement, in order, with the series that have them. An
- * operation writes a segment for each tag; value-merger.ts merges many small ones into a few large
- * ones. A series is in one segment of each of its tags.
+ * A segment lists values of one tag of a measurement in sorted order, each with the series that
+ * have it. An operation writes one segment per tag, and value-merger.ts merges small segments into
+ * larger ones. For each of its tags, a series appears in exactly one segment.
  *
- *   state u8     0: entries follow; 1: they are in blocks; 2: it is not whole yet, and not read
- *   name         length and bytes of the tag key, if it was cut in the row's key; else length 0
- *   series       how many there are
- *   blocks       if there are, of each: the length and bytes of a separator, which is not larger
- *                than its first value and, unless it was cut, not smaller than any value before
+ *   state u8     0: entries follow inline; 1: entries are in blocks; 2: unfinished, and not read
+ *   name         length and bytes of the tag key if the row key truncates it, otherwise length 0
+ *   series       the number of series
+ *   blocks       for each block, the length and bytes of a separator that is not greater than the
+ *                block's first value and, unless truncated, not less than any earlier value
  *
- * Numbers are LEB128, entries and blocks those of value-block.ts. A tag of the empty key and value
- * has all series of the measurement.
+ * Numbers are LEB128, and value-block.ts defines entries and blocks. A pseudo-tag with an empty key
+ * and value lists all series of the measurement.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32, sharedBytes } from "../../../base/key.ts";
@@ -23,9 +23,9 @@ import { blocksOfSegment, prefixEnd, readKeyPart, segmentsOfMeasurement } from "
 import type { SeriesIds } from "./series-ids.ts";
 import { ValueBlock, ValueBlockWriter } from "./value-block.ts";
 
-/** Bytes at which a block is full. */
+/** The size in bytes at which a block is considered full. */
 const BLOCK_BYTES = 8 * 1024;
-/** Ids of an entry: more of a value are in the next ones. */
+/** The maximum number of ids in an entry. A value with more ids continues in the next entries. */
 const ENTRY_IDS_MAX = 4096;
 const FIRST_IDS = 16;
 const SEPARATOR_BYTES_MAX = 256;
@@ -36,11 +36,11 @@ const segmentState = { inline: 0, blocks: 1, unfinished: 2 } as const;
 export interface TagSegment {
   readonly key: Key;
   readonly isWhole: boolean;
-  /** The tag key, if it does not stand whole in the row's key. */
+  /** The full tag key if the row key truncates it, and "" otherwise. */
   readonly name: string;
   readonly seriesCount: number;
   readonly isInline: boolean;
-  /** Behind all that. */
+  /** The row's value, and the offset at which the data after the header starts. */
   readonly bytes: Uint8Array;
   readonly at: number;
 }
@@ -55,7 +55,7 @@ export function readTagSegment(key: Key, bytes: Uint8Array): TagSegment {
   return { key, isWhole, name, seriesCount, isInline, bytes, at: reader.at };
 }
 
-/** The whole segments whose keys start with `prefix`. */
+/** Returns the finished segments whose keys start with `prefix`. */
 export function readTagSegments(view: ReadView, prefix: Key): TagSegment[] {
   const rows = view.range(prefix, prefixEnd(prefix));
   return Array.from(rows, ([key, bytes]) => readTagSegment(key, bytes)).filter(
@@ -63,14 +63,17 @@ export function readTagSegments(view: ReadView, prefix: Key): TagSegment[] {
   );
 }
 
-/** A tag of a measurement; its key is binary. */
+/** A tag of a measurement. `key` is a binary string. */
 export interface TagWithSegments {
   readonly key: string;
-  /** What the keys of its segments start with. */
+  /** The key prefix of the tag's segments. */
   readonly prefix: Key;
 }
 
-/** In the order of their keys, as far as those are not cut. First comes the empty one, of all. */
+/**
+ * Yields the tags of a measurement in key order, except that truncated keys sort only by their
+ * prefix. The empty pseudo-tag that lists all series comes first.
+ */
 export function* tagsWithSegments(
   view: ReadView,
   measurementId: number,
@@ -94,7 +97,7 @@ export function removeTagSegment(tx: Transaction, { key, isInline }: TagSegment)
   tx.deleteRange(blocks, prefixEnd(blocks));
 }
 
-/** Writes a segment, in one operation or several. Values come in their order. */
+/** Writes a segment in one or more operations. Values must be added in ascending order. */
 export class TagSegmentWriter {
   readonly key: Key;
   readonly #name: string;
@@ -109,13 +112,13 @@ export class TagSegmentWriter {
   #blocks = 0;
   #seriesCount = 0;
 
-  /** `name` is the tag key if it was cut in the segment's key, else "". */
+  /** `name` is the full tag key if the segment's key truncates it, and "" otherwise. */
   constructor(key: Key, name: string) {
     this.key = key;
     this.#name = name;
   }
 
-  /** Marks the segment as unfinished: its blocks are found then if it never becomes whole. */
+  /** Stores the segment as unfinished, so that its blocks can be cleaned up if it is abandoned. */
   begin(tx: Transaction): void {
     tx.put(this.key, this.#head(segmentState.unfinished).written());
   }
@@ -128,7 +131,9 @@ export class TagSegmentWriter {
     this.#ids[this.#count++] = id;
   }
 
-  /** Writes what is left and makes the segment whole; none of it is there if it has no series. */
+  /**
+   * Writes the remaining entries and marks the segment as finished. An empty segment is deleted.
+   */
   finish(tx: Transaction): void {
     this.#endEntry(tx);
     if (this.#seriesCount === 0) return tx.delete(this.key);
@@ -190,12 +195,12 @@ export class TagSegmentCursor implements SegmentCursor {
     this.#segment = segment;
   }
 
-  /** The entry that next() went to. */
+  /** The current entry. */
   get entry(): ValueBlock {
     return this.#block as ValueBlock;
   }
 
-  /** Moves to the next entry; false: there is none. The view must show the segment as it was. */
+  /** Advances to the next entry, or returns false at the end. The segment must not have changed. */
   next(view: ReadView): boolean {
     while (this.#block?.next() !== true) {
       this.#block = this.#open(view, this.#next++);
@@ -204,13 +209,13 @@ export class TagSegmentCursor implements SegmentCursor {
     return true;
   }
 
-  /** Moves to the first entry of a value; false: it has none. */
+  /** Moves to the first entry of a value. Returns false if the segment lacks the value. */
   seek(view: ReadView, value: string): boolean {
     this.#next = this.#segment.isInline ? 0 : blockOf(this.#segment, value);
     for (;;) {
       this.#block = undefined;
       if (!this.next(view)) return false;
-      // Where a separator was cut, the value may be in blocks before.
+      // If a separator was truncated, the value may start in an earlier block.
       if (this.#next === 1 || this.entry.compare(value) < 0) break;
       this.#next -= 2;
     }
@@ -235,7 +240,7 @@ export function mergedEntries(
   return new MergedCursors(view, cursors, (a, b) => a.entry.value < b.entry.value);
 }
 
-/** The last block whose separator is smaller than the value; the first, if none is. */
+/** Returns the number of the last block whose separator is less than `value`, or 0 if none is. */
 function blockOf({ bytes, at }: TagSegment, value: string): number {
   const reader = new IndexReader(bytes, at);
   let block = 0;
@@ -247,7 +252,7 @@ function blockOf({ bytes, at }: TagSegment, value: string): number {
   return block;
 }
 
-/** Reads a text of this length; returns whether it is smaller than the value. */
+/** Consumes a string of `length` bytes and returns whether it sorts before `value`. */
 function isBefore(reader: IndexReader, length: number, value: string): boolean {
   const { bytes, at } = reader;
   reader.at += length;
@@ -259,7 +264,7 @@ function isBefore(reader: IndexReader, length: number, value: string): boolean {
   return length < value.length;
 }
 
-/** The ids that the segments have of a value. */
+/** Returns the sets of series ids that the segments list for a value. */
 export function idsWithValue(
   view: ReadView,
   segments: readonly TagSegment[],

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { ValueBlock, ValueBlockWriter } from "./value-block.ts";
 
-test("ValueBlock gives back values and ids, and compares as strings do", () => {
+test("ValueBlock reads back values and ids, and compares in string order", () => {
   const ids = fc
     .uniqueArray(fc.nat({ max: 0xffffffff }), { minLength: 1, maxLength: 40 })
     .map((list) => Uint32Array.from(list).sort());

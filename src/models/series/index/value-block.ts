@@ -1,11 +1,11 @@
 /**
- * Values of a tag and the series that have them, in the order of the values' bytes.
+ * Encodes the values of a tag in byte order, each with the ids of the series that have it.
  *
- *   entry   how many bytes the value begins with that the one before does, the length and the bytes
- *           of the rest; how many ids; one: the id; more: the length of what follows, the first id,
- *           and how much larger each is than the one before
+ *   entry   the length of the prefix shared with the previous value, the length and bytes of the
+ *           rest, and the id count; then either the single id, or the byte length of the id list,
+ *           the first id and the deltas between ids
  *
- * Numbers are LEB128. A value with many ids has several entries, one after the other.
+ * Numbers are LEB128. A value with many ids has several consecutive entries.
  */
 import { sharedBytes } from "../../../base/key.ts";
 import { writeVarint } from "../../../base/protobuf.ts";
@@ -13,15 +13,15 @@ import { IndexReader, IndexWriter, LEB_BYTES_MAX } from "../columns/index-bytes.
 import type { SeriesIds } from "./series-ids.ts";
 
 const FIRST_VALUE_BYTES = 64;
-/** Up to this length a loop is faster than a call that leaves JavaScript. */
+/** Up to this length, copying in a loop is faster than a native call. */
 const LOOP_BYTES_MAX = 40;
 
-/** Writes entries one after the other. */
+/** Appends entries to a block. */
 export class ValueBlockWriter {
   readonly #writer = new IndexWriter();
   #last = "";
 
-  /** Starts again. */
+  /** Resets the writer for a new block. */
   clear(): void {
     this.#writer.at = 0;
     this.#last = "";
@@ -31,12 +31,12 @@ export class ValueBlockWriter {
     return this.#writer.at;
   }
 
-  /** To be read before the next add(). */
+  /** Returns a view of the written bytes, which is valid until the next add(). */
   written(): Buffer {
     return this.#writer.written();
   }
 
-  /** Values must be ascending; ids, too, of which the first `count` are taken. */
+  /** Appends a value with the first `count` of `ids`. Both values and ids must be ascending. */
   add(value: string, ids: SeriesIds, count = ids.length): void {
     const writer = this.#writer;
     const shared = sharedBytes(this.#last, value);
@@ -53,7 +53,7 @@ export class ValueBlockWriter {
     const writer = this.#writer;
     writer.reserve((count + 1) * LEB_BYTES_MAX);
     const { bytes } = writer;
-    // The length goes in front, when it is known.
+    // Leave space for the length prefix, which is known only after the ids are written.
     const start = writer.at + LEB_BYTES_MAX;
     let at = start;
     let before = 0;
@@ -68,7 +68,7 @@ export class ValueBlockWriter {
   }
 }
 
-/** Iterates over entries. */
+/** Iterates over the entries of a block. */
 export class ValueBlock {
   readonly #reader: IndexReader;
   #bytes = Buffer.allocUnsafe(FIRST_VALUE_BYTES);
@@ -78,28 +78,28 @@ export class ValueBlock {
   #firstId = 0;
   #idsAt = 0;
 
-  /** The entries are in `bytes` from `at` on. */
+  /** The entries start at offset `at` of `bytes`. */
   constructor(bytes: Uint8Array, at = 0) {
     this.#reader = new IndexReader(bytes, at);
   }
 
-  /** Binary. */
+  /** The current entry's value, as a binary string. */
   get value(): string {
     return (this.#value ??= this.#bytes.toString("latin1", 0, this.#length));
   }
 
-  /** How many series the entry has. */
+  /** The number of series in the current entry. */
   get count(): number {
     return this.#count;
   }
 
-  /** The least of its ids. */
+  /** The smallest series id in the current entry. */
   get firstId(): number {
     if (this.#count === 1) return this.#firstId;
     return new IndexReader(this.#reader.bytes, this.#idsAt).leb();
   }
 
-  /** Moves to the next entry; false: there is none. */
+  /** Advances to the next entry. Returns false at the end. */
   next(): boolean {
     const reader = this.#reader;
     if (reader.isDone) return false;
@@ -124,7 +124,7 @@ export class ValueBlock {
     return true;
   }
 
-  /** Less than 0: the value is before `other`; 0: it is the same. */
+  /** Compares the current value with `other`, and returns a negative number if it sorts first. */
   compare(other: string): number {
     const bytes = this.#bytes;
     const length = Math.min(this.#length, other.length);
@@ -135,7 +135,9 @@ export class ValueBlock {
     return this.#length - other.length;
   }
 
-  /** Copies the ids of the entry to `into`, where there is room, from `start` on. */
+  /**
+   * Copies the current entry's ids into `into` at index `start`. The array must be large enough.
+   */
   copyIds(into: SeriesIds, start: number): void {
     if (this.#count === 1) {
       into[start] = this.#firstId;

@@ -15,7 +15,7 @@ function openMerger(): ValueMerger {
   return new ValueMerger({ nextSegment: () => number++, onPurged: () => assert.fail() });
 }
 
-/** A segment of so many values, each of one series. */
+/** Writes a segment with the given number of values, each of which has one series. */
 function addRun(shard: Shard, merger: ValueMerger, first: number, count = 3000): void {
   shard.run((tx) => {
     const run = new TagSegmentWriter(`${prefix}\0\0\0${String.fromCharCode(first % 251)}`, "");
@@ -33,7 +33,7 @@ function idsOf(shard: Shard): number[] {
   return ids;
 }
 
-test("ValueMerger makes one segment of eight, in several operations", async () => {
+test("ValueMerger merges eight segments into one over several operations", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const merger = openMerger();
   for (let first = 1; first <= 8; first++) {
@@ -51,7 +51,7 @@ test("ValueMerger makes one segment of eight, in several operations", async () =
   assert.equal(readTagSegments(shard.tip, prefix).length, 1);
 });
 
-test("ValueMerger removes what a merge left that was broken off", async () => {
+test("ValueMerger removes the leftovers of an interrupted merge", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const first = openMerger();
   for (let run = 1; run <= 8; run++) addRun(shard, first, run);
@@ -67,7 +67,7 @@ test("ValueMerger removes what a merge left that was broken off", async () => {
   assert.ok(blocks < 50, `${blocks} blocks`);
 });
 
-test("ValueMerger gives up when the runs are not there any more", async () => {
+test("ValueMerger abandons a merge whose segments were deleted", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const merger = openMerger();
   for (let run = 1; run <= 8; run++) addRun(shard, merger, run);

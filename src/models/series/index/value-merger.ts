@@ -1,12 +1,13 @@
 /**
- * Merges segments, in operations of bounded work: SEGMENTS_MERGED of about one size become one, so
- * a series is rewritten a few times until there are millions. Removed series are left out; when a
- * measurement has many of those, all of its segments are merged, and then it has none.
+ * Merges tag segments in operations of bounded size. SEGMENTS_MERGED segments of similar size
+ * become one, so a series is rewritten only a few times even among millions. Merges omit deleted
+ * series. When a measurement has many tombstones, a purge merges all of its segments and then
+ * removes the tombstones.
  *
- *   onSegment(), removed() ──▶ due ── step() … step() ──▶ merged: only the new segment is left
+ *   onSegment(), purge() ──▶ due ── step() … step() ──▶ merged: only the new segment is left
  *
- * An unfinished segment is marked in its row. If it is never finished, because of a crash or
- * because its measurement is gone, the next merge of its tag removes it.
+ * An unfinished segment is marked in its row. If it is abandoned, because of a crash or because its
+ * measurement was dropped, the next merge of its tag removes it.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32 } from "../../../base/key.ts";
@@ -28,34 +29,34 @@ import {
 } from "./tag-segment.ts";
 import type { TagSegment, TagSegmentCursor } from "./tag-segment.ts";
 
-/** Segments of about one size that become one. */
+/** The number of similarly sized segments that are merged into one. */
 const SEGMENTS_MERGED = 8;
-/** Work of one step: ids, and some more for each entry. */
+/** The work budget of one step. Each id costs 1, and each entry an additional ENTRY_COST. */
 const STEP_COST = 32 * 1024;
 const ENTRY_COST = 4;
-/** Tags of which it is counted how many segments they got. */
+/** The maximum number of tags whose new segments are counted. */
 const COUNTED_MAX = 50_000;
 
 export interface MergerOptions {
   /** Returns a number for a new segment. */
   readonly nextSegment: (tx: Transaction) => number;
-  /** Called in the operation after which `series` removed ones are no longer in any segment. */
+  /** Called in the operation that completes a purge, with the number of tombstones removed. */
   readonly onPurged: (tx: Transaction, measurementId: number, series: number) => void;
 }
 
-/** A measurement whose segments are rid of series that are gone. */
+/** The state of a purge, which removes deleted series from all segments of a measurement. */
 interface Purge {
   readonly measurementId: number;
   readonly gone: Gone;
-  /** Of the segments of its tags that are not merged yet. */
+  /** The segment key prefixes of the tags that remain to be merged. */
   readonly prefixes: Key[];
 }
 
 export class ValueMerger {
   readonly #options: MergerOptions;
-  /** Segments that a tag got since it was merged. */
+  /** The number of segments that each tag has received since its last merge. */
   readonly #counts = new Map<Key, number>();
-  /** What the keys of the segments of a tag start with. */
+  /** The segment key prefixes of the tags that are due for a merge. */
   readonly #due = new Set<Key>();
   readonly #purges = new Set<number>();
   #purge: Purge | undefined;
@@ -70,7 +71,7 @@ export class ValueMerger {
     return isBusy || this.#due.size > 0 || this.#purges.size > 0;
   }
 
-  /** A tag got a segment; `prefix` is what the keys of its segments start with. */
+  /** Counts a new segment for the tag with the given segment key prefix. */
   onSegment(prefix: Key): void {
     const count = (this.#counts.get(prefix) ?? 0) + 1;
     this.#counts.delete(prefix);
@@ -83,23 +84,23 @@ export class ValueMerger {
     }
   }
 
-  /** A tag may have many segments. */
+  /** Schedules a check of whether a tag has enough segments to merge. */
   consider(prefix: Key): void {
     this.#due.add(prefix);
   }
 
-  /** Many series of a measurement are gone. */
+  /** Schedules a purge of a measurement's deleted series. */
   purge(measurementId: number): void {
     this.#purges.add(measurementId);
   }
 
-  /** Forgets unfinished merges: their rows were rolled back. */
+  /** Abandons the merges in progress after their rows were rolled back. */
   clear(): void {
     this.#merge = undefined;
     this.#purge = undefined;
   }
 
-  /** Does some of what is due, in an operation of its own. */
+  /** Performs one step of the pending work in a dedicated operation. */
   step(tx: Transaction): void {
     tx.onUndone(() => this.clear());
     this.#merge ??= this.#next(tx);
@@ -113,7 +114,7 @@ export class ValueMerger {
         SEGMENTS_MERGED,
         ({ seriesCount }) => seriesCount,
       );
-      // When these are merged there may be enough larger ones.
+      // The tag stays due, because this merge may yield enough larger segments for another.
       if (segments.length > 0) return this.#begin(tx, prefix, segments);
       this.#due.delete(prefix);
     }
@@ -139,7 +140,7 @@ export class ValueMerger {
   }
 }
 
-/** Segments on their way into one. */
+/** A merge of several segments that is in progress. */
 class Merge {
   readonly #segments: readonly TagSegment[];
   readonly #gone: SeriesIds;
@@ -162,9 +163,9 @@ class Merge {
     this.#writer.begin(tx);
   }
 
-  /** True: there is nothing left to do. */
+  /** Merges the next entries, and returns true when the merge is over. */
   step(tx: Transaction): boolean {
-    // The measurement may be gone, or the tag have another name.
+    // The output row is missing if, for example, the measurement was dropped meanwhile.
     if (tx.get(this.#writer.key) === undefined) return true;
     for (let cost = 0; cost < STEP_COST;) {
       const entry = this.#entries.first?.entry;
@@ -191,7 +192,7 @@ class Merge {
   }
 }
 
-/** Removes those that never became whole. */
+/** Returns the finished segments of a tag, and deletes abandoned ones. */
 function wholeSegments(tx: Transaction, prefix: Key): readonly TagSegment[] {
   const rows = Array.from(tx.range(prefix, prefixEnd(prefix)), (row) => readTagSegment(...row));
   for (const segment of rows) if (!segment.isWhole) removeTagSegment(tx, segment);

@@ -5,7 +5,7 @@ import { fieldType } from "../columns/field-type.ts";
 
 const place = { measurementId: 1, seriesId: 2, seconds: 3, nanos: 4 };
 
-test("BatchBuilder keeps the last of several values of a field, and its integer", () => {
+test("BatchBuilder keeps the last value of a repeated field, including 64-bit integers", () => {
   const batch = new BatchBuilder();
   batch.begin({ id: 1, windowHours: 24 });
   batch.addInteger(5, 2n ** 60n);
@@ -18,7 +18,7 @@ test("BatchBuilder keeps the last of several values of a field, and its integer"
   assert.equal(batch.values[1], 2);
 });
 
-test("BatchBuilder.dropRow forgets the fields since the last row", () => {
+test("BatchBuilder.dropRow discards the fields of the unfinished row", () => {
   const batch = new BatchBuilder();
   batch.begin({ id: 1, windowHours: 24 });
   batch.addNumber(1, fieldType.float, 1);
@@ -28,7 +28,7 @@ test("BatchBuilder.dropRow forgets the fields since the last row", () => {
   assert.deepEqual([batch.rows, batch.fields, batch.bigs.size], [1, 1, 0]);
 });
 
-test("BatchBuilder grows, and is empty when it begins again", () => {
+test("BatchBuilder grows, and is empty after a reset", () => {
   const batch = new BatchBuilder();
   batch.begin({ id: 1, windowHours: 24 });
   for (let row = 0; row < 3000; row++) {
