@@ -12,7 +12,7 @@
  *   sealed    "Sn"                                                               sealer.ts
  *   outbox    "So", record u48, position u32                                     outbox-entry.ts
  *   delivered "Sm"                                                               outbox-entry.ts
- *   brought   "Sq"                                                               outbox-entry.ts
+ *   forwarded "Sq"                                                               outbox-entry.ts
  *   removal   "Sr"                                                               removal-note.ts
  *
  * A window is encoded as its start hour plus 2^31. `first` is the time offset of a block's first

@@ -1,16 +1,16 @@
 /**
- * A WriteBatch that is filled row by row and used again. A row is begun by adding its fields, and
- * ended by endRow(); until then dropRow() takes back what was added.
+ * A reusable WriteBatch that is filled row by row. The caller adds the fields of a row, and then
+ * either completes the row with endRow() or discards it with dropRow().
  */
 import type { FieldType } from "../columns/field-type.ts";
 import { fieldType } from "../columns/field-type.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
-/** Of what is filled next: grown when it is full. */
+/** The initial capacities. The arrays double when they are full. */
 const ROWS_AT_FIRST = 1024;
 const FIELDS_AT_FIRST = 8192;
 
-/** What a row is about. */
+/** The series and time of a row. */
 export interface RowPlace {
   readonly measurementId: number;
   readonly seriesId: number;
@@ -22,7 +22,7 @@ export class BatchBuilder implements WriteBatch {
   policyId = 0;
   windowHours = 0;
   rows = 0;
-  /** Fields, those of the row that is not ended included. */
+  /** The number of field values, including those of the unfinished row. */
   fields = 0;
   measurementIds = new Uint32Array(ROWS_AT_FIRST);
   seriesIds = new Uint32Array(ROWS_AT_FIRST);
@@ -34,10 +34,10 @@ export class BatchBuilder implements WriteBatch {
   values = new Float64Array(FIELDS_AT_FIRST);
   readonly texts: string[] = [];
   readonly bigs = new Map<number, bigint>();
-  /** Fields that more of the row can have without growing. */
+  /** The capacity of the field arrays. */
   #fieldsMax = FIELDS_AT_FIRST;
 
-  /** Empties it. */
+  /** Empties the batch and assigns it to a retention policy. */
   begin(policy: { readonly id: number; readonly windowHours: number }): void {
     this.policyId = policy.id;
     this.windowHours = policy.windowHours;
@@ -47,7 +47,7 @@ export class BatchBuilder implements WriteBatch {
     this.bigs.clear();
   }
 
-  /** A float, a boolean (0 or 1), or an integer that is safe. */
+  /** Adds a float, a boolean (0 or 1) or a safe integer. */
   addNumber(id: number, type: FieldType, value: number): void {
     const at = this.fields++;
     if (at === this.#fieldsMax) this.#growFields();
@@ -68,13 +68,15 @@ export class BatchBuilder implements WriteBatch {
     this.texts.push(value);
   }
 
-  /** Ends the row. Of several values of one field the last stays. */
+  /** Completes the row. If a field was added more than once, its last value wins. */
   endRow({ measurementId, seriesId, seconds, nanos }: RowPlace): void {
     this.addRow(measurementId, seriesId);
     this.setTime(seconds, nanos);
   }
 
-  /** Ends the row; setTime() is called next. Apart, so that a fast caller makes no object. */
+  /**
+   * Completes the row, after which setTime() must be called. Unlike endRow(), this needs no object.
+   */
   addRow(measurementId: number, seriesId: number): void {
     const start = this.fieldStart[this.rows] as number;
     if (hasRepeat(this.fieldIds, start, this.fields)) this.#keepLast(start);
@@ -85,13 +87,13 @@ export class BatchBuilder implements WriteBatch {
     this.fieldStart[row + 1] = this.fields;
   }
 
-  /** The time of the row that was ended last. */
+  /** Sets the time of the most recently completed row. */
   setTime(seconds: number, nanos: number): void {
     this.seconds[this.rows - 1] = seconds;
     this.nanos[this.rows - 1] = nanos;
   }
 
-  /** Forgets the fields that were added since the last row. */
+  /** Discards the fields of the unfinished row. */
   dropRow(): void {
     const start = this.fieldStart[this.rows] as number;
     for (let i = start; this.bigs.size > 0 && i < this.fields; i++) this.bigs.delete(i);
@@ -145,7 +147,7 @@ export function grown<T extends Uint8Array | Uint16Array | Int32Array | Uint32Ar
   return to;
 }
 
-/** Whether an id repeats: fields come in one order nearly always, ascending or not. */
+/** Returns whether a field id repeats. Ascending ids, the usual case, need only one pass. */
 function hasRepeat(ids: Uint16Array, start: number, end: number): boolean {
   let isAscending = true;
   for (let i = start + 1; i < end; i++) {

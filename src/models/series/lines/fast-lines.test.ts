@@ -1,4 +1,6 @@
-/** Which lines go the fast way; that it reads them right is the fuzz test's of line-writer. */
+/**
+ * Tests which lines take the fast path. line-writer.fuzz.test.ts checks that they parse correctly.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BatchBuilder } from "./batch-builder.ts";
@@ -52,7 +54,7 @@ function readFast(text: string): number {
   return next;
 }
 
-test("FastLines reads usual lines of known series and fields", () => {
+test("FastLines parses ordinary lines of known series and fields", () => {
   const lines = [
     "m,t=a\\ b f=1 1",
     "m,t=1 f=1 1",
@@ -67,7 +69,7 @@ test("FastLines reads usual lines of known series and fields", () => {
   }
 });
 
-test("FastLines gives up the rest, without a trace", () => {
+test("FastLines declines all other lines without side effects", () => {
   const lines = [
     "",
     "m,t=a\\ c f=1",

@@ -1,10 +1,9 @@
 /**
- * The fast parser of lines: for those whose fields are known, in the same order as before, and
- * without escapes, but for those in the key of a known series. For all other lines it gives up
- * without side effects. A new series is looked up last, after everything else of the line has been
- * read.
+ * The fast path of the line protocol parser. It handles lines whose fields are already known and
+ * that have no escapes, except in the key of a cached series. It declines every other line without
+ * side effects, which is why a new series is looked up only after the rest of the line is parsed.
  *
- * No objects are made for a line, and strings only for string values and numbers of many digits.
+ * It allocates no objects per line, and strings only for string values and very long numbers.
  */
 import { assert } from "../../../base/assert.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
@@ -18,35 +17,39 @@ import type { FieldSlot, GroupShape, MeasurementShape } from "./measurement-shap
 import { precisionBySize } from "../catalog/precision.ts";
 import { beyondRetention } from "./write-report.ts";
 
-/** Whole numbers of so many digits, and quotients by powers of ten up to it, are exact. */
+/** Integers with up to this many digits are exact, and dividing them by 10^n rounds correctly. */
 const DIGITS_EXACT = 15;
-/** Bytes of a number that is left to the engine; longer ones have to be checked. */
+/** The longest number that is passed to Number(). Longer ones need the full parser's checks. */
 const NUMBER_BYTES_MAX = 26;
 const powersOfTen = Float64Array.from({ length: DIGITS_EXACT + 1 }, (_, i) => 10 ** i);
-/** Seconds of timestamps that are in range for sure. */
+/** Timestamps up to this many seconds are always in range. */
 const SECONDS_SAFE = 9_223_372_035;
 const TIME_DIGITS_MAX = 19;
 
 const GIVEN_UP = -1;
 
-/** For the innermost loops: the bundler inlines these, but not the properties of `byte`. */
+/**
+ * Constants for the innermost loops. The bundler inlines these, but not the properties of `byte`.
+ */
 const ZERO = 48;
 const NINE = 57;
 const COMMA = 44;
 const EQUALS = 61;
 const LOWER_I = 105;
-/** Integers of so many digits fit into 31 bits. */
+/** Integers with up to this many digits fit in 31 bits. */
 const DIGITS_SMALL = 9;
 
-/** Creates series of keys without escapes; may give up, too. */
+/** Resolves uncached series keys without escapes for the fast parser. It may decline a key. */
 export interface NewKeys {
-  /** What is known of the measurement with this name (binary). */
+  /** Returns the cached shape of a measurement, whose name is a binary string. */
   shapeOf(source: LineSource, name: string): MeasurementShape | undefined;
-  /** The series with the tags between `tagsStart` and the end of the key; -1: given up. */
+  /**
+   * Finds or creates the series whose tags start at `tagsStart`. Returns -1 to decline the line.
+   */
   seriesOf(key: HashedKey, shape: MeasurementShape, tagsStart: number): number;
 }
 
-/** Bytes of a key and fields that need no look at limits. */
+/** If the key and fields are shorter than this, the key length limit need not be checked. */
 const BYTES_SAFE = 60_000;
 
 export class FastLines {
@@ -59,13 +62,15 @@ export class FastLines {
   #end = 0;
   #seed = 0;
   #read = 0;
-  /** The key of the line, for the cache. */
+  /** The current line's series key, which is reused for each cache lookup. */
   readonly #key = { bytes: this.#bytes as Uint8Array, start: 0, end: 0, hash: 0 };
-  /** The key has a backslash: it is compared as it stands, and not split. */
+  /**
+   * Whether the key contains a backslash. Such a key is only looked up in the cache, not parsed.
+   */
   #isEscaped = false;
   #seconds = 0;
   #nanos = 0;
-  /** The text that they were read from, with the bytes before and after it; length 0: none. */
+  /** The position of the previous timestamp, including its delimiters. A length of 0 means none. */
   #timeStart = 0;
   #timeLength = 0;
 
@@ -74,7 +79,7 @@ export class FastLines {
     this.#newKeys = newKeys;
   }
 
-  /** Lines of this body go into this batch from now on. */
+  /** Sets the request body to parse and the batch that receives its points. */
   begin(source: LineSource, batch: BatchBuilder): void {
     this.#source = source;
     this.#batch = batch;
@@ -86,14 +91,14 @@ export class FastLines {
     this.#key.bytes = source.bytes;
   }
 
-  /** Points that were read since the last call. */
+  /** Returns the number of points parsed since the previous call. */
   takeRead(): number {
     const read = this.#read;
     this.#read = 0;
     return read;
   }
 
-  /** Reads the line at `start`; returns where the next one starts, or -1: nothing was done. */
+  /** Parses the line at `start`. Returns the start of the next line, or -1 if it was declined. */
   read(start: number): number {
     const batch = this.#batch;
     assert(batch !== undefined && this.#source !== undefined, "Lines must be begun");
@@ -130,8 +135,8 @@ export class FastLines {
   }
 
   /**
-   * Whether the fields that were read are those of the point's shard group. They are read again if
-   * the last line was of another group, which has other ones.
+   * Returns whether the parsed fields exist in the point's shard group. They are parsed again if
+   * the previous line belonged to a group with different fields.
    */
   #isInGroup(batch: BatchBuilder, shape: MeasurementShape, fieldsStart: number): boolean {
     const { current } = shape;
@@ -146,15 +151,17 @@ export class FastLines {
     return GIVEN_UP;
   }
 
-  /** Where the name of the measurement ends. */
+  /** Returns the end position of the measurement name. */
   #endOfName(start: number, keyEnd: number): number {
-    // Not by indexOf(), which would look for a comma in all that follows.
+    // indexOf() is not used, because it would search the whole rest of the body for a comma.
     let end = start;
     while (end < keyEnd && this.#bytes[end] !== COMMA) end++;
     return end;
   }
 
-  /** What is known of the measurement of the line at `start`; comments and the like have none. */
+  /**
+   * Returns the cached shape of the line's measurement, or undefined for comments and blank lines.
+   */
   #shapeAt(source: LineSource, start: number, nameEnd: number): MeasurementShape | undefined {
     const first = this.#bytes[start] as number;
     if (nameEnd === start || first <= byte.space || first === byte.hash) return undefined;
@@ -165,7 +172,7 @@ export class FastLines {
     return this.#seconds < seconds || (this.#seconds === seconds && this.#nanos < nanos);
   }
 
-  /** Hashes the measurement and tags; returns where the space after them is. */
+  /** Hashes the measurement and tags, and returns the position of the space after them. */
   #readKey(start: number): number {
     const words = this.#words;
     const limit = Math.min(this.#end, start + KEY_BYTES_MAX + 1);
@@ -186,7 +193,7 @@ export class FastLines {
     return end;
   }
 
-  /** The first space that is not escaped. The key has no backslash before `from`. */
+  /** Finds the first unescaped space. The key must have no backslash before `from`. */
   #endOfKey(from: number, limit: number): number {
     const bytes = this.#bytes;
     this.#isEscaped = false;
@@ -194,7 +201,7 @@ export class FastLines {
       const code = bytes[i] as number;
       if (code === byte.space && bytes[i - 1] !== byte.backslash) return i;
       if (code === byte.backslash) {
-        // Whether the second of two escapes what follows, lines and keys see differently.
+        // The escaping rules of lines and keys disagree on whether a second backslash is an escape.
         if (bytes[i + 1] === byte.backslash) return GIVEN_UP;
         this.#isEscaped = true;
       } else if (code === byte.newline) return GIVEN_UP;
@@ -202,7 +209,7 @@ export class FastLines {
     return GIVEN_UP;
   }
 
-  /** Reads fields; returns where the space, the newline or the end after them is. */
+  /** Parses the fields and returns the position just after them. */
   #readFields(batch: BatchBuilder, shape: GroupShape | undefined, start: number): number {
     if (shape === undefined) return GIVEN_UP;
     const bytes = this.#bytes;
@@ -252,7 +259,9 @@ export class FastLines {
     return undefined;
   }
 
-  /** Small enough to be inlined; it reads the most common values itself, short integers. */
+  /**
+   * Parses a value. It handles only short integers (the common case) itself, so V8 can inline it.
+   */
   #readValue(batch: BatchBuilder, slot: FieldSlot, start: number): number {
     if (slot.type !== fieldType.integer) return this.#readAnyValue(batch, slot, start);
     const bytes = this.#bytes;
@@ -280,7 +289,7 @@ export class FastLines {
       : this.#readBoolean(batch, slot, at);
   }
 
-  /** Reads digits, one dot between them, and the i or u of an integer. */
+  /** Parses digits with an optional decimal point or an integer suffix (i or u). */
   #readNumber(batch: BatchBuilder, slot: FieldSlot, start: number): number {
     const bytes = this.#bytes;
     const end = this.#end;
@@ -357,7 +366,7 @@ export class FastLines {
     return start + 1;
   }
 
-  /** `at`, if a value may end there. */
+  /** Returns `at` if a value can end at that position, and -1 otherwise. */
   #endOfValue(at: number): number {
     if (at >= this.#end) return at === this.#end ? at : GIVEN_UP;
     const code = this.#bytes[at];
@@ -374,7 +383,10 @@ export class FastLines {
     return lineEnd;
   }
 
-  /** Collectors send many lines with one timestamp. Others differ at the end, so start there. */
+  /**
+   * Returns whether the timestamp equals the previous line's, as is common with collectors. The
+   * comparison starts at the end, where timestamps usually differ.
+   */
   #isSameTime(start: number): boolean {
     const length = this.#timeLength;
     if (length < 4 || start + length > this.#end) return false;

@@ -9,7 +9,7 @@ function keyOf(text: string, seed = 1): HashedKey {
   return { bytes, start: 2, end, hash: hashKey(bytes, 2, { end, seed }) };
 }
 
-test("KeyCache finds what was added, by bytes and seed", () => {
+test("KeyCache finds added keys by their bytes and seed", () => {
   const cache = new KeyCache<string>();
   for (let i = 0; i < 5000; i++) cache.add(keyOf(`k${i}`), { measurement: "m", seriesId: i });
   for (let i = 0; i < 5000; i++) {
@@ -22,7 +22,7 @@ test("KeyCache finds what was added, by bytes and seed", () => {
   assert.equal(cache.find(keyOf("k1")), undefined);
 });
 
-test("KeyCache forgets what was not looked up for two generations, not what was", () => {
+test("KeyCache evicts only keys that were unused for two generations", () => {
   const cache = new KeyCache<string>();
   cache.add(keyOf("kept"), { measurement: "m", seriesId: 1 });
   cache.add(keyOf("lost"), { measurement: "m", seriesId: 2 });
@@ -36,7 +36,7 @@ test("KeyCache forgets what was not looked up for two generations, not what was"
   assert.equal(cache.find(keyOf("lost")), undefined);
 });
 
-test("KeyCache tells keys of equal hashes apart", () => {
+test("KeyCache distinguishes keys with equal hashes", () => {
   const cache = new KeyCache<string>();
   const a = { ...keyOf("a"), hash: 7 };
   const b = { ...keyOf("b"), hash: 7 };

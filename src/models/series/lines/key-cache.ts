@@ -1,27 +1,29 @@
 /**
- * Caches series by the bytes of their keys, as clients send them: a line of a known series is
- * neither split nor sorted nor unescaped. The size is bounded by two generations: what is not
- * looked up while one is filled is dropped with the next.
+ * Caches series by the raw bytes of their keys, so that the key of a known series need not be
+ * split, sorted or unescaped. Two generations bound the size: a key that is not looked up while the
+ * young generation fills is evicted with the old generation.
  *
- *   bytes ─▶ hash table (open addressing) ─▶ entry: where the bytes are kept, series, measurement
+ *   bytes ─▶ hash table (open addressing) ─▶ entry: position of the key bytes, series, measurement
  */
 import { wordsOf } from "./byte-words.ts";
 import { grown } from "./batch-builder.ts";
 
-/** Tables, chosen by the high bits of hashes: none becomes so large that growing takes long. */
+/**
+ * The number of high hash bits that select a table. Several small tables keep each resize short.
+ */
 const TABLE_BITS = 4;
-/** Bytes of keys in a generation of a table. */
+/** The maximum total key size in one generation of a table. */
 const KEY_BYTES_MAX = 3 * 1024 * 1024;
-/** Entries in a generation of a table. */
+/** The maximum number of entries in one generation of a table. */
 const ENTRIES_MAX = 1 << 16;
 
-/** What a key stands for. */
+/** The measurement and series that a key identifies. */
 export interface KeyedSeries<M> {
   readonly measurement: M;
   readonly seriesId: number;
 }
 
-/** The hash of bytes; `seed` identifies the database. */
+/** Hashes a range of bytes. `seed` identifies the database. */
 export function hashKey(bytes: Uint8Array, start: number, { end, seed }: HashEnd): number {
   let hash = hashSeed(seed);
   let i = start;
@@ -40,28 +42,28 @@ interface HashEnd {
 }
 
 /**
- * Adds a word, or one of the last bytes. The step is reversible, so the same key never has the same
- * hash in two databases.
+ * Mixes a word or a trailing byte into the hash. The step is reversible, so the same key never has
+ * the same hash in two databases.
  */
 export function hashStep(hash: number, value: number): number {
   const product = Math.imul(hash ^ value, 0x2c1b3c6d);
   return product ^ (product >>> 15);
 }
 
-/** What the hash of no bytes is. */
+/** Returns the initial hash value for a seed. */
 export function hashSeed(seed: number): number {
   return Math.imul(seed ^ 0x811c9dc5, 0x85ebca6b) | 0;
 }
 
 export class KeyCache<M> {
   #tables = newTables<M>();
-  /** The bytes of the last key: all keys of a body share one view. */
+  /** The buffer of the previous key, so that all keys of a request body share one DataView. */
   #bytes: Uint8Array = new Uint8Array(0);
   #words = wordsOf(this.#bytes);
-  /** Of the key that was found last. */
+  /** The series id from the last successful find(). */
   seriesId = 0;
 
-  /** The measurement of a key, its series in `seriesId`; undefined: it is not known. */
+  /** Returns the key's measurement and sets `seriesId`. Returns undefined on a cache miss. */
   find(key: HashedKey): M | undefined {
     const table = this.#tableOf(key);
     if (key.bytes !== this.#bytes) this.#words = wordsOf((this.#bytes = key.bytes));
@@ -70,12 +72,11 @@ export class KeyCache<M> {
     return measurement;
   }
 
-  /** Remembers a key that find() did not know. */
+  /** Adds a key after a cache miss. */
   add(key: HashedKey, series: KeyedSeries<M>): void {
     this.#tableOf(key).add(key, series);
   }
 
-  /** Forgets everything. */
   clear(): void {
     this.#tables = newTables();
   }
@@ -90,14 +91,14 @@ function newTables<M>(): (AgingTable<M> | undefined)[] {
   return Array.from({ length: 1 << TABLE_BITS }, () => undefined);
 }
 
-/** Two generations. */
+/** A hash table with a young and an old generation. */
 class AgingTable<M> {
   #young = new KeyTable<M>();
   #old = new KeyTable<M>();
-  /** Of the key that was found last. */
+  /** The series id from the last successful find(). */
   seriesId = 0;
 
-  /** The measurement of a key, its series in `seriesId`; undefined: it is not known. */
+  /** Returns the key's measurement and sets `seriesId`. Returns undefined on a cache miss. */
   find(key: HashedKey, words: DataView): M | undefined {
     let entry = this.#young.find(key, words);
     if (entry >= 0) {
@@ -121,7 +122,7 @@ class AgingTable<M> {
   }
 }
 
-/** A key where it stands, and its hash. Used again for each line. */
+/** The position of a series key in a buffer, and its hash. The object is reused for each line. */
 export interface HashedKey {
   readonly bytes: Uint8Array;
   readonly start: number;
@@ -130,7 +131,7 @@ export interface HashedKey {
 }
 
 class KeyTable<M> {
-  /** Entry + 1, 0: free; twice as many as entries at least. */
+  /** Each slot holds an entry's index plus 1, or 0 if it is free. At most half are in use. */
   #slots = new Int32Array(256);
   #hashes = new Int32Array(128);
   #starts = new Uint32Array(128);
@@ -153,7 +154,7 @@ class KeyTable<M> {
     return this.#measurements[entry] as M;
   }
 
-  /** The entry of a key, -1: none. */
+  /** Returns the entry index of a key, or -1 if the key is missing. */
   find(key: HashedKey, words: DataView): number {
     const { hash } = key;
     const slots = this.#slots;
@@ -222,7 +223,7 @@ class KeyTable<M> {
   }
 }
 
-/** The low bits of a multiplicative hash are its worst: the slot comes from all of them. */
+/** Folds the high bits into the low bits, which are the weakest in a multiplicative hash. */
 function spread(hash: number): number {
   return (hash ^ (hash >>> 15)) >>> 0;
 }

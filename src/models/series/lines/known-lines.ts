@@ -1,6 +1,6 @@
 /**
- * Reads line protocol without catalog and index, in a process that has neither. It is taught what a
- * LineWriter has cached, and gives up at any line for which that is not enough.
+ * Parses line protocol in a process that has neither the catalog nor the index. It uses metadata
+ * copied from a LineWriter's cache, and declines any line that this metadata does not cover.
  */
 import { Measurement } from "../catalog/measurement.ts";
 import type { ShardGroup } from "../catalog/shard-groups.ts";
@@ -12,10 +12,10 @@ import { byte } from "./line-scan.ts";
 import type { LineSource } from "./line-source.ts";
 import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
 
-/** Of a measurement, those next to the one that it was written to last. */
+/** The maximum number of shard groups exported per measurement, around the one written last. */
 const GROUPS_TAUGHT_MAX = 32;
 
-/** Plain data. */
+/** Series and field metadata from a LineWriter's cache, in a form that can be sent to a process. */
 export interface Lesson {
   readonly databaseId: number;
   readonly series: readonly (readonly [key: string, seriesId: number, measurementId: number])[];
@@ -28,7 +28,7 @@ interface TaughtGroup {
   readonly fields: readonly (readonly [raw: string, id: number, type: FieldType])[];
 }
 
-/** What a cache has of the series of these lines. */
+/** Exports the cached metadata of the series that occur in `source`. */
 export function lessonOf(source: LineSource, keys: KeyCache<MeasurementShape>): Lesson {
   const { bytes, database, policy } = source;
   const series = new Map<number, Lesson["series"][number]>();
@@ -42,7 +42,7 @@ export function lessonOf(source: LineSource, keys: KeyCache<MeasurementShape>): 
       series.set(keys.seriesId, [key, keys.seriesId, shape.measurement.id]);
       shapes.add(shape);
     }
-    // After a newline in quotes comes no key that the cache has.
+    // A newline inside a quoted string is harmless here: the text after it is just a cache miss.
     start = bytes.indexOf(byte.newline, end) + 1 || bytes.length;
   }
   const groups = [...shapes].flatMap((shape) => groupsOf(shape, policy.id));
@@ -72,7 +72,7 @@ export class KnownLines {
   readonly #keys = new KeyCache<MeasurementShape>();
   readonly #shapes = new Map<number, MeasurementShape>();
   readonly #fast = new FastLines(this.#keys, { shapeOf: () => undefined, seriesOf: () => -1 });
-  /** How many shard groups of measurements it has. */
+  /** The number of cached shard groups, summed over all measurements. */
   groupCount = 0;
 
   learn({ databaseId, series, groups }: Lesson): void {
@@ -96,7 +96,7 @@ export class KnownLines {
     }
   }
 
-  /** Reads so many lines at most. Returns where the next one starts, or -1: one is not known. */
+  /** Parses up to `part.lines` lines. Returns the start of the next line, or -1 on a cache miss. */
   read(source: LineSource, batch: BatchBuilder, part: { from: number; lines: number }): number {
     batch.begin(source.policy);
     this.#fast.begin(source, batch);
@@ -110,7 +110,10 @@ export class KnownLines {
     return at;
   }
 
-  /** Fields come before the time, so they are read as those of the last line's shard group. */
+  /**
+   * Retries a line with nearby shard groups. Fields precede the timestamp, so the first attempt had
+   * to assume the previous line's group.
+   */
   #readByOtherGroups({ bytes, database }: LineSource, start: number): number {
     const end = endOfKey(bytes, start);
     const hash = hashKey(bytes, start, { end, seed: database.id });

@@ -1,6 +1,6 @@
 /**
- * Names the likely cause when a line cannot be parsed because of how it was typed or saved. The
- * error of 1.x only names the place where its parser stopped.
+ * Suggests the likely cause when a line cannot be parsed because of how it was typed or saved. The
+ * error messages of InfluxDB 1.x say only where the parser stopped.
  */
 import { notUtf8 } from "../../../base/plain-text.ts";
 
@@ -21,17 +21,17 @@ const causes: readonly (readonly [RegExp, string])[] = [
   [/=(?:yes|no|on|off)(?:[ ,]|$)/i, "a word, use true or false"],
 ];
 
-/** Longer lines are not looked at. */
+/** Lines longer than this are not analyzed. */
 const CHARACTERS_MAX = 10_000;
 
-/** What is wrong with a line, and the cause if it shows. */
+/** Appends the likely cause to a parse error, if one is recognized. */
 export function withCause(line: string, reason: string): string {
   if (line.length > CHARACTERS_MAX) return reason;
   const cause = causes.find(([pattern]) => pattern.test(line))?.[1];
   return cause === undefined ? reason : `${reason} (it has ${cause})`;
 }
 
-/** Why a line with this number, from 1, is rejected if it is not UTF-8. */
+/** Returns an error message if the line is not valid UTF-8. `number` is the 1-based line number. */
 export function foreignByte(line: Buffer, number: number): string | undefined {
   const fault = notUtf8(line, number);
   return fault === undefined ? undefined : `not UTF-8: ${fault}`;

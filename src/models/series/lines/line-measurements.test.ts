@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { measurementsOfLines } from "./line-measurements.ts";
 
-test("measurementsOfLines tells each measurement once, of lines that are well-formed", () => {
+test("measurementsOfLines returns each measurement of the well-formed lines once", () => {
   const lines = [
     "cpu,host=a v=1",
     " cpu v=2 5",

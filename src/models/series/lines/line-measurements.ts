@@ -1,18 +1,20 @@
-/** Which measurements line protocol has points of, without reading the points. */
+/** Lists the measurements in a line protocol body without decoding its points. */
 import { byte, endOfContent, endOfLine, measurementOf, scanLine, skipWhite } from "./line-scan.ts";
 import { plainLines } from "./plain-lines.ts";
 import { textOf } from "../index/series-tags.ts";
 
-/** Names of measurements, in UTF-8's text, each once; lines with faults have none. */
+/** Returns the distinct measurement names. Malformed lines are ignored. */
 export function measurementsOfLines(lines: Uint8Array): ReadonlySet<string> {
   const names = new Set<string>();
   for (const name of measurementOfEachLine(lines)) if (name !== undefined) names.add(name);
   return names;
 }
 
-/** The same for a caller that pauses: a name, or undefined, for each line. */
+/**
+ * Yields each line's measurement name, or undefined, so that the caller can pause between lines.
+ */
 export function* measurementOfEachLine(lines: Uint8Array): Generator<string | undefined> {
-  // As the writer reads them: it must not see other names than who checks rights.
+  // Normalize as the writer does, so that the permission check and the writer see the same names.
   const bytes = plainLines(lines);
   for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);

@@ -1,4 +1,4 @@
-/** What is a point and what is wrong with what is not: one case for each rule. */
+/** Tests each syntax rule of line protocol with a valid or invalid line. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { endOfLine, scanLine } from "./line-scan.ts";
@@ -48,14 +48,14 @@ const faults: readonly (readonly [string, string])[] = [
   [`m,t=${"x".repeat(65_527)} v=1`, "max key length exceeded: 65536 > 65535"],
 ];
 
-test("scanLine tells what is wrong in the words of 1.x", () => {
+test("scanLine reports errors with the messages of InfluxDB 1.x", () => {
   for (const [line, fault] of faults) {
     const bytes = Buffer.from(line);
     assert.equal(scanLine(bytes, 0, bytes.length), fault, line.slice(0, 80));
   }
 });
 
-test("scanLine finds the parts, escapes skipped", () => {
+test("scanLine finds the parts of a line and skips escaped delimiters", () => {
   const bytes = Buffer.from('m\\,1\\ x,a\\=b=c\\,d,e=f g\\ h="i\\",j",k=-1i  -12 ');
   const parts = scanLine(bytes, 0, bytes.length);
   if (typeof parts === "string") assert.fail(parts);

@@ -1,12 +1,12 @@
 /**
- * Line protocol, exactly: where the parts of a line end, and what is wrong with it in the words of
- * 1.x. Functions over bytes; the way every line can be read. fast-lines.ts has a faster way for
- * lines without anything unusual, and falls back to this one.
+ * The full line protocol scanner. It finds the boundaries of a line's parts and reports syntax
+ * errors with the messages of InfluxDB 1.x. It handles every line, and is the fallback for the
+ * faster parser in fast-lines.ts.
  *
  *   measurement[,tag=value…] field=value[,field=value…] [timestamp]
  *
- * Two rules of escaping live side by side, as in 1.x: lines and fields skip a backslash with the
- * byte after it; keys look whether the byte before is a backslash.
+ * As in 1.x, there are two escaping rules. Lines and fields skip a backslash together with the next
+ * byte, whereas series keys check whether the previous byte is a backslash.
  */
 import { unescapeName, unescapeTag } from "./line-text.ts";
 import { decodedName, encodedKeyMark } from "./series-key.ts";
@@ -37,51 +37,51 @@ export const byte = {
   lowerU: 117,
 } as const;
 
-/** A part of the bytes of a line. */
+/** A range of bytes within a line. */
 export interface Span {
   readonly start: number;
   readonly end: number;
 }
 
-/** Places of a tag in the line: key, then value. */
+/** The positions of a tag's key and value in a line. */
 export interface TagSpan {
   readonly key: Span;
   readonly value: Span;
 }
 
-/** The parts of a line. */
+/** The positions of the parts of a line. */
 export interface LineParts {
-  /** Measurement and tags, as they stand there. */
+  /** The series key: the measurement and tags, still escaped. */
   readonly key: Span;
-  /** See series-key.ts. */
+  /** Whether the key is percent-encoded (see series-key.ts). */
   readonly isEncoded: boolean;
   readonly measurement: Span;
   readonly tags: readonly TagSpan[];
   readonly fields: Span;
-  /** Empty: there is none. */
+  /** The timestamp, which is an empty range if the line has none. */
   readonly time: Span;
 }
 
-/** Longest measurement and tags, together with a field's name. */
+/** The maximum combined length of a series key and a field name. */
 export const KEY_BYTES_MAX = 65_535;
-/** As many as a measurement can have. */
+/** The maximum number of fields in a line, which equals the limit for a measurement. */
 export const LINE_FIELDS_MAX = 65_535;
-/** What 1.x puts between a series and a field. */
+/** The length of the separator that InfluxDB 1.x puts between a series key and a field name. */
 const FIELD_SEPARATOR_BYTES = 4;
-/** Bytes of an integer from which on it may be too large. */
+/** Integers longer than this need a range check. */
 const INTEGER_BYTES_SAFE = 18;
-/** Digits of the largest integer. */
+/** The number of digits of the largest signed 64-bit integer. */
 const INTEGER_DIGITS_MAX = 19;
 const UNSIGNED_MAX = String(2n ** 64n - 1n);
-/** Bytes of a float from which on it may be too large. */
+/** Floats longer than this need a range check. */
 const FLOAT_BYTES_SAFE = 26;
 
-/** Where the line that starts at `start` ends: at its newline, or at `end`. */
+/** Returns the position of the newline that ends the line at `start`, or `end` if there is none. */
 export function endOfLine(bytes: Buffer, start: number, end: number): number {
   const newline = bytes.indexOf(byte.newline, start);
   const first = newline < 0 || newline > end ? end : newline;
   if (first - start > KEY_BYTES_MAX) {
-    // The native searches take a fraction of the time of the loop.
+    // For very long lines, native searches are much faster than the loop below.
     const line = bytes.subarray(start, first);
     const mayContinue = line.includes(byte.quote) || line.at(-1) === byte.backslash;
     if (first === end || !mayContinue) return first;
@@ -116,15 +116,15 @@ export function endOfLine(bytes: Buffer, start: number, end: number): number {
   return end;
 }
 
-/** Where the content of a line ends: `next` is where endOfLine() says that the line does. */
+/** Returns the end of a line without its line terminator. `next` is the result of endOfLine(). */
 export function endOfContent(bytes: Buffer, start: number, next: number): number {
-  // A newline in quotes or after a backslash ends no line, but as the last byte it is nothing.
+  // A quoted or escaped newline does not end a line, but is ignored if it is the last byte.
   const end = next > start && bytes[next - 1] === byte.newline ? next - 1 : next;
-  // Windows ends lines with two bytes.
+  // Strip the carriage return of a Windows line ending.
   return end > start && bytes[end - 1] === byte.return ? end - 1 : end;
 }
 
-/** The first byte from `start` on that is not white. */
+/** Returns the position of the first byte at or after `start` that is not whitespace. */
 export function skipWhite(bytes: Buffer, start: number, end: number): number {
   let i = start;
   for (; i < end; i++) {
@@ -134,7 +134,10 @@ export function skipWhite(bytes: Buffer, start: number, end: number): number {
   return i;
 }
 
-/** The parts of a line without its newline and without white space before it; or what is wrong. */
+/**
+ * Returns the parts of a line, or an error message. The range must exclude leading whitespace and
+ * the newline.
+ */
 export function scanLine(bytes: Buffer, start: number, end: number): LineParts | string {
   const isEncoded = bytes[start] === byte.comma && bytes[start + 1] === byte.percent;
   const key = scanKey(bytes, isEncoded ? start + encodedKeyMark.length : start, end);
@@ -174,13 +177,13 @@ function scanKey(bytes: Buffer, start: number, end: number): KeyParts | string {
     if (typeof tag === "string") return tag;
     tags.push(tag);
     i = tag.value.end;
-    // It is refused for its length, and may have millions of tags more.
+    // Stop early: the key will be rejected as too long, and may have millions of further tags.
     if (i - start > KEY_BYTES_MAX) return { end: endOfKey(bytes, i, end), measurement, tags: [] };
   }
   return { end: i, measurement, tags };
 }
 
-/** The first space from `from` on that has no backslash before it. */
+/** Returns the position of the first unescaped space at or after `from`. */
 function endOfKey(bytes: Buffer, from: number, end: number): number {
   let i = from;
   while (i < end && (bytes[i] !== byte.space || bytes[i - 1] === byte.backslash)) i++;
@@ -233,7 +236,7 @@ function keyTexts(bytes: Buffer, tags: readonly TagSpan[]): string[] {
   return tags.map(({ key }) => textAt(bytes, key.start, key.end));
 }
 
-/** Where the fields end, or what is wrong with them. */
+/** Returns the end position of the fields, or an error message. */
 function scanFields(bytes: Buffer, start: number, end: number): number | string {
   let isQuoted = false;
   let equals = 0;
@@ -266,7 +269,10 @@ function scanFields(bytes: Buffer, start: number, end: number): number | string 
   return equals === 0 || commas !== equals - 1 ? "invalid field format" : i;
 }
 
-/** Where the number or boolean after an equals sign ends; `at` itself: a string is there. */
+/**
+ * Returns the end of the number or boolean after the equals sign at `at`, or an error message.
+ * Returns `at` if the value is a string.
+ */
 function scanBareValue(bytes: Buffer, at: number, end: number): number | string {
   const before = bytes[at - 1];
   const isKeyMissing = before === byte.space || before === byte.comma;
@@ -277,7 +283,7 @@ function scanBareValue(bytes: Buffer, at: number, end: number): number | string 
   return startsNumber(first) ? scanNumber(bytes, at + 1, end) : scanBoolean(bytes, at + 1, end);
 }
 
-/** Digits, ".", "-", and the N of NaN, which is rejected with its own words. */
+/** Matches digits, "." and "-", and also N and n so that NaN is reported as an invalid number. */
 function startsNumber(code: number): boolean {
   return isNumeric(code) || code === byte.minus || code === 78 || code === 110;
 }
@@ -288,7 +294,7 @@ function isNumeric(code: number): boolean {
 
 const invalidNumber = "invalid number";
 
-/** Where the number ends, or what is wrong with it. */
+/** Returns the end position of a number, or an error message. */
 export function scanNumber(bytes: Buffer, start: number, end: number): number | string {
   let i = bytes[start] === byte.minus ? start + 1 : start;
   let digits = 0;
@@ -326,10 +332,10 @@ export function scanNumber(bytes: Buffer, start: number, end: number): number | 
   return isUnsure && !Number.isFinite(Number(textAt(bytes, start, i))) ? "invalid float" : i;
 }
 
-/** `end` is behind the i. */
+/** Checks the range of a signed integer. `end` is the position after the suffix i. */
 function checkInteger(bytes: Buffer, start: number, end: number): number | string {
   const text = textAt(bytes, start, end - 1);
-  // Told by its length first: a number of a million digits would take minutes.
+  // Check the length first, because parsing a million digits would take minutes.
   const digits = text.replace(/^-?0*/, "").length;
   if (digits < INTEGER_DIGITS_MAX) return end;
   const isFit = digits === INTEGER_DIGITS_MAX && BigInt.asIntN(64, BigInt(text)) === BigInt(text);
@@ -338,7 +344,7 @@ function checkInteger(bytes: Buffer, start: number, end: number): number | strin
   return `unable to parse integer ${text}: ${reason}`;
 }
 
-/** `end` is behind the u. */
+/** Checks the range of an unsigned integer. `end` is the position after the suffix u. */
 function checkUnsigned(bytes: Buffer, start: number, end: number): number | string {
   if (bytes[start] === byte.minus) return invalidNumber;
   if (end - 1 - start < UNSIGNED_MAX.length) return end;
@@ -373,7 +379,7 @@ function scanBoolean(bytes: Buffer, start: number, end: number): number | string
 function checkFieldKeys(bytes: Buffer, keyBytes: number, fields: Span): string | undefined {
   for (let at = fields.start; at < fields.end;) {
     const keyEnd = endOfFieldKey(bytes, at, fields.end);
-    // An equals sign after a backslash belongs to the name: then there is no value.
+    // An escaped equals sign is part of the name, which can leave the field without a value.
     if (keyEnd + 1 >= fields.end) {
       return `invalid value: field-key=${bytes.toString("utf8", at, keyEnd)}`;
     }
@@ -388,14 +394,14 @@ function keyTooLong(size: number): string {
   return `max key length exceeded: ${size} > ${KEY_BYTES_MAX}`;
 }
 
-/** Where the name of the field that starts at `start` ends: at its equals sign. */
+/** Returns the position of the equals sign that ends the field name at `start`. */
 export function endOfFieldKey(bytes: Buffer, start: number, end: number): number {
   let i = start;
   while (i < end && !(bytes[i] === byte.equals && bytes[i - 1] !== byte.backslash)) i++;
   return i;
 }
 
-/** Where the value of a field ends: at its comma, or at `end`. */
+/** Returns the position of the comma that ends a field value, or `end`. */
 export function endOfFieldValue(bytes: Buffer, start: number, end: number): number {
   let isQuoted = false;
   for (let i = start; i < end; i++) {
@@ -422,19 +428,19 @@ function scanTime(bytes: Buffer, start: number, end: number): Span | string {
   return { start, end: i };
 }
 
-/** Whether there is nothing but spaces from `start` on. */
+/** Returns whether the range contains only spaces. */
 export function isBlank(bytes: Buffer, start: number, end: number): boolean {
   for (let i = start; i < end; i++) if (bytes[i] !== byte.space) return false;
   return true;
 }
 
-/** The name of a line's measurement, binary. */
+/** Returns the unescaped measurement name of a line, as a binary string. */
 export function measurementOf(bytes: Buffer, { measurement, isEncoded }: LineParts): string {
   const name = unescapeName(textAt(bytes, measurement.start, measurement.end));
   return isEncoded ? decodedName(name) : name;
 }
 
-/** Bytes as a binary string. */
+/** Returns a range of bytes as a binary string. */
 export function textAt(bytes: Buffer, start: number, end: number): string {
   return bytes.toString("latin1", start, end);
 }

@@ -1,4 +1,6 @@
-/** The input of the writer of line protocol: a body, where it goes, the report to fill. */
+/**
+ * The input of the line protocol writer: a request body, its destination and the report to fill.
+ */
 import type { SeriesDatabase } from "../catalog/catalog.ts";
 import type { PointTime, Precision } from "../catalog/precision.ts";
 import type { RetentionPolicy } from "../catalog/retention-policy.ts";
@@ -6,14 +8,16 @@ import type { WriteReport } from "./write-report.ts";
 
 export interface LineSource {
   readonly bytes: Buffer;
-  /** Some of the bytes are not UTF-8: the lines that have them are rejected. */
+  /** Whether the body contains invalid UTF-8. The affected lines are rejected. */
   readonly isForeign?: boolean;
   readonly database: SeriesDatabase;
   readonly policy: RetentionPolicy;
   readonly precision: Precision;
-  /** Of points without a timestamp. */
+  /** The time that is given to points without a timestamp. */
   readonly now: PointTime;
-  /** Points before it are beyond the policy's duration; undefined: none are. */
+  /**
+   * The retention cutoff, before which points are dropped. It is undefined for unlimited retention.
+   */
   readonly oldest: PointTime | undefined;
   readonly report: WriteReport;
 }

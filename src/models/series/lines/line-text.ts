@@ -1,20 +1,20 @@
-/** Names and values of line protocol without their escapes. All text is binary here. */
+/** Unescapes the names and values of line protocol. Names are binary strings here. */
 import { binaryOf } from "../index/series-tags.ts";
 
-/** A measurement or the name of a field: a backslash before one of , " = and space goes. */
+/** Unescapes commas, quotes, equals signs and spaces in a measurement or field name. */
 export function unescapeName(raw: string): string {
   return raw.includes("\\") ? raw.replaceAll(/\\([," =])/g, "$1") : raw;
 }
 
-/** A tag's key or value: a backslash before one of , = and space goes. */
+/** Unescapes commas, equals signs and spaces in a tag key or value. */
 export function unescapeTag(raw: string): string {
   return raw.includes("\\") ? raw.replaceAll(/\\([,= ])/g, "$1") : raw;
 }
 
-/** What stands between the quotes of a string: a backslash before a quote or a backslash goes. */
+/** Unescapes quotes and backslashes in the content of a string value. */
 export function unescapeString(raw: string): string {
   return raw.includes("\\") ? raw.replaceAll(/\\(["\\])/g, "$1") : raw;
 }
 
-/** The name of the column that points cannot bring themselves. */
+/** The reserved column name, which points cannot use for a tag or a field. */
 export const timeName: string = binaryOf("time");

@@ -1,7 +1,7 @@
 /**
- * The two ways of reading lines agree: a body that is read twice gives the same points and the same
- * report, first by the exact way (everything is new), then by the fast one. And no bytes, however
- * odd, are more than a rejected line.
+ * Tests that both parsers agree. A body is parsed twice, first by the full parser (because nothing
+ * is cached) and then by the fast one, and must give the same points and report. Also tests that
+ * arbitrary bytes cause nothing worse than a rejected line.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -100,15 +100,15 @@ const oddLine = fc.oneof(
 );
 
 /**
- * A refused line names its first field with a conflict. A later line of the body may give an
- * earlier field a type, and from then on that one is named.
+ * The error for a rejected line names its first conflicting field. A later line may define the type
+ * of an earlier field, which the error then names instead.
  */
 function withAnyConflict({ points, message }: ReturnType<Reader["read"]>) {
   const field = /input field .* (on measurement .*) is type \w+, already exists as type \w+/;
   return { points, message: message.replace(field, "$1") };
 }
 
-test("LineWriter gives the same for the same lines, known or new", async () => {
+test("LineWriter gives the same result whether or not the lines' series are cached", async () => {
   const { read } = await openReader();
   const precision = fc.constantFrom("n", "u", "ms", "s", "m", "h");
   fc.assert(
@@ -118,7 +118,7 @@ test("LineWriter gives the same for the same lines, known or new", async () => {
       const second = read(body, unit);
       assert.deepEqual(withAnyConflict(second), withAnyConflict(first));
       assert.deepEqual(read(body, unit), second);
-      // Behind a tab no line is read the fast way; one that goes over newlines would get it inside.
+      // A leading tab forces the full parser. In a multi-line point, the tab would change the data.
       const exact = read(lines.map((each) => `\t${each}`).join("\n"), unit);
       if (!/\n\n|"|\\\n/.test(body)) assert.deepEqual(exact, second);
     }),
@@ -126,11 +126,11 @@ test("LineWriter gives the same for the same lines, known or new", async () => {
   );
 });
 
-test("LineWriter gives the same for lines that end as on Windows", async () => {
+test("LineWriter gives the same result with Windows line endings", async () => {
   const { read } = await openReader();
   fc.assert(
     fc.property(fc.array(line, { maxLength: 8 }), (lines) => {
-      // A return that exists already, and one in a value or after a backslash, is another thing.
+      // Skip bodies that already have a carriage return, or would get a quoted or escaped one.
       const plain = lines.filter((each) => !/[\r"\\]/.test(each));
       assert.deepEqual(read(plain.join("\r\n")), read(plain.join("\n")));
     }),
@@ -138,7 +138,7 @@ test("LineWriter gives the same for lines that end as on Windows", async () => {
   );
 });
 
-test("LineWriter refuses any bytes it cannot read, and nothing worse", async () => {
+test("LineWriter rejects unparsable bytes without throwing", async () => {
   const { read } = await openReader();
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
@@ -148,7 +148,7 @@ test("LineWriter refuses any bytes it cannot read, and nothing worse", async () 
   );
 });
 
-test("numbers are the nearest doubles, in either way of reading", async () => {
+test("both parsers round numbers to the nearest double", async () => {
   const { read } = await openReader();
   read("m v=1 1");
   fc.assert(

@@ -9,7 +9,7 @@ import { SeriesIndex } from "../index/series-index.ts";
 import { noMaxima } from "../index/series-limits.ts";
 import { WriteReport } from "./write-report.ts";
 
-test("LineWriter refuses new series above the maximum, not known ones", async () => {
+test("LineWriter rejects new series over the limit, but accepts existing series", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const catalog = new Catalog(shard.tip);
   const index = new SeriesIndex(shard.tip);

@@ -1,12 +1,13 @@
 /**
- * From the bytes of line protocol to a WriteBatch: series, measurements and fields are looked up,
- * and made if they are new, in the operation that stores the points.
+ * Converts line protocol to a WriteBatch. Series, measurements and fields are looked up, or
+ * created, in the same operation that stores the points.
  *
- *   line ──usual──────▶ fast: key by its bytes, fields by the order they came in before
- *     └──anything else─▶ exact (line-scan.ts): cut, unescaped, checked in the words of 1.x
+ *   line ──ordinary───▶ fast parser: key by its raw bytes, fields by their previous order
+ *     └──anything else─▶ full parser (line-scan.ts): split, unescaped, validated as in InfluxDB 1.x
  *
- * The fast way does nothing when it gives a line up, so that the exact way decides alone about all
- * that is unusual: new fields, escapes, conflicts, faults, and series beyond the limits.
+ * The fast parser has no side effects when it declines a line, so the full parser alone handles
+ * every unusual case: new fields, escapes, type conflicts, syntax errors and series over the
+ * limits.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
@@ -52,7 +53,7 @@ import { decodedName } from "./series-key.ts";
 import { beyondRetention } from "./write-report.ts";
 import { FIELDS_MAX } from "../catalog/catalog.ts";
 
-/** Where a slice of a body ends: what comes first. */
+/** The limits of one slice of a request body. The slice ends when any of them is reached. */
 export interface SliceLimits {
   readonly lines: number;
   readonly bytes: number;
@@ -60,9 +61,11 @@ export interface SliceLimits {
   readonly isOver: () => boolean;
 }
 
-/** Lines between two looks at the time. */
+/** The number of lines between two checks of the elapsed time. */
 const LINES_UNASKED = 64;
-/** Shard groups of measurements that are remembered; then all is forgotten. */
+/**
+ * The maximum number of cached shard groups over all measurements. Reaching it clears the caches.
+ */
 const GROUPS_MAX = 100_000;
 
 export interface LineWriterOptions {
@@ -85,16 +88,16 @@ export class LineWriter implements NewKeys {
   readonly #shapes = new Map<number, MeasurementShape>();
   readonly #fast = new FastLines(this.#keys, this);
   readonly #tags = new PlainTags();
-  /** "": what is remembered is void. */
+  /** The generation for which the caches are valid. Setting it to "" invalidates them. */
   #generation = "";
   #groups = 0;
-  /** How often a shard group got a field. */
+  /** The number of times that a field was added to a shard group. */
   #entered = 0;
-  /** Of the slice that is being read. */
+  /** The slice that is being parsed. */
   #slice: OpenSlice | undefined;
-  /** First seconds of the shard groups that were made for lines of this slice. */
+  /** The start times, in seconds, of the shard groups that this slice created. */
   #newGroups = new Set<number>();
-  /** Shard groups that got fields in this slice. */
+  /** The shard groups that gained fields in this slice. */
   readonly #changed = new Map<GroupShape, Measurement>();
 
   constructor(options: LineWriterOptions) {
@@ -104,8 +107,8 @@ export class LineWriter implements NewKeys {
   }
 
   /**
-   * Reads lines from `from` on into `batch`, in the operation that will store it. Returns where the
-   * next slice starts; the end of the bytes: there is none.
+   * Parses lines starting at `from` into the batch, within the operation that will store it.
+   * Returns the start of the next slice, which is at or past the end of the body when done.
    */
   readSlice(slice: OpenSlice, from: number, limits: SliceLimits): number {
     this.#forgetVoid();
@@ -135,12 +138,12 @@ export class LineWriter implements NewKeys {
     return at;
   }
 
-  /** Caches of ids end when this changes: something was removed, or taken back. */
+  /** A value that changes when a removal or rollback invalidates cached ids. */
   get generation(): string {
     return `${this.#catalog.generation} ${this.#index.generation}`;
   }
 
-  /** What it has cached for lines that it has read. */
+  /** Exports the cached metadata for lines that this writer has already parsed. */
   lessonOf(source: LineSource): Lesson {
     this.#forgetVoid();
     return lessonOf(source, this.#keys);
@@ -156,7 +159,7 @@ export class LineWriter implements NewKeys {
     this.limits.clear();
   }
 
-  /** Reads any line; returns where the next one starts. */
+  /** Parses one line with the full parser, and returns the start of the next line. */
   #readExactly(slice: OpenSlice, from: number): number {
     const { source, batch } = slice;
     const { bytes, report } = source;
@@ -208,7 +211,7 @@ export class LineWriter implements NewKeys {
     }
     const shape = this.#shapeOf(slice, textOf(name));
     const group = this.#groupOf(slice, shape, time.seconds);
-    // Before any is made: a point that is refused makes no fields.
+    // Validate all fields before creating any, so that a rejected point creates no fields.
     if (exceedsFields(shape.measurement, fields)) {
       return `too many fields: measurement "${textOf(name)}" can have at most ${FIELDS_MAX}`;
     }
@@ -241,7 +244,9 @@ export class LineWriter implements NewKeys {
     return shape;
   }
 
-  /** What the measurement has in the group of a second, which is made if it is new. */
+  /**
+   * Returns the measurement's fields in the shard group of `second`, creating the group if needed.
+   */
   #groupOf({ tx, source }: OpenSlice, shape: MeasurementShape, second: number): GroupShape {
     if (!shape.enter(source.policy.id, second)) {
       const known = groupAt(tx, source.policy.id, second);
@@ -249,7 +254,7 @@ export class LineWriter implements NewKeys {
       if (known === undefined) this.#newGroups.add(group.from);
       shape.add(new GroupShape(group, fieldsIn(tx, group, shape.measurement)));
       if (++this.#groups >= GROUPS_MAX) this.#generation = "";
-      // Undone, the group may not be there.
+      // If the operation is undone, the cached group may no longer exist.
       tx.onUndone(() => (this.#generation = ""));
     }
     return shape.current as GroupShape;
@@ -267,7 +272,7 @@ export class LineWriter implements NewKeys {
     const place = `${input} on measurement "${measurement.name}"`;
     const name = fieldTypeName(type);
     const knownName = fieldTypeName(knownType);
-    // Numbers of both kinds are a common mixture.
+    // Mixing integers and floats is common, so it counts only as an ordinary type conflict.
     const areNumbers = isNumberType(type) && isNumberType(knownType);
     const isSet = measurement.fields[known?.id ?? -1]?.isSet === true;
     if (!areNumbers && !isSet && this.#newGroups.has(group.group.from)) {
@@ -277,7 +282,7 @@ export class LineWriter implements NewKeys {
     return `field type conflict: ${place} is type ${name}, already exists as type ${knownName}`;
   }
 
-  /** A field as the group has it; from now on, if no point of it had the field. */
+  /** Returns the slot of a field in a shard group, adding the field to the group if necessary. */
   #enterField({ tx }: OpenSlice, { shape, group, field }: PlacedField): FieldSlot {
     const { measurement } = shape;
     const name = textOf(unescapeName(field.raw));
@@ -297,13 +302,13 @@ export class LineWriter implements NewKeys {
     return group.remember(field.raw, form);
   }
 
-  /** See NewKeys. */
+  /** Implements `NewKeys`: returns the cached shape of a measurement. */
   shapeOf({ database }: LineSource, name: string): MeasurementShape | undefined {
     const measurement = this.#catalog.measurement(database, textOf(name));
     return measurement === undefined ? undefined : this.#shapes.get(measurement.id);
   }
 
-  /** See NewKeys. */
+  /** Implements `NewKeys`: finds or creates the series of a key, or returns -1. */
   seriesOf(key: HashedKey, shape: MeasurementShape, tagsStart: number): number {
     const slice = this.#slice as OpenSlice;
     const tags = this.#tags.read(slice.source.bytes, tagsStart, key.end);
@@ -314,7 +319,7 @@ export class LineWriter implements NewKeys {
     return series;
   }
 
-  /** The id of the series; or why it cannot be made. */
+  /** Returns the id of the series, or the reason why it cannot be created. */
   #seriesOf(
     slice: OpenSlice,
     shape: MeasurementShape,
@@ -338,7 +343,7 @@ export class LineWriter implements NewKeys {
     tags: readonly Tag[],
   ): number | string {
     const { pending } = measurement;
-    // The series that are being copied must get no more points.
+    // During a tag value rename, the series that are being copied must not receive new points.
     const wanted = pending?.kind === "rename value" ? withRenamedValue(tags, pending) : tags;
     const found = this.#index.look(tx, measurement.id, wanted);
     if (typeof found === "number") return found;
@@ -348,7 +353,7 @@ export class LineWriter implements NewKeys {
   }
 }
 
-/** A field as it stands in a line: its name raw, its value. */
+/** A field of a line, with its name still escaped and its value parsed. */
 export interface LineField {
   readonly raw: string;
   readonly type: FieldType;
@@ -361,10 +366,10 @@ interface PlacedField {
   readonly field: LineField;
 }
 
-/** What matters of a field for the values that it takes. */
+/** The properties of a field variant that determine which values it accepts. */
 type Form = Pick<Field, "id" | "type">;
 
-/** The field as the group has it; undefined: the first value says its type. */
+/** Returns the field variant that a shard group uses, or undefined if its type is not fixed yet. */
 function formIn(
   { measurement }: MeasurementShape,
   group: GroupShape,
@@ -383,7 +388,7 @@ function exceedsFields(measurement: Measurement, fields: readonly LineField[]): 
   return fields.filter(isNew).length > room;
 }
 
-/** Whether a field takes the value: one of floats takes integers, too. */
+/** Returns whether a field accepts a value's type. Float fields also accept integers. */
 function takes(known: Form | undefined, { type }: LineField): boolean {
   if (known === undefined || known.type === type) return true;
   return known.type === fieldType.float && isNumberType(type);
@@ -408,7 +413,7 @@ function typeOf(value: LineField["value"]): FieldType {
   }
 }
 
-/** Binary keys and values. */
+/** Returns the unescaped tags of a line as binary strings. */
 export function tagsOf(bytes: Buffer, { tags, isEncoded }: LineParts): Tag[] {
   const nameAt = ({ start, end }: Span): string => {
     const name = unescapeTag(textAt(bytes, start, end));
@@ -417,7 +422,7 @@ export function tagsOf(bytes: Buffer, { tags, isEncoded }: LineParts): Tag[] {
   return tags.map(({ key, value }) => [nameAt(key), nameAt(value)]);
 }
 
-/** The fields that a point can have: "time" is left out. */
+/** Parses the fields of a line, skipping any field named "time". */
 export function fieldsOf(bytes: Buffer, { start, end }: Span): LineField[] {
   const fields: LineField[] = [];
   for (let at = start; at < end;) {
@@ -434,7 +439,7 @@ export function fieldsOf(bytes: Buffer, { start, end }: Span): LineField[] {
   return fields;
 }
 
-/** The value between two places; scanLine() has found nothing wrong with it. */
+/** Parses a field value that scanLine() has already validated. */
 function valueOf(bytes: Buffer, start: number, end: number): LineField["value"] {
   const first = bytes[start] as number;
   if (first === byte.quote) return unescapeString(bytes.toString("utf8", start + 1, end - 1));
@@ -446,7 +451,7 @@ function valueOf(bytes: Buffer, start: number, end: number): LineField["value"] 
   return first === byte.lowerT || first === byte.upperT;
 }
 
-/** The time of a line, or what is wrong with it. */
+/** Returns the time of a line, or an error message. */
 export function timeOf(
   source: Pick<LineSource, "bytes" | "now" | "precision">,
   { time }: LineParts,

@@ -1,31 +1,31 @@
 /**
- * Caches what the parser of line protocol knows of a measurement: in each shard group its fields by
- * their names as written in lines, and their last order. The next line is nearly always the same,
- * so each name is compared with one, instead of being looked up.
+ * A measurement's *shape* is the line protocol parser's cache of its fields: for each shard group,
+ * their raw names and the order in which they last appeared. Consecutive lines nearly always use
+ * the same order, so each name needs one comparison instead of a lookup.
  */
 import type { FieldType } from "../columns/field-type.ts";
 import type { Field, Measurement } from "../catalog/measurement.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
 import type { ShardGroup } from "../catalog/shard-groups.ts";
 
-/** A field, and its name as lines have it. */
+/** A field together with its raw (still escaped) name. */
 export interface FieldSlot {
   readonly raw: Uint8Array;
-  /** The whole little-endian words at the start of `raw`. */
+  /** `raw` as little-endian 32-bit words, without any leftover bytes, for fast comparison. */
   readonly words: Int32Array;
   readonly id: number;
   readonly type: FieldType;
 }
 
-/** Spellings of fields that are remembered. */
+/** The maximum number of raw field names that are cached per shard group. */
 const SLOTS_MAX = 10_000;
 
 /** The fields that a measurement has in a shard group. */
 export class GroupShape {
   readonly group: ShardGroup;
-  /** By place in the line. */
+  /** The field that was last seen at each position of a line. */
   readonly order: FieldSlot[] = [];
-  /** Those that were written into the group. */
+  /** The ids of the fields that were written into the group. */
   readonly ids: Set<number>;
   readonly #byRaw = new Map<string, FieldSlot>();
 
@@ -34,17 +34,17 @@ export class GroupShape {
     this.ids = new Set(ids);
   }
 
-  /** By their names as lines have them. */
+  /** The cached fields, keyed by raw name. */
   get slots(): ReadonlyMap<string, FieldSlot> {
     return this.#byRaw;
   }
 
-  /** The field whose name stands in a line as `raw` (binary). */
+  /** Looks up a field by its raw name, which is a binary string. */
   find(raw: string): FieldSlot | undefined {
     return this.#byRaw.get(raw);
   }
 
-  /** Whether the group has the fields of the row that is not ended. */
+  /** Returns whether the group contains all fields of the batch's unfinished row. */
   hasAll({ fieldIds, fieldStart, rows, fields }: BatchBuilder): boolean {
     for (let i = fieldStart[rows] as number; i < fields; i++) {
       if (!this.ids.has(fieldIds[i] as number)) return false;
@@ -64,9 +64,11 @@ export class GroupShape {
 
 export class MeasurementShape {
   readonly measurement: Measurement;
-  /** In the group of the last point; undefined: no point came yet. */
+  /** The shard group of the most recent point, or undefined before the first point. */
   current: GroupShape | undefined;
-  /** By policy and time: exports go from series to series, each through all groups. */
+  /**
+   * All groups seen, sorted by policy and time. Exported data visits every group for each series.
+   */
   readonly #groups: GroupShape[] = [];
 
   constructor(measurement: Measurement) {
@@ -77,7 +79,7 @@ export class MeasurementShape {
     return this.#groups;
   }
 
-  /** Makes the group that a second of a policy is in the current one; false: it is not known. */
+  /** Selects the cached group that contains `second`. Returns false if it is not cached. */
   enter(policyId: number, second: number): boolean {
     if (isIn(this.current, policyId, second)) return true;
     const found = this.#groups[this.#placeAfter(policyId, second) - 1];
@@ -93,7 +95,7 @@ export class MeasurementShape {
     this.current = shape;
   }
 
-  /** Where the groups end that begin at a second or before. */
+  /** Returns the index of the first group that starts after `second`. */
   #placeAfter(policyId: number, second: number): number {
     let low = 0;
     let high = this.#groups.length;

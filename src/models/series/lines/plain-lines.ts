@@ -1,9 +1,9 @@
 /**
- * Line protocol as people and programs save it, made what the parser reads: UTF-8 without a mark,
- * with a newline at the end of each line. Done again, it changes nothing.
+ * Normalizes line protocol for the parser: UTF-8 without a byte order mark, and with newlines
+ * between lines. The normalization is idempotent.
  *
- * The parser itself passes over the \r of Windows before a newline. Alone, as old Macs had it, it
- * ends lines only in a text without newlines that begins with a whole line: elsewhere it is data.
+ * The parser itself skips the \r of Windows line endings. A lone \r (classic Mac OS) ends a line
+ * only if the text has no newlines and begins with a valid line. Otherwise it is data.
  */
 import { plainBytes } from "../../../base/plain-text.ts";
 import { byte, endOfContent, endOfLine, scanLine, skipWhite } from "./line-scan.ts";
@@ -11,14 +11,14 @@ import { byte, endOfContent, endOfLine, scanLine, skipWhite } from "./line-scan.
 export function plainLines(lines: Uint8Array): Buffer {
   const bytes = plainBytes(lines);
   const first = bytes.indexOf(byte.return);
-  // Behind the last line it is passed over, too.
+  // The parser also skips a carriage return at the very end.
   if (first < 0 || first === bytes.length - 1 || bytes.includes(byte.newline)) return bytes;
   const plain = Buffer.from(bytes);
   for (let at = first; at >= 0; at = plain.indexOf(byte.return, at + 1)) plain[at] = byte.newline;
   return isWhole(plain) ? withQuotedReturns(plain) : bytes;
 }
 
-/** Whether the first line that is one, and no comment, can be read. */
+/** Returns whether the first line that is neither blank nor a comment is valid. */
 function isWhole(bytes: Buffer): boolean {
   for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);
@@ -31,7 +31,7 @@ function isWhole(bytes: Buffer): boolean {
   return true;
 }
 
-/** Restores the values: a newline in quotes ends no line. */
+/** Restores the carriage returns inside quoted values, where they were data, not line endings. */
 function withQuotedReturns(bytes: Buffer): Buffer {
   for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);

@@ -17,7 +17,7 @@ test("PlainTags reads ascending tags", () => {
   ]);
 });
 
-test("PlainTags gives a tag that stands where it stood before again", () => {
+test("PlainTags reuses the object of a tag that is unchanged at the same position", () => {
   const first = plainTags.read(Buffer.from("m,a=1,b=2,c=3"), 1, 13);
   const second = plainTags.read(Buffer.from("m,a=1,b=22,c=3"), 1, 14);
   assert.deepEqual(second, [
@@ -43,7 +43,7 @@ test("PlainTags gives a tag that stands where it stood before again", () => {
   assert.deepEqual(read("m,a=1"), [["a", "1"]]);
 });
 
-test("PlainTags leaves what is unusual to others", () => {
+test("PlainTags declines unusual tags", () => {
   for (const key of ["m,", "m,a", "m,=1", "m,a=", "m,a=1,", "m,a=b=c", "m,b=1,a=1", "m,a=1,a=2"]) {
     assert.equal(read(key), undefined, key);
   }

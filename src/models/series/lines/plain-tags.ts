@@ -1,7 +1,7 @@
 /**
- * Tags of keys without escapes, as clients send them: ascending, nothing wrong with them. Lines
- * that follow each other have most of their tags in common: such a tag is the same object again, so
- * that it costs a comparison of bytes, here and where it is indexed.
+ * Parses the tags of ordinary series keys, which are well-formed, sorted and free of escapes.
+ * Consecutive lines share most tags, so an unchanged tag is returned as the same object. It then
+ * costs only a comparison, both here and in the index.
  */
 import { byte, textAt } from "./line-scan.ts";
 import { timeName } from "./line-text.ts";
@@ -11,18 +11,17 @@ const noTags: readonly Tag[] = [];
 const noBytes = Buffer.alloc(0);
 
 export class PlainTags {
-  /** Of the last key, and where in its bytes each begins and ends. */
+  /** The tags of the previous key, its buffer, and the start and end of each tag in that buffer. */
   #tags = noTags;
   #bytes: Buffer = noBytes;
   readonly #starts: number[] = [];
   readonly #ends: number[] = [];
-  /** Where the tag ends that was read. */
+  /** The end position of the tag that was just parsed. */
   #at = 0;
 
   /**
-   * The tags (binary) between the end of the measurement, where a comma is, and `end`; undefined if
-   * there is anything about them that scanLine() has to look at. There is no backslash and no
-   * space.
+   * Parses the tags between the comma after the measurement and `end`, as binary strings. Returns
+   * undefined if they need scanLine(). The range must contain no backslash or space.
    */
   read(bytes: Buffer, start: number, end: number): readonly Tag[] | undefined {
     const before = this.#tags;
@@ -35,7 +34,7 @@ export class PlainTags {
       const isKnown = place < before.length && this.#isKnown(place, bytes, { from, end });
       const tag = isKnown ? before[place] : this.#parse(bytes, from, end);
       if (tag === undefined) return undefined;
-      // Two that are known are in order, since they were.
+      // Two adjacent reused tags are already known to be in order.
       if (!(isKnown && wasKnown) && place > 0 && tag[0] <= (tags[place - 1] as Tag)[0]) {
         return undefined;
       }
@@ -49,13 +48,15 @@ export class PlainTags {
     return tags;
   }
 
-  /** Forgets the last key, and its bytes. */
+  /** Releases the previous key and its buffer. */
   forget(): void {
     this.#tags = noTags;
     this.#bytes = noBytes;
   }
 
-  /** Whether the tag at this place of the last key is here again; goes to its end then. */
+  /**
+   * Returns whether the previous key had the same tag at this position, and skips the tag if so.
+   */
   #isKnown(
     place: number,
     bytes: Buffer,
@@ -82,7 +83,7 @@ export class PlainTags {
   }
 }
 
-/** Where the next comma or equals sign is, or `end`. */
+/** Returns the position of the next comma or equals sign, or `end`. */
 function endOfPart(bytes: Buffer, start: number, end: number): number {
   let i = start;
   while (i < end && bytes[i] !== byte.comma && bytes[i] !== byte.equals) i++;

@@ -1,7 +1,7 @@
 /**
- * The measurement and tags of a line. The escapes of line protocol cannot express every name, such
- * as one with a newline or a trailing backslash. Such a key is *encoded*: it starts with `,%`, a
- * syntax error in InfluxDB, and has %00 to %7F for ASCII characters:
+ * Formats a series key: the measurement and tags of a line. Line protocol escapes cannot express
+ * every name, such as one with a newline or a trailing backslash. Such a key is percent-encoded: it
+ * starts with `,%`, which is a syntax error in InfluxDB, and uses %00 to %7F for ASCII characters:
  *
  *   ,%disk,path=C:%5C used=1
  */
@@ -12,7 +12,7 @@ type Tags = readonly (readonly [key: string, value: string])[];
 
 const unusual = /[\\\n\r\0]/;
 
-/** The start of a line. Names are not empty; tags with an empty value are left out. */
+/** Formats a series key. Names must not be empty, and tags with an empty value are omitted. */
 export function seriesKey(measurement: string, tags: Tags): string {
   const isEncoded = needsEncoding(measurement, tags);
   let key = isEncoded ? encodedKeyMark + encoded(measurement) : escaped(measurement, /[, ]/g);
@@ -25,7 +25,7 @@ export function seriesKey(measurement: string, tags: Tags): string {
   return key;
 }
 
-/** A name of an encoded key, as text or binary. */
+/** Decodes a percent-encoded name. It works on both ordinary and binary strings. */
 export function decodedName(name: string): string {
   return name.replaceAll(/%[0-7][\dA-F]/gi, (code) => {
     return String.fromCharCode(Number.parseInt(code.slice(1), 16));
@@ -33,7 +33,7 @@ export function decodedName(name: string): string {
 }
 
 function needsEncoding(measurement: string, tags: Tags): boolean {
-  // It would be a comment, or lose its first character or a backslash.
+  // Such a measurement would be parsed as a comment, or lose its first character or a backslash.
   if (/^[#\t\ufeff]|\\["=]/.test(measurement)) return true;
   const isUnusual = ([name, value]: Tags[number]): boolean => {
     return unusual.test(name) || unusual.test(value);
@@ -41,11 +41,12 @@ function needsEncoding(measurement: string, tags: Tags): boolean {
   if (!unusual.test(measurement) && !tags.some(isUnusual)) return false;
   const names = [measurement, ...tags.flat()];
   const has = (pattern: RegExp): boolean => names.some((name) => pattern.test(name));
-  // After a backslash and a space, the search for the line's end takes signs for those of fields.
+  // After a backslash and a space, endOfLine() would mistake the key's delimiters for those of
+  // fields.
   return has(/[\n\r\0]|\\$/) || (has(/\\ /) && (tags.length > 0 || has(/[,="]/)));
 }
 
-/** Nearly all names need no escapes, and to search is much faster than to replace nothing. */
+/** Escapes special characters. Few names have any, and a search is much faster than a replace. */
 function escaped(name: string, special: RegExp): string {
   return name.search(special) < 0 ? name : name.replaceAll(special, "\\$&");
 }

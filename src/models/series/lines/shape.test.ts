@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { ShapeTable } from "./shape.ts";
 
-test("ShapeTable.of() tells rows apart by measurement, fields and types", () => {
+test("ShapeTable.of() distinguishes rows by measurement, fields and types", () => {
   const batch = seriesBatch([
     { seriesId: 1, time: 0n, fields: { 1: 1, 2: "x" } },
     { seriesId: 1, time: 0n, fields: { 1: 2, 2: "y" } },
@@ -17,7 +17,7 @@ test("ShapeTable.of() tells rows apart by measurement, fields and types", () => 
   assert.deepEqual(numbers, [0, 0, 1, 2, 3, 0]);
 });
 
-test("Shape.placeOf() is where the field's value is, or -1", () => {
+test("Shape.placeOf() returns the index of a field's value, or -1", () => {
   const batch = seriesBatch([{ seriesId: 1, time: 0n, fields: { 3: 1, 9: true } }]);
   const shape = new ShapeTable().of(batch, 0);
   assert.deepEqual(

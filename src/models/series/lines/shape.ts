@@ -1,6 +1,6 @@
 /**
- * The shape of a row: which fields it has, in which order and of which types. Rows of a source have
- * one of very few shapes, so a row keeps the number of its shape and its values only.
+ * The shape of a row is its ordered list of fields and their types. A client's rows have very few
+ * distinct shapes, so each row stores only a shape number and its values.
  */
 import { fieldType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
@@ -11,7 +11,7 @@ export class Shape {
   readonly measurementId: number;
   readonly fieldIds: Uint16Array;
   readonly types: Uint8Array;
-  /** Whether it has neither strings nor integers, whose values may stand elsewhere. */
+  /** Whether all fields are floats or booleans. Strings and integers may be stored out of line. */
   readonly isPlain: boolean;
   #sortedIds: readonly number[] | undefined;
 
@@ -25,7 +25,7 @@ export class Shape {
     });
   }
 
-  /** Its field ids, ascending, each once. */
+  /** The distinct field ids in ascending order. */
   get sortedIds(): readonly number[] {
     return (this.#sortedIds ??= [...new Set(this.fieldIds)].sort((a, b) => a - b));
   }
@@ -34,9 +34,9 @@ export class Shape {
     return this.fieldIds.length;
   }
 
-  /** Where the field's value is among those of a row; -1: nowhere. */
+  /** Returns the index of a field among a row's values, or -1 if the shape lacks the field. */
   placeOf(fieldId: number): number {
-    // The last one: of a field that a row has twice, the later value counts.
+    // If a row has a field twice, the later value wins.
     return this.fieldIds.lastIndexOf(fieldId);
   }
 
@@ -51,13 +51,13 @@ export interface ShapeOf {
   readonly types: Uint8Array;
 }
 
-/** Shapes by their numbers, from 0. */
+/** Interns shapes and numbers them from 0. */
 export class ShapeTable {
   readonly all: Shape[] = [];
   readonly #byHash = new Map<number, Shape[]>();
   #last: Shape | undefined;
 
-  /** The shape of a row of the batch. */
+  /** Returns the shape of a row of the batch, adding it if it is new. */
   of(batch: WriteBatch, row: number): Shape {
     const last = this.#last;
     if (last !== undefined && isShapeOf(last, batch, row)) return last;

@@ -3,8 +3,8 @@ import { fieldType } from "../columns/field-type.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
 /**
- * By shard, in their order, with arrays of their own. `shardOf` may answer undefined: the row is
- * left out.
+ * Copies the rows into one batch per shard, preserving their order. Rows for which `shardOf`
+ * returns undefined are omitted.
  */
 export function splitBatch(
   batch: WriteBatch,

@@ -1,28 +1,28 @@
 /**
- * Points that passed every check, on their way to storage: one retention policy, any measurements
- * and series, in the order of arrival, as parallel arrays, so that a batch of ten thousand points
- * makes no objects. Row i has the fields fieldStart[i] … fieldStart[i + 1] - 1.
+ * A batch of validated points that is ready for storage. It covers one retention policy and any
+ * number of series, in arrival order. Parallel arrays avoid allocating an object per point. Row i
+ * has the fields fieldStart[i] … fieldStart[i + 1] - 1.
  */
 
 export interface WriteBatch {
   readonly policyId: number;
-  /** Window length of the policy, hours. */
+  /** The policy's window length in hours. */
   readonly windowHours: number;
   readonly rows: number;
-  /** Of each row: ids in the database. */
+  /** The measurement id and series id of each row. */
   readonly measurementIds: Uint32Array;
   readonly seriesIds: Uint32Array;
-  /** Of each row: its time, whole seconds since 1970 (may be negative) and ns, 0 … 999,999,999. */
+  /** The time of each row: whole seconds since 1970 (possibly negative) and 0 … 999,999,999 ns. */
   readonly seconds: Float64Array;
   readonly nanos: Float64Array;
-  /** rows + 1 entries. */
+  /** The index of each row's first field value, followed by the end index of the last row. */
   readonly fieldStart: Uint32Array;
-  /** Of each field value: its id within the measurement, its FieldType, its value. */
+  /** The field id and FieldType of each value. */
   readonly fieldIds: Uint16Array;
   readonly fieldTypes: Uint8Array;
   /**
-   * Float: the value. Boolean: 0 or 1. Integer: the value if it is a safe integer; else NaN and the
-   * value is in `bigs` under this index. String: the index in `texts`.
+   * Floats and safe integers are stored directly, booleans as 0 or 1, and strings as an index into
+   * `texts`. Other integers are NaN here, and are stored in `bigs` under the same index.
    */
   readonly values: Float64Array;
   readonly texts: readonly string[];

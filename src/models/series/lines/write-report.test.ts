@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WriteReport } from "./write-report.ts";
 
-test("WriteReport counts all refused lines, and keeps the places of the first 1,000", () => {
+test("WriteReport counts all rejected lines, and keeps the positions of the first 1,000", () => {
   const report = new WriteReport();
   for (let start = 0; start < 1500; start++) {
     report.drop(`reason ${start}`);

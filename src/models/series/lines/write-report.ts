@@ -1,16 +1,16 @@
-/** The outcome of a write of points, in the words of 1.x. */
+/** Collects the outcome of a write of points, and formats errors as InfluxDB 1.x does. */
 
-/** Bytes of reported faults; the lines after that are only counted. */
+/** The maximum total size of the reported parse errors. Further errors are only counted. */
 const FAULT_BYTES_MAX = 1024 * 1024;
-/** Characters of a line in a fault. */
+/** The maximum number of characters of a line that an error message quotes. */
 const LINE_SHOWN_MAX = 10_000;
 
-/** Refused lines whose places are kept. */
+/** The maximum number of rejected lines whose positions are recorded. */
 const LINES_NOTED_MAX = 1000;
 
 export const beyondRetention = "points beyond retention policy";
 
-/** Positions in the bytes of a write, after plainLines(). */
+/** A rejected line. Its positions refer to the request body after plainLines(). */
 export interface RefusedLine {
   readonly start: number;
   readonly end: number;
@@ -18,33 +18,35 @@ export interface RefusedLine {
 }
 
 export interface TornField {
-  /** Names the field, its measurement and the types. */
+  /** A message that names the field, its measurement and the conflicting types. */
   readonly detail: string;
-  /** First seconds of the shard groups that were made together with the field's. */
+  /** The start times, in seconds, of the shard groups that the same slice created. */
   readonly newGroups: ReadonlySet<number>;
 }
 
-/** A process that passes writes on to the meta shard learns only the message. */
+/**
+ * The result of a write. A process that forwards writes to the meta shard gets only the message.
+ */
 export type WriteOutcome = Pick<WriteReport, "message"> &
   Partial<Pick<WriteReport, "stored" | "dropped" | "unreadable" | "refusedLines">>;
 
 export class WriteReport {
-  /** Points that were stored. */
+  /** The number of points stored. */
   stored = 0;
-  /** Lines that were not read the fast way: all of them, if some are not UTF-8. */
+  /** The number of lines that the full parser read. It reads all lines if any is invalid UTF-8. */
   linesSeen = 0;
-  /** Series that were not there before, whether they were made or refused. */
+  /** The number of previously unknown series, whether they were created or rejected. */
   newSeries = 0;
-  /** Points that could be read. */
+  /** The number of points parsed successfully. */
   read = 0;
   /**
-   * The first field that has several types in a shard group that is new. The first type counts and
-   * the other points are dropped, unless who writes wants none of them then.
+   * The first field with conflicting types in a newly created shard group. The first type wins and
+   * the other points are dropped, unless the caller chooses to reject them all.
    */
   torn: TornField | undefined;
-  /** The first lines that were not stored, in their order. */
+  /** The first rejected lines, in input order. */
   readonly refusedLines: RefusedLine[] = [];
-  /** If set, it receives the lines that give a shard group a new field. */
+  /** If set, this array collects the lines that add a field to a shard group. */
   definingLines: Buffer[] | undefined;
   readonly #faults: string[] = [];
   #faultBytes = 0;
@@ -53,12 +55,14 @@ export class WriteReport {
   #dropped = 0;
   #beyondRetention = 0;
 
-  /** Remembers where a line is that fault() or a drop has counted. */
+  /**
+   * Records the position of a rejected line. The line is counted separately, by fault() or drop().
+   */
   noteLine({ start, end }: Omit<RefusedLine, "reason">, reason: string): void {
     if (this.refusedLines.length < LINES_NOTED_MAX) this.refusedLines.push({ start, end, reason });
   }
 
-  /** A line that cannot be read. */
+  /** Records a line that cannot be parsed. */
   fault(line: string, reason: string): void {
     const shown = line.length <= LINE_SHOWN_MAX ? line : `${line.slice(0, LINE_SHOWN_MAX)}…`;
     const text = `unable to parse '${shown}': ${reason}`;
@@ -67,28 +71,28 @@ export class WriteReport {
     else this.#faults.push(text);
   }
 
-  /** A point that was read and not stored. */
+  /** Records a point that was parsed but not stored. */
   drop(reason: string): void {
     this.#reason ??= reason;
     this.#dropped++;
   }
 
-  /** Points that are older than the policy keeps. */
+  /** Records points that are older than the retention policy allows. */
   dropBeyondRetention(count = 1): void {
     this.#beyondRetention += count;
   }
 
-  /** Points that were read and not stored. */
+  /** The number of points that were parsed but not stored. */
   get dropped(): number {
     return this.#dropped + this.#beyondRetention;
   }
 
-  /** Lines that could not be read. */
+  /** The number of lines that could not be parsed. */
   get unreadable(): number {
     return this.#faults.length + this.#untold;
   }
 
-  /** The error for the client; undefined: all is stored. */
+  /** The error message for the client, or undefined if all points were stored. */
   get message(): string | undefined {
     if (this.#reason !== undefined) return partial(this.#reason, this.#dropped);
     if (this.#beyondRetention > 0) {

@@ -21,7 +21,7 @@ async function opened() {
   return { shard, storage, errors, write, count };
 }
 
-test("Background removes the blocks of dropped series, then the drop", async () => {
+test("Background removes the blocks of dropped series, then the drop marker", async () => {
   const { shard, storage, write, count } = await opened();
   await write(1);
   await write(2);

@@ -1,13 +1,13 @@
 /**
- * The background work of a storage: sealing, removing what was dropped, merging, and deletes. One
- * job at a time, since all of them change blocks; long ones seal between their operations, so that
- * heads do not pile up.
+ * Runs the background jobs of point storage: sealing heads, removing dropped series, merging and
+ * deleting. All of them modify blocks, so only one runs at a time. Long jobs seal frozen heads
+ * between their operations, so that heads do not pile up.
  *
- * A job that fails is reported to onError and done again when the next one is requested. While
- * there are points in heads, a timer checks them every TICK_MS. A head without new points for
- * IDLE_TICKS is sealed, a large one after LARGE_IDLE_TICKS. Then windows are merged that would
- * otherwise wait for more blocks, and all is flushed. After deletes the next tick flushes, since
- * until then their space is not free.
+ * A failed job is reported to onError and retried with the next request. While heads contain
+ * points, a timer checks them every TICK_MS. A head is sealed after IDLE_TICKS without new points,
+ * or after LARGE_IDLE_TICKS if it is large. Windows are then merged without waiting for more
+ * blocks, and the shard is flushed. The tick after a delete also flushes, because only a flush
+ * frees the space.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
@@ -23,16 +23,20 @@ import { Sealer } from "./sealer.ts";
 import { readWindows } from "./window-stats.ts";
 import type { Window } from "./window-stats.ts";
 
-/** Series of which one operation removes the blocks. */
+/** The number of series whose blocks one operation removes. */
 const SERIES_PER_OPERATION = 256;
-/** Heads sealed into a window since it was merged, at which it is merged; and when all is idle. */
+/**
+ * A window is merged after this many heads were sealed into it. The second value applies when idle.
+ */
 const MERGE_SEALS = 8;
 const MERGE_SEALS_IDLE = 2;
-/** Operations of a job that may be on their way to the log. */
+/** The maximum number of a job's operations that may be waiting to become durable. */
 const STEPS_AHEAD = 8;
 const TICK_MS = 2500;
 const IDLE_TICKS = 12;
-/** Blocks made of a head of this size are not small ones that are merged soon. */
+/**
+ * An idle head of at least LARGE_BYTES is sealed sooner, as its blocks will not soon need merging.
+ */
 const LARGE_IDLE_TICKS = 1;
 const LARGE_BYTES = 4 * 1024 * 1024;
 
@@ -49,16 +53,18 @@ export interface BackgroundOptions {
 export class Background {
   readonly #options: BackgroundOptions;
   #last: Promise<unknown> = Promise.resolve();
-  /** What work() does. */
+  /** Resolves when the latest work() call has finished. */
   #work: Promise<unknown> = Promise.resolve();
-  /** When the newest operations of the running job are durable, oldest first. */
+  /** The durability promises of the running job's latest operations, oldest first. */
   readonly #ahead: Promise<void>[] = [];
   #isSealRequested = false;
   #isClosed = false;
   #timer: Timer | undefined;
-  /** Rows were deleted that the base tree still has. */
+  /** Whether rows were deleted that still occupy space in the base tree. */
   #hasFreed = false;
-  /** The head that takes the writes, how many points it had, and for how many ticks. */
+  /**
+   * The active head and its row count at the last tick, and how many ticks it has been unchanged.
+   */
   #seen: { readonly head: Head; readonly rows: number; readonly ticks: number } | undefined;
 
   constructor(options: BackgroundOptions) {
@@ -70,7 +76,7 @@ export class Background {
     this.watch();
   }
 
-  /** Points were written: looks after them until they are sealed. */
+  /** Starts the timer after a write. It keeps running until all points are sealed. */
   watch(): void {
     if (this.#isClosed || this.#timer !== undefined) return;
     this.#timer = this.#options.clock.after(TICK_MS, () => {
@@ -79,20 +85,20 @@ export class Background {
     });
   }
 
-  /** Blocks were deleted: gives their space back soon, also while others write. */
+  /** Schedules a flush after blocks were deleted, so that space is reclaimed even during writes. */
   freed(): void {
     this.#hasFreed = true;
     this.watch();
   }
 
-  /** Seals what is frozen, soon. */
+  /** Schedules the sealing of frozen heads without waiting for it. */
   requestSeal(): void {
     if (this.#isSealRequested || this.#isClosed) return;
     this.#isSealRequested = true;
     this.#quietly(this.seal());
   }
 
-  /** Seals what is frozen, removes what was dropped, and merges windows that need it. */
+  /** Seals frozen heads, removes dropped series, and merges the windows that need it. */
   seal(): Promise<void> {
     return this.run(async () => {
       this.#isSealRequested = false;
@@ -108,12 +114,12 @@ export class Background {
   }
 
   /**
-   * Runs operations of another model, until one returns that nothing is left, or fails. They are no
-   * job, since they change no blocks: they would wait for minutes after a large window.
+   * Repeats an operation of another model until it returns false or fails. Such operations do not
+   * modify blocks, so they bypass the job queue, where a large merge could delay them for minutes.
    */
   async work(operation: (tx: Transaction) => boolean): Promise<void> {
     const repeat = async (): Promise<void> => {
-      // It may be requested in an operation.
+      // Defer the first step, because work() may be called from inside an operation.
       await new Promise<void>((resolve) => this.#options.clock.soon(resolve));
       while (await this.step(operation));
     };
@@ -123,7 +129,7 @@ export class Background {
     await this.#work;
   }
 
-  /** Resolves when what was requested until now has ended, well or not. */
+  /** Resolves when all jobs requested so far have finished or failed. */
   async idle(): Promise<void> {
     await this.#last.catch(() => undefined);
   }
@@ -135,7 +141,7 @@ export class Background {
     await this.#work;
   }
 
-  /** Runs a job after those that were requested before; what it did is durable then. */
+  /** Runs a job after all earlier jobs, and resolves when its changes are durable. */
   run<T>(job: () => Promise<T>): Promise<T> {
     const result = this.#last.then(async () => {
       this.#ahead.length = 0;
@@ -147,7 +153,9 @@ export class Background {
     return result;
   }
 
-  /** For jobs: one operation and a turn of the event loop. It need not be durable then. */
+  /**
+   * Runs one operation of a job and yields to the event loop. The result may not be durable yet.
+   */
   async step<T>(operation: (tx: Transaction) => T): Promise<T> {
     const { shard, clock } = this.#options;
     if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
@@ -155,7 +163,7 @@ export class Background {
     if (room !== undefined) await room;
     const result = shard.run(operation);
     const durable = shard.tipDurable();
-    // A failure is reported when it is awaited.
+    // Avoid an unhandled rejection. The failure surfaces when the promise is awaited later.
     durable.catch(() => undefined);
     this.#ahead.push(durable);
     if (this.#ahead.length > STEPS_AHEAD) await this.#ahead.shift();
@@ -163,7 +171,7 @@ export class Background {
     return result;
   }
 
-  /** The same for what frees space in the end: a full disk takes it, too. */
+  /** Works like step() for operations that eventually free space, and so may run on a full disk. */
   freeingStep<T>(operation: (tx: Transaction) => T): Promise<T> {
     return this.step((tx) => {
       tx.useReserve();
@@ -175,7 +183,7 @@ export class Background {
     await Promise.all(this.#ahead.splice(0));
   }
 
-  /** For jobs: makes blocks of all frozen heads. */
+  /** Converts all frozen heads to blocks. It must be called from within a job. */
   async sealFrozen(): Promise<void> {
     const { heads } = this.#options;
     for (let head = heads.oldestFrozen; head !== undefined; head = heads.oldestFrozen) {
@@ -185,7 +193,7 @@ export class Background {
 
   async #seal(head: Head): Promise<void> {
     const { heads, drops, shard } = this.#options;
-    // After that all of it is durable, since it takes no more writes.
+    // A frozen head accepts no writes, so all of it is durable once this empty operation is.
     await this.step(() => undefined);
     await this.#allDurable();
     const sealer = new Sealer(head, shard.tip, drops);
@@ -206,8 +214,8 @@ export class Background {
       if (window.stats.seals < seals) continue;
       const merger = new Merger(window);
       while (!merger.isDone) {
-        // Before each step: a block merged from a part of a series would have the sequence of the
-        // rest, and neither would win.
+        // Finish sealing before each step. A block merged from a partly sealed series would have
+        // the same sequence number as the remainder, and neither would take precedence.
         await this.sealFrozen();
         await this.step((tx) => merger.step(tx));
       }
@@ -237,7 +245,7 @@ export class Background {
     }
   }
 
-  /** Returns whether there is something left to look after. */
+  /** Runs the periodic check, and returns whether the timer should keep running. */
   #tick(): boolean {
     const { heads, drops } = this.#options;
     const { active: head } = heads;
@@ -258,7 +266,7 @@ export class Background {
     return rows > 0 || isLeft;
   }
 
-  /** Brings what was written to its final place, so that the log's segments after it can go. */
+  /** Merges and flushes the written points, so that their log segments can be trimmed. */
   async #settle(): Promise<void> {
     await this.merge();
     if (!this.#isClosed) await this.#options.shard.flush();
@@ -267,14 +275,14 @@ export class Background {
   async #flushAll(): Promise<void> {
     const { shard } = this.#options;
     await shard.flush();
-    // What was written meanwhile keeps the log's last segment: now it can go, too.
+    // Writes during the first flush pin the last log segment. A second flush releases it.
     if (!this.#isClosed) await shard.flush();
   }
 
   #quietly(work: Promise<void>): void {
     work.catch((error: unknown) => {
       if (!this.#isClosed) this.#options.onError(error);
-      // Writes that wait for room find out themselves that there is none.
+      // Wake the writes that wait for capacity, so that they see the failure instead of hanging.
       this.#options.heads.endWaiting();
     });
   }

@@ -1,4 +1,4 @@
-/** Reading points that were written lately, alone, as if nothing else were stored. */
+/** A view of recently written batches alone, which ignores all other stored points. */
 import { WindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 import { Drops } from "./drop.ts";
@@ -7,10 +7,10 @@ import type { SeriesView } from "../columns/series-scan.ts";
 import { StorageView } from "./view.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
-/** No rows: all there is to read is in the batches. */
+/** An empty snapshot, since all points come from the batches. */
 const nothing: Snapshot = { get: () => undefined, range: () => [], release: () => {} };
 
-/** The points of the batches, newer ones before older ones where times are equal. */
+/** Returns a view of the batches' points. For equal times, newer values override older ones. */
 export function viewOfBatches(batches: readonly WriteBatch[]): SeriesView {
   const head = new Head(0);
   for (const batch of batches) head.append(batch);

@@ -14,7 +14,7 @@ const bytes = encodeBlock({
   end: 1,
 });
 
-/** A store with so many blocks of each of these series; it counts the look-ups. */
+/** Creates a store with the given number of blocks per series, which counts its lookups. */
 function storeOf(blocks: ReadonlyMap<number, number>): ReadView & { looks: number } {
   const rows: Row[] = [];
   for (const [seriesId, count] of blocks) {
@@ -34,7 +34,7 @@ function storeOf(blocks: ReadonlyMap<number, number>): ReadView & { looks: numbe
   };
 }
 
-test("BlockAhead gives all blocks of series with rising ids, and looks for few of them", () => {
+test("BlockAhead returns all blocks of series with ascending ids in few lookups", () => {
   const stored = new Map(Array.from({ length: 5000 }, (_, id) => [id + 1, (id % 3) + 1]));
   const store = storeOf(stored);
   const ahead = new BlockAhead(store, at);
@@ -55,7 +55,7 @@ const useless: readonly (readonly [string, number, (place: number) => number])[]
 ];
 
 for (const [name, blocks, idAt] of useless) {
-  test(`BlockAhead leaves ${name} to be looked for`, () => {
+  test(`BlockAhead falls back to individual lookups for ${name}`, () => {
     const store = storeOf(new Map(Array.from({ length: 100 }, (_, id) => [id + 1, blocks])));
     const ahead = new BlockAhead(store, at);
     for (let place = 0; place < 100; place++) ahead.blocksOf(idAt(place));

@@ -1,9 +1,9 @@
 /**
- * Reads blocks ahead: when the series of a window are requested with rising ids, one look into the
- * store reads those of the following series too.
+ * Read-ahead for blocks. When the series of a window are requested in ascending id order, one range
+ * read also fetches the blocks of the following series.
  *
  *   requested   3   5   6   8   9 …
- *   read        3   5   6…9         10…25        as many more each time as were of use
+ *   read        3   5   6…9         10…25        the amount doubles as long as it is useful
  */
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { StoredBlock } from "./block-rows.ts";
@@ -11,13 +11,13 @@ import { storedBlock } from "./block-rows.ts";
 import { blocksOfWindow, readBlockKey } from "../catalog/rows.ts";
 import type { WindowPlace } from "../catalog/rows.ts";
 
-/** Series with rising ids that are requested before anything is read ahead. */
+/** The number of requests with ascending ids after which read-ahead starts. */
 const RISING_MIN = 8;
 const ROWS_MIN = 8;
 const ROWS_MAX = 512;
-/** Rows that are read for one that is wanted, at most: to look for each costs more. */
+/** Read-ahead beats individual lookups as long as at least one in this many rows is used. */
 const SPARSE_MAX = 16;
-/** Blocks of a series from which on it is quicker to look for those that are wanted. */
+/** With more blocks per series than this, it is faster to look up only the needed blocks. */
 const BLOCKS_OF_SERIES_MAX = 8;
 
 export class BlockAhead {
@@ -26,7 +26,7 @@ export class BlockAhead {
   #last = 0;
   #rising = 0;
   #limit = ROWS_MIN;
-  /** Rows of whole series, up to the id `#end`, not included; those before `#next` were passed. */
+  /** The prefetched rows, which are complete for series ids below `#end`. `#next` is the cursor. */
   #rows: readonly Row[] = [];
   #next = 0;
   #end = 0;
@@ -37,7 +37,7 @@ export class BlockAhead {
     this.#at = at;
   }
 
-  /** All blocks of a series in the window; undefined: they are to be looked for. */
+  /** Returns all blocks of a series in the window, or undefined if the caller must look them up. */
   blocksOf(seriesId: number): readonly StoredBlock[] | undefined {
     const isRising = seriesId > this.#last;
     this.#last = seriesId;
@@ -52,7 +52,7 @@ export class BlockAhead {
       const row = this.#rows[this.#next] as Row;
       const id = readBlockKey(row[0]).seriesId;
       if (id > seriesId) break;
-      // The bytes of another series are not looked at: they may be damaged.
+      // Do not decode the blocks of other series, so that their corruption cannot fail this read.
       if (id === seriesId) blocks.push(storedBlock(row[0], row[1]));
     }
     this.#used += blocks.length;
@@ -66,7 +66,7 @@ export class BlockAhead {
     this.#limit = ROWS_MIN;
   }
 
-  /** False: series have so many blocks, or so few of them are wanted, that it is no use. */
+  /** Prefetches rows. Returns false if the series have too many blocks for read-ahead to help. */
   #readFrom(seriesId: number): boolean {
     const isOfUse = this.#end === 0 || this.#used * SPARSE_MAX >= this.#rows.length;
     this.#limit = isOfUse ? Math.min(this.#limit * 2, ROWS_MAX) : ROWS_MIN;
@@ -83,7 +83,7 @@ export class BlockAhead {
     this.#end = isLast || last === undefined ? Infinity : readBlockKey(last[0]).seriesId;
     if (!isDense && seriesId < this.#end) return true;
     this.#forget();
-    // Not tried again soon.
+    // Back off before trying read-ahead again.
     this.#rising = -ROWS_MAX;
     return false;
   }

@@ -1,6 +1,6 @@
 /**
- * Blocks as rows: reading those of a series, and writing and removing them with the statistics of
- * their windows in step.
+ * Reads the block rows of a series, and writes and removes blocks while keeping the window
+ * statistics up to date.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -31,12 +31,17 @@ import { OFFSET_END } from "../catalog/series-time.ts";
 import { readStats, writeStats } from "./window-stats.ts";
 import type { WindowStats } from "./window-stats.ts";
 
-/** A block with long strings has fewer points, so that it stays below this; one point may not. */
+/**
+ * The size limit of a block. Long strings reduce its point count; only a single point may exceed
+ * it.
+ */
 export const BLOCK_BYTES_MAX = 1024 * 1024;
-/** After so many bytes of blocks an operation begins no more, so it fits one NATS message. */
+/**
+ * An operation starts no new block after writing this many bytes, so it fits in one NATS message.
+ */
 export const OPERATION_BYTES = 512 * 1024;
 
-/** A block and its row. */
+/** A block together with its row key. */
 export interface StoredBlock {
   readonly key: Key;
   readonly source: BlockSource;
@@ -46,7 +51,7 @@ export interface SeriesWindow extends WindowPlace {
   readonly seriesId: number;
 }
 
-/** Blocks of a series in a window that may have points from `from` to `to`. */
+/** Returns the blocks of a series in a window that may have points between `from` and `to`. */
 export function readBlocks(
   view: ReadView,
   at: SeriesWindow,
@@ -59,7 +64,7 @@ export function readBlocks(
   return blocks;
 }
 
-/** Bytes of each of the blocks that readBlocks() gives. */
+/** Returns the size in bytes of each block that readBlocks() would return. */
 export function blockSizes(
   view: ReadView,
   at: SeriesWindow,
@@ -72,17 +77,14 @@ export function blockSizes(
   return sizes;
 }
 
-/**
- * The block that begins first of those that end at `from` or later and begin before `to`;
- * undefined: there is none.
- */
+/** Returns the earliest-starting block that overlaps the range, or undefined if there is none. */
 export function firstBlock(
   view: ReadView,
   at: SeriesWindow,
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): PointSource | undefined {
   let first: PointSource | undefined;
-  // From 1 on: then each span has a range of its own.
+  // Starting at 1 or later makes blocksBetween() return a separate range for each span class.
   const from = Math.max(1, range.from);
   for (const { start, end } of blocksBetween(at, { ...range, from })) {
     for (const [key, bytes] of view.range(start, end)) {
@@ -96,8 +98,8 @@ export function firstBlock(
 }
 
 /**
- * Where the block begins that begins last of those that may have points from `from` to `to`;
- * undefined: there is none.
+ * Returns the latest start offset of the blocks that may overlap the range, or undefined if there
+ * are none.
  */
 export function lastFirstOffset(
   view: ReadView,
@@ -105,7 +107,7 @@ export function lastFirstOffset(
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): number | undefined {
   let last: number | undefined;
-  // From 1 on: then each span has a range of its own.
+  // Starting at 1 or later makes blocksBetween() return a separate range for each span class.
   const from = Math.max(1, range.from);
   for (const { start, end } of blocksBetween(at, { ...range, from })) {
     for (const [key] of view.range(start, end, { reverse: true, limit: 1 })) {
@@ -116,8 +118,8 @@ export function lastFirstOffset(
 }
 
 /**
- * Blocks of a series in a window that have points from `from` to `to`, up to a head, and all that
- * overlap those, and so on: no other block up to that head overlaps any of them.
+ * Returns the blocks of a series that overlap the range, plus all blocks that overlap those,
+ * transitively. Only blocks with a sequence number up to `range.head` are considered.
  */
 export function readOverlapping(
   view: ReadView,
@@ -155,7 +157,7 @@ interface NewBlock {
   readonly points: number;
 }
 
-/** Changes of blocks of one window in one transaction; finish() writes what they come to. */
+/** Modifies the blocks of one window in one transaction. finish() then updates the statistics. */
 export class BlockEdit {
   readonly #tx: Transaction;
   readonly #window: WindowPlace;
@@ -168,30 +170,30 @@ export class BlockEdit {
   #spans = 0;
   #from = Number.POSITIVE_INFINITY;
   #to = 0;
-  /** Whether rows of newest points were written. */
+  /** Whether this edit has written newest-point rows. */
   #hasNewest = false;
 
   constructor(tx: Transaction, window: WindowPlace) {
     this.#tx = tx;
     this.#window = window;
-    // Before anything is written: a read after many writes of an operation has to sort them.
+    // Read before writing, because a read after many writes forces the transaction to sort them.
     this.#stats = readStats(tx, window);
     this.#prefix = blockWindowPrefix(window);
   }
 
-  /** Bytes of the blocks that it wrote. */
+  /** The total size in bytes of the blocks written so far. */
   get written(): number {
     return this.#written;
   }
 
-  /** Whether it wrote enough for one operation. */
+  /** Whether this edit has reached the size limit of one operation. */
   get isFull(): boolean {
     return this.#written >= OPERATION_BYTES;
   }
 
   /**
-   * Writes what a head has of a series, without repeats, as blocks: from row `start` on, at least
-   * one block, and until it is full. Returns the first row that is left.
+   * Writes a head's deduplicated points of one series as blocks, beginning at row `start`. Writes
+   * at least one block, stops when the edit is full, and returns the first unwritten row.
    */
   seal(seriesId: number, sealed: NewestSource, start: number): number {
     if (start === 0) this.#noteNewest(seriesId, sealed);
@@ -202,7 +204,9 @@ export class BlockEdit {
     return next;
   }
 
-  /** Writes rows `start` to `end` (not included) of a source without repeats as blocks. */
+  /**
+   * Writes rows `start` to `end` (exclusive) as blocks. The source must have no duplicate times.
+   */
   put(seriesId: number, source: PointSource, rows: { start: number; end: number }): void {
     if (rows.start === rows.end) return;
     const points = { source, columns: columnsOf(source) };
@@ -211,7 +215,7 @@ export class BlockEdit {
     }
   }
 
-  /** Writes the first rows as one block; returns the first that is left. */
+  /** Writes as many rows as fit in one block, and returns the first unwritten row. */
   #putBlock(
     seriesId: number,
     { source, columns }: NewestSource,
@@ -231,7 +235,9 @@ export class BlockEdit {
     return start + points;
   }
 
-  /** To be called when points of a series are deleted. */
+  /**
+   * Removes the series' newest-point row. It must be called when points of the series are deleted.
+   */
   forgetNewest(seriesId: number): void {
     if (this.#mayHaveNewest()) forgetNewest(this.#tx, this.#window, seriesId);
   }
@@ -254,7 +260,9 @@ export class BlockEdit {
     return this.#hasNewest || this.#stats.newest === 1;
   }
 
-  /** Writes a row of a head as a block; false: that takes seal(). */
+  /**
+   * Writes a single row of a head as a block. Returns false if the caller must use seal() instead.
+   */
   putPoint(seriesId: number, head: Head, row: number): boolean {
     if (this.#mayHaveNewest() && hasNewest(this.#tx, this.#window, seriesId)) return false;
     const bytes = encodePoint(head, row);
@@ -285,7 +293,7 @@ export class BlockEdit {
     this.#finish(0, false);
   }
 
-  /** Likewise, after blocks of a head were written; `isLast`: it has no more for this window. */
+  /** Updates the statistics after sealing. `isLast` means the head has no more for this window. */
   finishSeal(isLast: boolean): void {
     this.#finish(isLast ? 1 : 0, true);
   }

@@ -1,4 +1,4 @@
-/** Blocks: what is read is what was written; damaged bytes are CORRUPTION and nothing else. */
+/** Tests that blocks round-trip, and that damaged bytes cause no error other than CORRUPTION. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -80,7 +80,7 @@ function blockOf(fields: readonly Values[], time: { step: number; jitter: number
   return { bytes, offsets, count, all };
 }
 
-test("BlockSource gives what encodeBlock() took, to the last bit", () => {
+test("BlockSource reproduces the input of encodeBlock() bit for bit", () => {
   fc.assert(
     fc.property(fc.array(columns, { minLength: 1, maxLength: 4 }), times, (fields, time) => {
       const { bytes, offsets, count, all } = blockOf(fields, time);
@@ -115,13 +115,13 @@ function checkSummary(block: BlockSource, id: number, values: Values): void {
   );
 }
 
-test("BlockSource of damaged bytes throws CORRUPTION or gives points", () => {
+test("BlockSource either decodes damaged bytes or throws CORRUPTION", () => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 });
   fc.assert(
     fc.property(fc.array(columns, { minLength: 1, maxLength: 3 }), damage, (fields, bytes) => {
       const { bytes: block } = blockOf(fields, { step: 1e6, jitter: 10 });
       for (const [at, byte] of bytes) {
-        // Most faults are possible in the first bytes.
+        // Favor the first bytes, where damage can cause the widest variety of errors.
         const place = at % 2 === 0 ? at % Math.min(block.length, 60) : at % block.length;
         block[place] = byte;
       }

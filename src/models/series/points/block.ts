@@ -1,20 +1,20 @@
 /**
- * A block: at most 1,024 points of one series in one window, in the order of time, each time once,
- * with all fields of the series. Numbers as in series-bytes.ts.
+ * A block holds up to 1,024 points of one series in one window, with all their fields. The times
+ * are ascending and unique. series-bytes.ts defines the encoding of numbers.
  *
- *   format u8 (1), points, last offset minus first, bytes of times, columns,
- *   each column: field minus the one before, kind u8, bytes of its data,
- *                if kind & 8: values,
- *                if kind & 16: least and greatest value; if kind & 32 too: sum
+ *   format u8 (1), point count, last offset minus first, size of the times, column count,
+ *   each column: field id minus the previous one, kind u8, size of its data,
+ *                if kind & 8: value count,
+ *                if kind & 16: minimum and maximum; if also kind & 32: sum
  *   times, data of each column
  *
- *   kind    type, plus 8: not all points have the field, 16: summary, 32: sum, 64: integers of
- *           which some are not safe
- *   times   nothing if they are as far apart as each other; else the power of ten that divides all
- *           distances, u8, and each offset minus the first, divided by it (integer-codec.ts)
- *   data    flags which points have the field, if not all do; values of those that do
+ *   kind    the type, plus 8: some points lack the field, 16: summary, 32: sum, 64: some integers
+ *           are outside the safe range
+ *   times   empty if evenly spaced; otherwise the power of ten that divides all distances (u8),
+ *           and each offset minus the first, divided by that power (integer-codec.ts)
+ *   data    presence flags if some points lack the field, then the values that are present
  *
- * The first offset stands in the row's key. Columns are decoded when they are requested.
+ * The first offset is stored in the row's key. Columns are decoded on demand.
  */
 import type { Column, Presence } from "../columns/column.ts";
 import { fieldType, isFieldType, isNumberType } from "../columns/field-type.ts";
@@ -28,7 +28,7 @@ import { corruption, SeriesReader, SeriesWriter } from "../columns/series-bytes.
 import type { ColumnSummary } from "../columns/series-scan.ts";
 import { columnKinds, summaryOf } from "../columns/summary.ts";
 
-/** Points of a block, at most. */
+/** The maximum number of points in a block. */
 export const BLOCK_POINTS_MAX = 1024;
 
 const FORMAT = 1;
@@ -39,16 +39,16 @@ const directory = new SeriesWriter();
 const data = new SeriesWriter();
 const scaled = new Float64Array(BLOCK_POINTS_MAX);
 
-/** What a block is made of: rows `start` to `end` (not included) of these columns. */
+/** The input for a block: rows `start` to `end` (exclusive) of these columns. */
 export interface BlockPoints {
   readonly offsets: Float64Array;
-  /** By field id, ascending; all as long as `offsets`. */
+  /** The columns in ascending field id order. Each is as long as `offsets`. */
   readonly columns: readonly (readonly [fieldId: number, column: Column])[];
   readonly start: number;
   readonly end: number;
 }
 
-/** The bytes of a block; valid until the next call. */
+/** Encodes a block. The returned bytes are valid until the next call. */
 export function encodeBlock(points: BlockPoints): Uint8Array {
   const { offsets, start, end } = points;
   const first = offsets[start] as number;
@@ -74,8 +74,8 @@ export function encodeBlock(points: BlockPoints): Uint8Array {
 const single = new Float64Array(1);
 
 /**
- * As encodeBlock(), for one row of a head, without making columns first: where series are many,
- * most have one point. Undefined if it has other values than numbers.
+ * Encodes one row of a head as a block without building columns first. With many series, most have
+ * only one point per head. Returns undefined unless all values are floats or safe integers.
  */
 export function encodePoint(head: Head, row: number): Uint8Array | undefined {
   const shape = head.shapeOf(row);
@@ -143,19 +143,19 @@ interface ColumnEntry {
   readonly kind: number;
   readonly count: number;
   readonly summary: ColumnSummary | undefined;
-  /** Where the data is in the block. */
+  /** The position of the column's data in the block. */
   start: number;
   readonly length: number;
 }
 
-/** A stored block. Throws CORRUPTION from every method that reads bytes. */
+/** Reads a stored block. Every method that decodes bytes throws CORRUPTION if they are damaged. */
 export class BlockSource implements PointSource {
   readonly sequence: number;
   readonly count: number;
   readonly firstOffset: number;
   readonly lastOffset: number;
   readonly hasRepeats = false;
-  /** Bytes of the block. */
+  /** The encoded size of the block. */
   readonly byteLength: number;
   readonly #bytes: Uint8Array;
   readonly #timesAt: number;

@@ -1,6 +1,6 @@
 /** Binary search in sorted offsets. */
 
-/** Index of the first that is not less than `offset`. */
+/** Returns the index of the first element that is not less than `offset`. */
 export function lowerBound(offsets: Float64Array, offset: number): number {
   let low = 0;
   let high = offsets.length;
@@ -12,7 +12,7 @@ export function lowerBound(offsets: Float64Array, offset: number): number {
   return low;
 }
 
-/** Index of the first that is greater than `offset`. */
+/** Returns the index of the first element that is greater than `offset`. */
 export function upperBound(offsets: Float64Array, offset: number): number {
   let low = 0;
   let high = offsets.length;

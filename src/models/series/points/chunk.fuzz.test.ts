@@ -1,4 +1,4 @@
-/** Chunks: what is read is what was written; damaged bytes are CORRUPTION and nothing else. */
+/** Tests that chunks round-trip, and that damaged bytes cause no error other than CORRUPTION. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -24,7 +24,7 @@ function encode(points: readonly TestPoint[]): Buffer {
   return Buffer.from(encodeChunk(new SeriesWriter(), batch, ofRows));
 }
 
-test("decodeChunk() gives the batch that encodeChunk() took", () => {
+test("decodeChunk() reverses encodeChunk()", () => {
   const points = fc.array(fc.oneof(testPoints, far), { maxLength: 30 });
   fc.assert(
     fc.property(points, (all) => {
@@ -35,7 +35,7 @@ test("decodeChunk() gives the batch that encodeChunk() took", () => {
   );
 });
 
-test("decodeChunk() of damaged bytes throws CORRUPTION or gives a batch", () => {
+test("decodeChunk() either decodes damaged bytes or throws CORRUPTION", () => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 });
   const points = fc.array(testPoints, { minLength: 1, maxLength: 5 });
   fc.assert(

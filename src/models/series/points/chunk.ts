@@ -1,17 +1,17 @@
 /**
- * A chunk: the points of one write as the value of one row, in the order they came. It is read when
- * the database opens, to fill the heads again; what is kept for long is sorted into blocks. So it
- * is written fast first and small second. Numbers as in series-bytes.ts.
+ * A chunk is a row that holds the points of one write in arrival order. Chunks are read to rebuild
+ * the heads at startup, while long-term data is sorted into blocks. The format therefore favors
+ * write speed over size. series-bytes.ts defines the encoding of numbers.
  *
- *   format u8 (1), policy, window hours, rows, values of all rows, shapes,
- *   each shape: measurement, fields, each field: id, type u8
- *   each row:   flags u8 (1: time of the row before, 2: shape of the row before),
- *               series minus that of the row before,
+ *   format u8 (1), policy, window hours, row count, total value count, shape count,
+ *   each shape: measurement, field count, each field: id, type u8
+ *   each row:   flags u8 (1: same time as the previous row, 2: same shape as the previous row),
+ *               series id minus that of the previous row,
  *               unless flag 2: shape,
- *               unless flag 1: seconds minus those of the row before, ns,
+ *               unless flag 1: seconds minus those of the previous row, ns,
  *               each field: boolean 0 or 1; integer; double; string: length, UTF-8
  *
- * The row before the first has series 0, second 0, ns 0 and shape 0.
+ * For the first row, the previous series, second, ns and shape are all 0.
  */
 import { fieldType, isFieldType } from "../columns/field-type.ts";
 import type { SeriesWriter } from "../columns/series-bytes.ts";
@@ -32,9 +32,9 @@ const SAME_TIME = 1;
 const SAME_SHAPE = 2;
 const U32_MAX = 0xffffffff;
 const SECONDS_MAX = 9_223_372_037;
-/** Flags, series, shape, seconds, ns. */
+/** The maximum size of a row header: flags, series, shape, seconds and nanoseconds. */
 const ROW_BYTES_MAX = 1 + 4 * NUMBER_BYTES_MAX;
-/** The least a row and a field of a shape can take: what claims more rows is damaged. */
+/** The minimum size of a row. A chunk that claims more rows than could fit is damaged. */
 const ROW_BYTES_MIN = 2;
 
 /** Writes the batch; `shapes[i]` is the shape of row i. */
@@ -101,7 +101,7 @@ function writeHeader(
   return numbers;
 }
 
-/** Room for all but strings is reserved. */
+/** Writes a row's values. The caller has reserved space for everything except strings. */
 function writeValues(
   writer: SeriesWriter,
   batch: WriteBatch,
@@ -125,7 +125,7 @@ function writeValues(
   writer.at = at;
 }
 
-/** Reads a chunk. Throws CORRUPTION. */
+/** Decodes a chunk. Throws CORRUPTION if it is invalid. */
 export function decodeChunk(bytes: Uint8Array): WriteBatch {
   const reader = new SeriesReader(bytes);
   if (reader.u8() !== FORMAT) throw corruption("the format of a chunk is not 1");
@@ -140,7 +140,7 @@ export function decodeChunk(bytes: Uint8Array): WriteBatch {
   return batch;
 }
 
-/** The id of the policy that has the points of a chunk. */
+/** Returns the id of the retention policy that a chunk's points belong to. */
 export function policyOfChunk(bytes: Uint8Array): number {
   const reader = new SeriesReader(bytes);
   if (reader.u8() !== FORMAT) throw corruption("the format of a chunk is not 1");
@@ -245,7 +245,7 @@ function readValues(
     else {
       value = reader.integer();
       if (type === fieldType.unsigned && !(value >= 0)) {
-        // From 2^63 on, the 64 bits are those of a negative integer.
+        // Unsigned values of 2^63 and above are stored with the bit pattern of a negative integer.
         batch.bigs.set(row.at + i, BigInt.asUintN(64, value < 0 ? BigInt(value) : reader.big));
         value = Number.NaN;
       } else if (value !== value) batch.bigs.set(row.at + i, reader.big);

@@ -1,11 +1,11 @@
-/** Several sources that do not overlap as one, which costs less than merging them. */
+/** Concatenates point sources that do not overlap, which is cheaper than merging them. */
 import type { Column } from "../columns/column.ts";
 import { isNumberType } from "../columns/field-type.ts";
 import { MergedSource } from "./merged-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { PointSource } from "./point-source.ts";
 
-/** The sources, at least one, as one without repeats. */
+/** Combines one or more sources into a single source without duplicate times. */
 export function joinSources(sources: readonly PointSource[]): PointSource {
   const sorted = sources.toSorted((a, b) => a.firstOffset - b.firstOffset);
   const isApart = sorted.every((source, i) => {
@@ -58,7 +58,9 @@ class ConcatenatedSource implements PointSource {
     return undefined;
   }
 
-  /** Undefined unless all points have a number, of the same type. */
+  /**
+   * Concatenates the columns if every point has a number of the same type, or returns undefined.
+   */
   #numbers(columns: readonly (Column | undefined)[]): Column | undefined {
     const type = columns[0]?.type;
     if (type === undefined || !isNumberType(type)) return undefined;
@@ -88,7 +90,7 @@ class ConcatenatedSource implements PointSource {
     return mixed.finish();
   }
 
-  /** The type that the source of the largest sequence gives the field. */
+  /** Returns the field's type in the source with the highest sequence number. */
   #newestType(columns: readonly (Column | undefined)[]): Column["type"] | undefined {
     let newest = -1;
     let type: Column["type"] | undefined;

@@ -21,7 +21,7 @@ async function opened() {
   const { shard, clock } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
   const model = new SeriesModel();
-  // Two heads: the second one overwrites every seventh point.
+  // Writes two heads, of which the second overwrites every seventh point.
   for (const written of [points(1, (i) => BigInt(i % 3)), points(7, (i) => BigInt(i % 2))]) {
     await shard.execute((tx) => storage.write(tx, seriesBatch(written)));
     model.write(written);
@@ -53,7 +53,7 @@ test("Deleter deletes a range of time in several operations and frees its bytes"
   await close();
 });
 
-test("Deleter asks a condition about points as they are seen", async () => {
+test("Deleter evaluates a condition on the values that readers see", async () => {
   const { storage, model, check, close } = await opened();
   const matches = (batch: PointBatch): Uint8Array => {
     const column = batch.column(0);

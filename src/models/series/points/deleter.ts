@@ -1,13 +1,12 @@
 /**
- * Deletes points from blocks, in operations of bounded work: by time, and by a condition on fields.
- * Points in heads are sealed before; blocks of heads that came later are left alone, so that points
+ * Deletes points from blocks by time range and by a condition on fields, in operations of bounded
+ * size. The caller seals the heads first. Blocks from later heads are skipped, so that points
  * written after the delete began survive it.
  *
- * A condition sees points as readers do: blocks that overlap are merged before it is checked, and
- * what is left of them is written as blocks that do not overlap.
+ * A condition sees the same points as a reader: overlapping blocks are merged before it is
+ * evaluated, and the surviving points are written as blocks that do not overlap.
  *
- * A crash in the middle leaves some of the points deleted and the others there; the same delete,
- * run again, finishes it.
+ * A crash can leave a delete partly done. Running the same delete again completes it.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BlockEdit, readOverlapping } from "./block-rows.ts";
@@ -21,34 +20,36 @@ import type { WindowPlace } from "../catalog/rows.ts";
 import { batchesOf, clustersOf } from "./scan.ts";
 import type { PointBatch } from "../columns/series-scan.ts";
 
-/** Points that one operation reads, and series it looks at. */
+/** The maximum numbers of points and of series that one operation processes. */
 const POINTS_PER_OPERATION = 8192;
 const SERIES_PER_OPERATION = 256;
 
-/** Which points, besides their time, are deleted: 1 for each that is. */
+/** A condition on field values that selects the points to delete. */
 export interface DeleteCondition {
-  /** Fields that the condition looks at. */
+  /** The ids of the fields that the condition reads. */
   readonly fieldIds: readonly number[];
-  /** `batch` has the columns in the order of `fieldIds`; the flags are of its points. */
+  /** Returns one flag per point, where 1 means delete. The batch's columns follow `fieldIds`. */
   matches(batch: PointBatch, seriesId: number): Uint8Array;
 }
 
-/** A delete in one window. */
+/** The part of a delete that applies to one window. */
 export interface WindowDelete {
   readonly window: WindowPlace;
-  /** Ascending. */
+  /** The affected series, in ascending order. */
   readonly seriesIds: Uint32Array;
-  /** Offsets, both included. */
+  /** The inclusive range of time offsets to delete. */
   readonly from: number;
   readonly to: number;
-  /** Sequence of the last head it is about. */
+  /** The sequence number of the last head whose points are affected. */
   readonly head: number;
   readonly where: DeleteCondition | undefined;
-  /** Only these fields are removed, at all times, and the points that have no others. */
+  /**
+   * If set, only these fields are removed, at all times. Points left without fields are deleted.
+   */
   readonly fieldIds?: readonly number[] | undefined;
 }
 
-/** How far a delete in a window is. */
+/** Runs a delete in one window, step by step. */
 export class Deleter {
   readonly #delete: WindowDelete;
   #series = 0;
@@ -64,12 +65,12 @@ export class Deleter {
     return this.#series >= this.#delete.seriesIds.length;
   }
 
-  /** Points that were removed. */
+  /** The number of points removed so far. */
   get removed(): number {
     return this.#removed;
   }
 
-  /** One operation's work. */
+  /** Performs as much of the delete as fits in one operation. */
   step(tx: Transaction): void {
     const { seriesIds, window } = this.#delete;
     const edit = new BlockEdit(tx, window);
@@ -94,7 +95,7 @@ export class Deleter {
     });
   }
 
-  /** `next`: where the next operation continues with this series. */
+  /** Deletes points of one series. If it is unfinished, `next` is the offset at which to resume. */
   #removeFrom(
     at: { readonly tx: Transaction; readonly edit: BlockEdit; readonly budget: { points: number } },
     seriesId: number,
@@ -125,7 +126,7 @@ export class Deleter {
     return { removed, next: undefined };
   }
 
-  /** What is left of sources that overlap; undefined: all of it. */
+  /** Returns the surviving points of overlapping sources, or undefined if nothing is deleted. */
   #restOf(
     cluster: readonly PointSource[],
     seriesId: number,
@@ -142,7 +143,7 @@ export class Deleter {
     return { removed, sources: [new FilteredSource(source, flags)] };
   }
 
-  /** 1 for each point that goes. */
+  /** Returns one flag per point, where 1 means that the point is deleted. */
   #flags(source: PointSource, seriesId: number): Uint8Array {
     const { from, to, where, window } = this.#delete;
     const offsets = source.offsets();
@@ -159,7 +160,7 @@ export class Deleter {
   }
 }
 
-/** Undefined: the source has none of the fields. */
+/** Removes fields from a source. Returns undefined if the source has none of them. */
 function withoutFields(source: PointSource, fieldIds: readonly number[]) {
   const all = source.fieldIds();
   const others = all.filter((id) => !fieldIds.includes(id));

@@ -14,7 +14,7 @@ function headOf(sequence: number): { readonly head: Head; readonly window: HeadW
   return { head, window };
 }
 
-test("Drops are about heads up to theirs, also when they were read again", async () => {
+test("a drop applies only to heads up to its own, also after reloading", async () => {
   const { shard } = await openTestShard();
   const drops = new Drops();
   const what = { head: 5, policyIds: [1, 2] };

@@ -1,12 +1,12 @@
 /**
- * Records what was dropped while heads still had points of it: a policy, a window of one, or
- * series. The row stays until those heads are sealed, without these points, and the blocks of
- * series are gone.
+ * A drop marker records that policies, a window or series were dropped while heads still held their
+ * points. The row remains until those heads have been sealed without these points, and the blocks
+ * of dropped series have been removed.
  *
- *   value   format u8 (1), head, policies, each policy, kind u8: 0 policies, 1 a window of the
- *           policy, start hour; 2 series, how many, each minus the one before
+ *   value   format u8 (1), head, policy count, policy ids, kind u8: 0 whole policies; 1 one window,
+ *           start hour; 2 series, count, each id minus the previous one
  *
- * It applies to points in heads up to `head`: later points go into the next one.
+ * A marker applies to heads up to `head`. Points written later go into the next head.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -24,17 +24,17 @@ const SERIES = 2;
 const U32_MAX = 0xffffffff;
 const HOUR_MAX = 2 ** 31;
 
-/** All points of the policies, or those of a window, or those of some series. */
+/** The scope of a drop: whole policies, one of their windows, or some of their series. */
 export interface DroppedPoints {
   readonly policyIds: readonly number[];
   readonly startHour?: number | undefined;
-  /** Ascending. */
+  /** The dropped series, in ascending order. */
   readonly seriesIds?: Uint32Array | undefined;
 }
 
 export interface Drop extends DroppedPoints {
   readonly number: number;
-  /** Sequence of the last head it is about. */
+  /** The sequence number of the last head that the drop applies to. */
   readonly head: number;
 }
 
@@ -42,7 +42,7 @@ interface KnownDrop extends Drop {
   isDurable: boolean;
 }
 
-/** The drops of which heads still have points. */
+/** The drop markers whose points have not all been removed yet. */
 export class Drops implements Dropped {
   readonly #all = new Map<number, KnownDrop>();
   #next = 1;
@@ -56,7 +56,7 @@ export class Drops implements Dropped {
     }
   }
 
-  /** Drops what is in heads up to `head`. */
+  /** Stores a drop marker, which applies to heads up to `what.head`. */
   put(tx: Transaction, what: Omit<Drop, "number">): void {
     const drop = { ...what, number: this.#next++ };
     tx.put(dropKey(drop.number), encodeDrop(drop));
@@ -67,12 +67,12 @@ export class Drops implements Dropped {
     });
   }
 
-  /** The last head that any of them is about; 0 if there is none. */
+  /** The last head that any marker applies to, or 0 if there are no markers. */
   get lastHead(): number {
     return Math.max(0, ...Array.from(this.#all.values(), ({ head }) => head));
   }
 
-  /** Drops about heads up to this one only. */
+  /** Returns the markers that apply to no head after `head`. */
   upTo(head: number): readonly Drop[] {
     return [...this.#all.values()].filter((drop) => drop.head <= head);
   }
@@ -86,7 +86,7 @@ export class Drops implements Dropped {
     return this.#some(head, (drop) => isOfWindow(drop, window));
   }
 
-  /** Like window(), of drops that are durable. */
+  /** Returns whether a durable marker covers the head's window. */
   durableWindow(head: Head, window: HeadWindow): boolean {
     return this.#some(head, (drop) => drop.isDurable && isOfWindow(drop, window));
   }

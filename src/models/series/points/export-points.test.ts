@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SpreadSeries } from "../../../../test/support/spread-series.ts";
 
-test("exportPoints() brings values of all types to another shard, in several pieces", async (t) => {
+test("exportPoints() copies values of all types to another shard in several batches", async (t) => {
   const series = await SpreadSeries.start(t, { count: 2, spread: 1 });
   const lines = Array.from({ length: 60 }, (_, at) => {
     const fields = [

@@ -1,10 +1,10 @@
-/** Reads stored points as a write, for another shard that is to have them. */
+/** Reads stored points as write batches, so that they can be copied to another shard. */
 import { HOUR_S, TIME_MAX, TIME_MIN, timeAt } from "../catalog/series-time.ts";
 import type { PointBatch, SeriesView } from "../columns/series-scan.ts";
 import { BatchBuilder } from "../lines/batch-builder.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
-/** A piece ends with the point that brings it to one of these. */
+/** A batch ends as soon as it reaches either of these limits. */
 const PIECE_ROWS = 10_000;
 const PIECE_BYTES = 1024 * 1024;
 const VALUE_BYTES = 16;
@@ -13,16 +13,16 @@ const SECOND_NS = 1e9;
 export interface ExportRequest {
   readonly policy: { readonly id: number; readonly windowHours: number };
   readonly measurementId: number;
-  /** How many the measurement has. */
+  /** The number of fields of the measurement. */
   readonly fields: number;
   readonly seriesIds: Uint32Array;
-  /** Of the first series. */
+  /** The time at which to start in the first series. Other series are read from the beginning. */
   readonly from: bigint;
 }
 
 export interface ExportedPiece {
   readonly batch: WriteBatch;
-  /** How many of the series are read to their ends, and where the next one goes on. */
+  /** The number of series that were read completely, and the time at which the next one resumes. */
   readonly done: number;
   readonly from: bigint;
 }
@@ -52,7 +52,7 @@ export function exportPoints(view: SeriesView, request: ExportRequest): Exported
   return { batch, done: seriesIds.length, from: TIME_MIN };
 }
 
-/** What adds the values of a row, and returns the length of its texts. */
+/** Returns a function that adds a row's values to `batch` and returns the length of its strings. */
 function rowAdder(batch: BatchBuilder, points: PointBatch, fieldIds: readonly number[]) {
   const columns = fieldIds.flatMap((id) => {
     const column = points.column(id);

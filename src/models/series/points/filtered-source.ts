@@ -1,4 +1,4 @@
-/** Some of the points of a source. */
+/** A point source that exposes a subset of another source's points and fields. */
 import type { Column } from "../columns/column.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { PointSource } from "./point-source.ts";
@@ -11,7 +11,7 @@ export class FilteredSource implements PointSource {
   readonly #offsets: Float64Array;
   readonly #hidden: readonly number[];
 
-  /** The rows of which the flag is not 1, without the fields that are `hidden`. */
+  /** Omits the rows whose flag in `without` is 1, and the fields in `hidden`. */
   constructor(source: PointSource, without: Uint8Array, hidden: readonly number[] = []) {
     this.#hidden = hidden;
     this.sequence = source.sequence;

@@ -16,7 +16,7 @@ function sourceOf(points: readonly Omit<TestPoint, "seriesId">[]): HeadSource {
   return source;
 }
 
-test("HeadSource sorts points by time, equal times in the order they came", () => {
+test("HeadSource sorts points by time, and keeps equal times in arrival order", () => {
   const source = sourceOf([
     { time: 5n, fields: { 1: 1 } },
     { time: 3n, fields: { 1: 2 } },
@@ -48,7 +48,7 @@ test("HeadSource.column() holds 64-bit integers when one of them is not safe", (
   assert.deepEqual(source.column(1)?.values, BigInt64Array.of(1n, 2n ** 62n));
 });
 
-test("encodePoint() gives the block of a point, if it has numbers only", () => {
+test("encodePoint() encodes a point as a block if all its values are numbers", () => {
   const numbers = [0, -0, 1.5, 1e300, -7n, 2n ** 52n, 123_456.789].map((value) => ({ 1: value }));
   const fields = [...numbers, { 700: 3.25, 3: 4n }, { 1: 2n ** 60n }, { 1: true }, { 2: "text" }];
   const encoded = fields.map((each) => {

@@ -1,4 +1,4 @@
-/** Points of one series in one window of a head, sorted by time. */
+/** Reads the points that a head holds for one series and window, sorted by time. */
 import type { Column } from "../columns/column.ts";
 import { fieldType, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
@@ -15,7 +15,7 @@ export class HeadSource implements PointSource {
   readonly #head: Head;
   readonly #rows: Int32Array;
   readonly #offsets: Float64Array;
-  /** The shape of all rows, if they have the same. */
+  /** The shape that all rows share, or undefined if their shapes differ. */
   readonly #shape: Shape | undefined;
   #firstValues: Uint32Array | undefined;
 
@@ -34,7 +34,7 @@ export class HeadSource implements PointSource {
     this.hasRepeats = order !== "ascending";
   }
 
-  /** Undefined when the series has no point in these rows. */
+  /** Returns a source for the series, or undefined if it has no points in the range. */
   static of(
     head: Head,
     window: HeadWindow,
@@ -95,7 +95,9 @@ export class HeadSource implements PointSource {
     return column.finish();
   }
 
-  /** Numbers that all points have; undefined if some of them are 64-bit. */
+  /**
+   * The fast path for a numeric field that all points have. Returns undefined for unsafe integers.
+   */
   #plainColumn(place: number, type: FieldType): Column | undefined {
     if (!isNumberType(type)) return undefined;
     this.#firstValues ??= this.#head.firstValuesOf(this.#rows);
@@ -107,7 +109,7 @@ export class HeadSource implements PointSource {
     return undefined;
   }
 
-  /** The type that the newest row with the field gives it. */
+  /** Returns the field's type in the newest row that has the field. */
   #typeOf(fieldId: number): FieldType | undefined {
     let newest = -1;
     let type: FieldType | undefined;

@@ -9,7 +9,7 @@ function rowsOf(head: Head, seriesId: number, end = head.rowCount): number[] {
   return window === undefined ? [] : [...head.rowsOf(window, seriesId, { end })];
 }
 
-test("Head.rowsOf() gives a series' rows in the order they came, up to a row", () => {
+test("Head.rowsOf() returns a series' rows in arrival order, up to a given row", () => {
   const head = new Head(1);
   const points = [1, 2, 1, 1, 2].map((seriesId, i): TestPoint => {
     return { seriesId, time: BigInt(i), fields: { 1: i } };
@@ -21,7 +21,7 @@ test("Head.rowsOf() gives a series' rows in the order they came, up to a row", (
   assert.deepEqual(rowsOf(head, 3), []);
 });
 
-test("Head.takeBack() leaves what was there before", () => {
+test("Head.takeBack() restores the previous state", () => {
   const head = new Head(1);
   head.append(seriesBatch([{ seriesId: 1, time: 0n, fields: { 1: "kept" } }]));
   const mark = head.mark();

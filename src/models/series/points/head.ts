@@ -1,20 +1,21 @@
 /**
- * A head: the points that are in chunks but not in blocks yet, in memory, of all policies. One head
- * takes the writes; when it is large it is frozen, and the next one continues.
+ * A head holds in memory the points, of all policies, that are in chunks but not yet in blocks. One
+ * head accepts writes. When it grows large, it is frozen and a new head takes over.
  *
- *   active ── freeze ──▶ frozen ── sealed into blocks ──▶ forgotten, and its chunks deleted
+ *   active ── freeze ──▶ frozen ── sealed into blocks ──▶ discarded, and its chunks deleted
  *
- * Rows stand in the order they came, in segments of typed arrays. A row has its offset, its shape,
- * where its values begin, and the row before it of the same series and window: a series is read by
- * following that chain from its newest row, which a window's table knows.
+ * Rows are stored in arrival order, in segments of typed arrays. Each row has a time offset, a
+ * shape, the index of its first value, and a link to the previous row of the same series and
+ * window. A series is read by following these links from its newest row, which the window's table
+ * holds.
  *
  *   windows   policy, start ─▶ series id ─▶ newest row
- *   rows      offset | shape | first value | row before
- *   values    of each row one after the other; texts and integers that are not safe stand apart
+ *   rows      offset | shape | first value | previous row
+ *   values    the values of each row in turn; strings and unsafe integers are stored out of line
  *
- * Rows are added when they are written and seen when they are durable: a reader takes `durableRows`
- * and never looks at a row after it. What an operation added can be rolled back; what is durable
- * does not change. A row that was there twice is not merged: the later one wins when it is read.
+ * Rows are added when they are written, but become visible only when they are durable: a reader
+ * never goes past `durableRows`. Rows can be rolled back until then, and never change afterwards.
+ * Rows with the same series and time are not merged here. The later one wins when they are read.
  */
 import { assert, must } from "../../../base/assert.ts";
 import { fieldType } from "../columns/field-type.ts";
@@ -28,7 +29,7 @@ const ROW_BITS = 13;
 const ROW_MASK = (1 << ROW_BITS) - 1;
 const VALUE_BITS = 16;
 const VALUE_MASK = (1 << VALUE_BITS) - 1;
-/** Of a text besides its characters. */
+/** The estimated memory overhead of a string, excluding its characters. */
 const TEXT_BYTES = 24;
 const BIG_BYTES = 64;
 
@@ -47,9 +48,9 @@ export interface HeadWindow {
   readonly policyId: number;
   readonly startHour: number;
   readonly series: SeriesTable;
-  /** Offset of the latest point. */
+  /** The time offset of the latest point. */
   readonly latest: number;
-  /** No row is earlier than one that came before it by more than this, ns. */
+  /** The most by which any row's time lags behind that of an earlier row, in nanoseconds. */
   readonly lateness: number;
 }
 
@@ -58,7 +59,7 @@ interface MutableWindow extends HeadWindow {
   lateness: number;
 }
 
-/** Rows before row `end`, with offsets from `from` to `to`, both included. */
+/** Selects the rows before row `end` whose offsets are between `from` and `to`, inclusive. */
 export interface HeadRange {
   readonly end: number;
   readonly from?: number | undefined;
@@ -72,7 +73,9 @@ export interface HeadMark {
 }
 
 export class Head {
-  /** Grows from head to head: where points have the same time, those of the larger one win. */
+  /**
+   * A number that increases with each head. For points with equal times, the higher number wins.
+   */
   readonly sequence: number;
   readonly #shapes = new ShapeTable();
   readonly #rows: RowSegment[] = [];
@@ -83,7 +86,7 @@ export class Head {
   #textBytes = 0;
   #rowCount = 0;
   #valueCount = 0;
-  /** Rows that are durable. */
+  /** The number of rows that are durable, and thus visible to readers. */
   durableRows = 0;
 
   constructor(sequence: number) {
@@ -94,7 +97,7 @@ export class Head {
     return this.#rowCount;
   }
 
-  /** Memory, estimated. */
+  /** The estimated memory usage. */
   get bytes(): number {
     let bytes = this.#textBytes + this.#bigs.size * BIG_BYTES;
     for (const { series } of this.#windows.values()) bytes += series.bytes;
@@ -140,12 +143,12 @@ export class Head {
     return shapes;
   }
 
-  /** What there is now, for takeBack(). */
+  /** Captures the current state so that takeBack() can restore it. */
   mark(): HeadMark {
     return { values: this.#valueCount, texts: this.#texts.length, textBytes: this.#textBytes };
   }
 
-  /** Removes the newest rows, which are those of the batch; `mark` is from before them. */
+  /** Undoes the most recent append() of `batch`. `mark` must have been taken just before it. */
   takeBack(batch: WriteBatch, mark: HeadMark): void {
     assert(this.#rowCount - batch.rows >= this.durableRows, "Durable points must not be undone");
     this.#valueCount = mark.values;
@@ -174,7 +177,7 @@ export class Head {
     return offsets;
   }
 
-  /** The shape of all these rows; undefined if they have several. */
+  /** Returns the shape that the rows share, or undefined if their shapes differ. */
   commonShapeOf(rows: Int32Array): Shape | undefined {
     let common = -1;
     for (let i = 0; i < rows.length; i++) {
@@ -187,14 +190,16 @@ export class Head {
     return this.#shapes.all[common];
   }
 
-  /** The number of each row's first value. */
+  /** Returns the index of each row's first value. */
   firstValuesOf(rows: Int32Array): Uint32Array {
     const firsts = new Uint32Array(rows.length);
     for (let i = 0; i < rows.length; i++) firsts[i] = this.valueOf(rows[i] as number, 0);
     return firsts;
   }
 
-  /** Numbers at a place after these first values; undefined if one of them is kept apart. */
+  /**
+   * Returns the number at position `place` of each row, or undefined if any is an unsafe integer.
+   */
   valuesOf(firsts: Uint32Array, place: number): Float64Array | undefined {
     const values = new Float64Array(firsts.length);
     const segments = this.#values;
@@ -212,7 +217,7 @@ export class Head {
     return this.#shapes.all[shapes[row & ROW_MASK] as number] as Shape;
   }
 
-  /** The number of a row's value at a place of its shape; see value(), text() and big(). */
+  /** Returns the index of a row's value at position `place`, for value(), text() and big(). */
   valueOf(row: number, place: number): number {
     const { values } = this.#rows[row >>> ROW_BITS] as RowSegment;
     return (values[row & ROW_MASK] as number) + place;
@@ -230,13 +235,13 @@ export class Head {
     return must(this.#bigs.get(number), "An unsafe integer must be stored separately");
   }
 
-  /** Rows of a series in the order they came. */
+  /** Returns the rows of a series in arrival order. */
   rowsOf(window: HeadWindow, seriesId: number, range: HeadRange): Int32Array {
     const { end, from = 0, to = Number.POSITIVE_INFINITY } = range;
     const newest = this.#newestBefore(window.series.get(seriesId), end);
-    // Rows that came before one of this time are all before `from`.
+    // Once the walk reaches a row older than this, all earlier rows are before `from`.
     const past = from - window.lateness;
-    // One walk: the rows of a series are far apart, so each step is a cache miss.
+    // Walk the chain only once: the rows of a series are far apart, so each step is a cache miss.
     const rows: number[] = [];
     for (let row = newest; row !== NO_ROW; row = this.#before(row)) {
       const offset = this.offsetOf(row);
@@ -247,13 +252,15 @@ export class Head {
     return new Int32Array(rows);
   }
 
-  /** The row of a series that has one before row `end`; NO_ROW: it has none, or several. */
+  /** Returns the series' row if it has exactly one before row `end`, and NO_ROW otherwise. */
   onlyRowOf(window: HeadWindow, seriesId: number, end: number): number {
     const row = this.#newestBefore(window.series.get(seriesId), end);
     return row !== NO_ROW && this.#before(row) === NO_ROW ? row : NO_ROW;
   }
 
-  /** Offset of the row of a series that came last before row `end`; undefined: it has none. */
+  /**
+   * Returns the time offset of the series' last row before row `end`, or undefined if it has none.
+   */
   newestOffset(window: HeadWindow, seriesId: number, end: number): number | undefined {
     const row = this.#newestBefore(window.series.get(seriesId), end);
     return row === NO_ROW ? undefined : this.offsetOf(row);
@@ -287,7 +294,7 @@ export class Head {
     return segment;
   }
 
-  /** Returns the number of the first value. All values of a row are in one segment. */
+  /** Stores a row's values, all in the same segment, and returns the index of the first. */
   #addValues(batch: WriteBatch, row: number, shape: Shape): number {
     const { size } = shape;
     const start = batch.fieldStart[row] as number;
@@ -306,7 +313,7 @@ export class Head {
     return first;
   }
 
-  /** Strings, and integers that are not safe. */
+  /** Stores a row's strings and unsafe integers out of line. */
   #addApart(
     batch: WriteBatch,
     start: number,

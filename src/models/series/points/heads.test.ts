@@ -24,7 +24,7 @@ test("Heads freezes a head that is large and refuses writes when too many wait",
   await shard.close();
 });
 
-test("Heads reads from the rows what was written, and goes on in the newest head", async () => {
+test("Heads reloads the written points from chunks, and continues in the newest head", async () => {
   const { shard } = await openTestShard();
   const heads = new Heads(shard, { bytesMax: 1e9, onFrozen: () => {} });
   heads.load(shard.tip, new Drops());

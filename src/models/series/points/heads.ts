@@ -1,6 +1,6 @@
 /**
- * The heads of a storage: the one that accepts writes, and those that wait to be sealed. Derived
- * from chunk rows.
+ * Manages the active head, which accepts writes, and the frozen heads that wait to be sealed. All
+ * heads can be rebuilt from chunk rows.
  */
 import { assert } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -16,7 +16,7 @@ import { readSealed } from "./sealer.ts";
 import { SeriesWriter } from "../columns/series-bytes.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
-/** Number of frozen heads above which writers wait, and above which they are rejected. */
+/** Writers wait when FROZEN_ROOM heads are frozen, and are rejected above FROZEN_MAX. */
 const FROZEN_ROOM = 2;
 const FROZEN_MAX = 4;
 
@@ -29,15 +29,17 @@ export class Heads {
   readonly #bytesMax: number;
   readonly #onFrozen: () => void;
   readonly #writer = new SeriesWriter();
-  /** Oldest first; the last one takes the writes. Replaced, never changed: views share it. */
+  /**
+   * The heads, oldest first and the active one last. Views share the array, so it is never mutated.
+   */
   #all: readonly Head[] = [];
   readonly #waiting: (() => void)[] = [];
   readonly #shard: Pick<Shard, "nextIndex">;
-  /** The record of the newest chunk, and how many chunks it has. */
+  /** The log record of the newest chunk, and the number of chunks in that record. */
   #record = 0;
   #place = 0;
 
-  /** Of a shard. A head of `bytesMax` is frozen; `onFrozen` is called then. */
+  /** A head is frozen when it reaches `bytesMax`, and `onFrozen` is then called. */
   constructor(shard: Pick<Shard, "nextIndex">, { bytesMax, onFrozen }: HeadsOptions) {
     this.#shard = shard;
     this.#bytesMax = bytesMax;
@@ -48,7 +50,7 @@ export class Heads {
     return this.#all;
   }
 
-  /** The oldest one that no longer accepts writes. */
+  /** The oldest head that no longer accepts writes. */
   get oldestFrozen(): Head | undefined {
     return this.#all.length > 1 ? this.#all[0] : undefined;
   }
@@ -59,18 +61,20 @@ export class Heads {
     return head;
   }
 
-  /** What to wait for before the next write when too many heads are not sealed yet. */
+  /**
+   * Applies backpressure: returns a promise to await if too many heads are waiting to be sealed.
+   */
   room(): Promise<void> | undefined {
     if (this.#all.length - 1 < FROZEN_ROOM) return undefined;
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  /** Resumes writers that wait for space; what they write may be rejected. */
+  /** Wakes the writers that wait for capacity. Their writes may still be rejected. */
   endWaiting(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
-  /** Reads the heads from the rows; `drops` are those of the same rows. */
+  /** Rebuilds the heads from chunk rows. `drops` must have been loaded from the same view. */
   load(view: ReadView, drops: Drops): void {
     const heads: Head[] = [];
     const { start, end } = rangeOf(chunkPrefix);
@@ -82,7 +86,7 @@ export class Heads {
       head.durableRows = head.rowCount;
     }
     const newest = heads.at(-1)?.sequence ?? 0;
-    // A head that is being sealed, or that points were dropped from, takes no writes.
+    // A head accepts no writes once it is being sealed or a drop marker applies to it.
     const isFrozen = view.get(sealKey(newest)) !== undefined || drops.lastHead >= newest;
     if (newest === 0 || isFrozen) {
       const next = Math.max(newest, drops.lastHead) + 1;
@@ -92,7 +96,7 @@ export class Heads {
     this.endWaiting();
   }
 
-  /** Adds the points; they are seen when the transaction is durable. */
+  /** Adds points, which become visible when the transaction is durable. */
   write(tx: Transaction, batch: WriteBatch): void {
     if (this.active.bytes >= this.#bytesMax) this.freeze();
     const frozen = this.#all.length - 1;
@@ -118,14 +122,14 @@ export class Heads {
     return chunkKey({ head, record, place: this.#place++ });
   }
 
-  /** The next write goes into another head, unless this one is empty. */
+  /** Freezes the active head and starts a new one. Does nothing if the active head is empty. */
   freeze(): void {
     if (this.active.rowCount === 0) return;
     this.#all = [...this.#all, new Head(this.active.sequence + 1)];
     this.#onFrozen();
   }
 
-  /** The head is sealed: its points are in blocks. */
+  /** Discards a head whose points have all been sealed into blocks. */
   forget(head: Head): void {
     this.#all = this.#all.filter((each) => each !== head);
     this.endWaiting();

@@ -52,7 +52,7 @@ test("MergedSource lets the later of equal times inside a source win", () => {
   assert.deepEqual([...(merged.column(2)?.values ?? [])], [5]);
 });
 
-test("MergedSource does not show values of another type than the newest", () => {
+test("MergedSource hides values whose type differs from the newest type", () => {
   const merged = new MergedSource([source(1, [[1n, { 1: 1.5 }]]), source(2, [[2n, { 1: "x" }]])]);
   assert.deepEqual(merged.column(1), { type: 3, values: ["", "x"], present: Uint8Array.of(0, 1) });
 });

@@ -1,16 +1,16 @@
 /**
- * Several sources of one series and window as one: in the order of time, each time once. Where
- * points have the same time, the source of the larger sequence wins, field by field; inside a
- * source the later point does.
+ * Merges several sources of one series and window into one source with ascending, unique times. For
+ * points with the same time, the source with the higher sequence number wins, field by field.
+ * Within a source, the later point wins.
  *
- *   entries   source and row of every point, by time, the winner of equal times first
- *   starts    where the entries of each time begin
+ *   entries   the source and row of every point, by time; for equal times, the winner comes first
+ *   starts    the index of the first entry of each time
  */
 import type { Column } from "../columns/column.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { PointSource } from "./point-source.ts";
 
-/** How far a source has been taken, and the time of its next point. */
+/** The read position in one source during a merge. */
 interface Cursor {
   readonly source: PointSource;
   readonly number: number;
@@ -28,7 +28,7 @@ export class MergedSource implements PointSource {
   readonly #starts: Uint32Array;
   readonly #columns = new Map<number, Column | undefined>();
 
-  /** `sources` has at least one, in any order. */
+  /** `sources` must not be empty, and may be in any order. */
   constructor(sources: readonly PointSource[]) {
     this.#sources = sources.toSorted((a, b) => b.sequence - a.sequence);
     this.sequence = (this.#sources[0] as PointSource).sequence;
@@ -78,7 +78,7 @@ export class MergedSource implements PointSource {
 
   #merge(fieldId: number): Column | undefined {
     const columns = this.#sources.map((source) => source.column(fieldId));
-    // Newest first: a value of another type than the newest is no longer seen.
+    // The sources are sorted newest first. Values whose type differs from the newest are hidden.
     const type = columns.find((column) => column !== undefined)?.type;
     if (type === undefined) return undefined;
     const merged = new MutableColumn(type, this.count);
@@ -103,13 +103,13 @@ interface Entries {
   readonly starts: Uint32Array;
 }
 
-/** Returns how many times there are. `sources`: the winner of equal times first. */
+/** Fills `into` and returns the number of distinct times. `sources` must be sorted newest first. */
 function mergeInto(sources: readonly PointSource[], into: Entries): number {
   const waiting = sources
     .map((source, number) => ({ source, number, offsets: source.offsets(), at: 0 }))
     .sort((a, b) => a.source.firstOffset - b.source.firstOffset);
   let begun = 0;
-  /** Those that may have the next point, the winner first. */
+  /** The cursors that may hold the next point, newest source first. */
   let active: Cursor[] = [];
   let times = 0;
   let entries = 0;
@@ -138,7 +138,7 @@ function earliest(cursors: readonly Cursor[]): number {
   return next;
 }
 
-/** Takes the cursor's points of one time, the last of them first. */
+/** Consumes the cursor's points at one time, and appends them to the entries in reverse order. */
 function takeAll(
   cursor: Cursor,
   offset: number,

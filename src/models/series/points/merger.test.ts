@@ -11,7 +11,7 @@ const all = { from: -(2n ** 62n), to: 2n ** 62n };
 const SECOND = 1_000_000_000n;
 
 async function opened() {
-  // As in a cluster.
+  // Use the size limit that applies in a cluster.
   const log = new MemoryLog(8_000_000);
   const { shard, clock } = await openTestShard({ memtableBytesMax: 2 ** 26 }, { log });
   const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
@@ -40,7 +40,7 @@ function series(seriesId: number, count: number, time: (i: number) => number): T
   });
 }
 
-test("Merger makes few large blocks of many small ones, and leaves large ones alone", async () => {
+test("Merger combines small blocks into large ones, and leaves large blocks alone", async () => {
   const { storage, write, check, close } = await opened();
   for (let part = 0; part < 7; part++) {
     await write([1, 2].flatMap((id) => series(id, 300, (i) => part * 300 + i)));
@@ -60,7 +60,7 @@ test("Merger makes few large blocks of many small ones, and leaves large ones al
   await close();
 });
 
-test("Merger is done by itself when many heads were sealed into a window", async () => {
+test("Merger runs automatically when many heads were sealed into a window", async () => {
   const { storage, write, check, close } = await opened();
   for (let part = 0; part < 8; part++) await write(series(1, 10, (i) => part * 10 + i));
   assert.equal(storage.windows(1)[0]?.stats.blocks, 1);
@@ -68,12 +68,12 @@ test("Merger is done by itself when many heads were sealed into a window", async
   await close();
 });
 
-test("Merger goes through many series that have few points", async () => {
+test("Merger handles many series with few points", async () => {
   const { storage, write, check, close } = await opened();
   const ids = Array.from({ length: 3000 }, (_, i) => i + 1);
   await write(ids.flatMap((id) => series(id, 1, () => id)));
   await write(ids.flatMap((id) => (id % 3 === 0 ? series(id, 2, (i) => i) : [])));
-  // One has many blocks, and not all of them are small.
+  // One series has many blocks, and not all of them are small.
   for (let part = 0; part < 5; part++) await write(series(2000, 4000, (i) => i * 5 + part));
   await storage.merge();
   const [window] = storage.windows(1);
@@ -84,7 +84,7 @@ test("Merger goes through many series that have few points", async () => {
   await close();
 });
 
-test("Merger merges much that overlaps in parts, the newest values on top", async () => {
+test("Merger merges large overlaps in parts, and keeps the newest values", async () => {
   const { storage, write, check, close } = await opened();
   await write(series(1, 30_000, (i) => i));
   await write(series(1, 100, (i) => i * 300));
@@ -98,7 +98,7 @@ test("Merger merges much that overlaps in parts, the newest values on top", asyn
   await close();
 });
 
-test("Merger and deletes rewrite more long strings than one transaction takes", async () => {
+test("Merger and deletes rewrite more long strings than fit in one transaction", async () => {
   const { storage, write, check, close } = await opened();
   const ids = Array.from({ length: 40 }, (_, i) => i + 1);
   for (const part of [0, 1]) {
@@ -112,7 +112,7 @@ test("Merger and deletes rewrite more long strings than one transaction takes", 
   await close();
 });
 
-test("Merger leaves blocks as they are that overlap and are too large together", async () => {
+test("Merger skips overlapping blocks that are too large to merge", async () => {
   const { storage, write, check, close } = await opened();
   for (let part = 0; part < 4; part++) {
     const points = series(1, 15, (i) => i * 4 + part);

@@ -1,10 +1,11 @@
 /**
- * Merges the blocks of a window: those that overlap, and small ones that follow each other, become
- * few large ones that do not overlap. Only where heads were sealed since the last time, series by
- * series, in operations of bounded work.
+ * Compacts a window by merging overlapping blocks, and adjacent small blocks, into a few large
+ * blocks that do not overlap. It covers the time range that was sealed since the last merge, series
+ * by series, in operations of bounded size.
  *
- * The new block has the largest sequence of those it replaces. That is right since all blocks that
- * overlap it are among them: none is between them in the order of sequences and has the same times.
+ * A new block takes the highest sequence number of the blocks that it replaces. This is safe
+ * because they include every block that overlaps it, so no other block has both the same times and
+ * a sequence number in between.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
@@ -18,30 +19,33 @@ import { allSpans, blocksOfWindow, readBlockKey } from "../catalog/rows.ts";
 import type { Window } from "./window-stats.ts";
 import { noStats, readStats, writeStats } from "./window-stats.ts";
 
-/** Points that one operation reads, and series it looks at. */
+/** The maximum numbers of points and of series that one operation processes. */
 const POINTS_PER_OPERATION = 8192;
 const SERIES_PER_OPERATION = 256;
-/** Points of blocks that are merged at once, unless they begin at nearly the same time. */
+/** The target size of the blocks merged at once. Blocks that start close together may exceed it. */
 const PART_POINTS = 16_384;
 const PART_BYTES = 1024 * 1024;
-/** Larger parts might not fit into an operation: their blocks stay, and readers merge them. */
+/** Larger parts might not fit in an operation, so their blocks are left for readers to merge. */
 const PART_BYTES_MAX = 2560 * 1024;
-/** Blocks that do not overlap are merged up to this size, so that the result is not cut again. */
+/** Blocks that do not overlap are merged only up to this size, so the result need not be split. */
 const GROUP_BYTES_MAX = BLOCK_BYTES_MAX / 2;
-/** A block of so many points is not worth merging. */
+/** A block with at least this many points is not worth merging. */
 const FULL_POINTS = (BLOCK_POINTS_MAX * 3) / 4;
-/** Up to so many points in a block, on average, all rows are read instead of sought by series. */
+/** If blocks average at most this many points, all rows are scanned instead of sought by series. */
 const SMALL_POINTS = 64;
-/** Rows that one operation reads so, and those of a series above which its blocks are sought. */
+/**
+ * The rows that such a scan reads per operation, and the rows per series at which it starts
+ * seeking.
+ */
 const ROWS_PER_OPERATION = 2048;
 const ROWS_OF_SERIES = 256;
 
-/** How far the merging of a window is. */
+/** Merges the blocks of one window, step by step. */
 export class Merger {
   readonly #window: Window;
   #series: number | undefined = 0;
 
-  /** `window` as stored in its row now. */
+  /** `window` must carry the window's current stored statistics. */
   constructor(window: Window) {
     this.#window = window;
   }
@@ -50,7 +54,7 @@ export class Merger {
     return this.#series === undefined;
   }
 
-  /** One operation's work. */
+  /** Performs as much of the merge as fits in one operation. */
   step(tx: Transaction): void {
     const edit = new BlockEdit(tx, this.#window);
     const { points, blocks } = this.#window.stats;
@@ -64,7 +68,9 @@ export class Merger {
     });
   }
 
-  /** Merges the blocks of some series; returns where it continues, undefined: nowhere. */
+  /**
+   * Merges the blocks of a few series. Returns the series at which to resume, or undefined if done.
+   */
   #mergeFrom(tx: Transaction, edit: BlockEdit, from: number): number | undefined {
     let points = 0;
     let next = this.#nextSeries(tx, from);
@@ -77,7 +83,7 @@ export class Merger {
     return next;
   }
 
-  /** The same where series are many and have few points: to seek each would take far longer. */
+  /** Works like #mergeFrom(), but scans the rows, which is far faster for many small series. */
   #mergeSmall(tx: Transaction, edit: BlockEdit, from: number): number | undefined {
     const { start, end } = blocksOfWindow(this.#window, from);
     let rows: Row[] = [];
@@ -110,7 +116,7 @@ export class Merger {
     seriesId: number,
   ): { readonly points: number; readonly hasMore: boolean } {
     const { dirtyFrom: from, dirtyTo: to } = this.#window.stats;
-    // Those that this merging wrote may have any span.
+    // Blocks that this merge has already written may be in any span class.
     const range = { from, to, spans: allSpans };
     const blocks = readBlocks(tx, { ...this.#window, seriesId }, range);
     let points = 0;
@@ -122,7 +128,9 @@ export class Merger {
     return { points: points + blocks.length, hasMore: false };
   }
 
-  /** What was sealed since the merging began is merged the next time. */
+  /**
+   * Updates the statistics. Blocks that were sealed during this merge are left for the next one.
+   */
   #finish(tx: Transaction): void {
     const stats = readStats(tx, this.#window);
     const seals = Math.max(0, stats.seals - this.#window.stats.seals);
@@ -137,14 +145,14 @@ export class Merger {
   }
 }
 
-/** Merges the blocks of a series; true if some are left, to be read again. */
+/** Merges the blocks of a series. Returns true if the series must be read again to finish it. */
 function mergeRows(edit: BlockEdit, seriesId: number, rows: readonly Row[]): boolean {
   if (rows.length < 2) return false;
   const groups = groupsOf(rows.map(([key, bytes]) => storedBlock(key, bytes)));
   return groups.some((group) => rewrite(edit, seriesId, group) || edit.isFull);
 }
 
-/** Groups of blocks to merge, in the order of time. */
+/** Returns the groups of blocks that should be merged, in time order. */
 export function groupsOf(blocks: readonly StoredBlock[]): StoredBlock[][] {
   const groups: StoredBlock[][] = [];
   let group: StoredBlock[] = [];
@@ -153,7 +161,7 @@ export function groupsOf(blocks: readonly StoredBlock[]): StoredBlock[][] {
   for (const block of blocks.toSorted((a, b) => a.source.firstOffset - b.source.firstOffset)) {
     const { source } = block;
     const isOverlapping = source.firstOffset <= end;
-    // A large block stands alone, and so does the one that follows a large one.
+    // Unless they overlap, a large block is not grouped with the blocks before or after it.
     const last = group.at(-1)?.source.count ?? 0;
     const isLarge = source.count >= FULL_POINTS || (group.length === 1 && last >= FULL_POINTS);
     if (!isOverlapping && (isLarge || bytes + source.byteLength > GROUP_BYTES_MAX)) {
@@ -169,7 +177,9 @@ export function groupsOf(blocks: readonly StoredBlock[]): StoredBlock[][] {
   return groups.filter((each) => each.length > 1 && takePart(each).bytes <= PART_BYTES_MAX);
 }
 
-/** Writes blocks anew, those of them that come first if they are many; true if some are left. */
+/**
+ * Merges a group of blocks, or only its first part if it is large. Returns true if blocks remain.
+ */
 function rewrite(edit: BlockEdit, seriesId: number, group: readonly StoredBlock[]): boolean {
   const { blocks, cut } = takePart(group);
   for (const block of blocks) edit.remove(block);
@@ -182,7 +192,7 @@ function rewrite(edit: BlockEdit, seriesId: number, group: readonly StoredBlock[
   return blocks.length < group.length;
 }
 
-/** The first blocks of a group, which have all its points before `cut`. */
+/** Selects the first blocks of a group, which contain all of the group's points before `cut`. */
 function takePart(group: readonly StoredBlock[]): {
   readonly blocks: readonly StoredBlock[];
   readonly bytes: number;

@@ -13,7 +13,9 @@ import { allSpans } from "../catalog/rows.ts";
 const at = { policyId: 1, startHour: 0, seriesId: 4 };
 const second = 1_000_000_000n;
 
-/** Seals points of one field, a second apart, as a head of that sequence. */
+/**
+ * Seals a head with the given sequence number, whose points have one field and are a second apart.
+ */
 function seal(
   { shard }: TestShard,
   sequence: number,
@@ -36,7 +38,7 @@ function seal(
   });
 }
 
-/** Second and fields of the newest point. */
+/** Returns the second and the fields of the newest point. */
 function newest({ shard }: TestShard): unknown {
   const source = readNewest(shard.tip, at, 4);
   if (source === undefined) return undefined;
@@ -45,7 +47,7 @@ function newest({ shard }: TestShard): unknown {
   return [source.lastOffset / 1e9, Object.fromEntries(fields)];
 }
 
-test("the newest point follows what is sealed, whatever its order", async () => {
+test("the newest-point row is correct in whatever order points are sealed", async () => {
   const parts = await openTestShard();
   seal(parts, 1, { from: 0, count: NEWEST_POINTS_MIN - 1, field: 0 });
   assert.equal(newest(parts), undefined, "few points are as soon read");
@@ -60,7 +62,7 @@ test("the newest point follows what is sealed, whatever its order", async () => 
   await parts.shard.close();
 });
 
-test("the newest point is looked for in blocks when its row is gone", async () => {
+test("the newest point is found in the blocks after its row was deleted", async () => {
   const parts = await openTestShard();
   seal(parts, 1, { from: 0, count: 30, field: 0 });
   parts.shard.run((tx) => {

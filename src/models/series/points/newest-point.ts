@@ -1,13 +1,14 @@
 /**
- * The newest point of a series in a window, in a row of its own: queries for the last values of
- * many series read those rows, which are side by side, and no block.
+ * Stores the newest point of each series in a window in a separate row. A query for the last values
+ * of many series then reads these adjacent rows instead of blocks.
  *
- *   key     what blocks of the window begin with, series u32 (0: none has that id), series u32
- *   value   sequence, offset; the point as a block of one (block.ts)
+ *   key     the window's block prefix, u32 0 (an id that no series has), series u32
+ *   value   sequence, offset, the point encoded as a block (block.ts)
  *
- * Invariant: a row that exists is the newest point of all blocks of the series in the window,
- * with the fields that any of them gives it. Where none is there, nothing is known: series with few
- * points have none, and a delete takes it away. Sealing writes it; merging changes no point.
+ * Invariant: if the row exists, it holds the newest point of all the series' blocks in the window,
+ * with its fields merged from all of them. A missing row implies nothing, because series with few
+ * points get no row and a delete removes it. Sealing writes the row. Merging changes no points and
+ * so leaves it alone.
  */
 import { keyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -21,14 +22,16 @@ import type { WindowPlace } from "../catalog/rows.ts";
 import { SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
 import { OFFSET_END } from "../catalog/series-time.ts";
 
-/** A series with fewer points in a head gets no row: its blocks are as soon read. */
+/**
+ * A series with fewer points in a head gets no row, because its blocks are just as fast to read.
+ */
 export const NEWEST_POINTS_MIN = 4;
 
 const noSeries = keyU32(0);
 const U32_MAX = 0xffffffff;
 const row = new SeriesWriter();
 
-/** The newest point of the series' blocks; undefined: not known. */
+/** Returns the newest point in the series' blocks, or undefined if it is not recorded. */
 export function readNewest(
   view: ReadView,
   at: WindowPlace,
@@ -42,12 +45,12 @@ export function readNewest(
   return new BlockSource(bytes.subarray(reader.at), { sequence, first });
 }
 
-/** Whether there is a row of the series. */
+/** Returns whether the series has a newest-point row in the window. */
 export function hasNewest(view: ReadView, at: WindowPlace, seriesId: number): boolean {
   return view.get(newestKey(at, seriesId)) !== undefined;
 }
 
-/** Writes the last point of a source without repeats; `columns` are the source's, by field id. */
+/** Stores the last point of a source, which must have no duplicate times, as the newest point. */
 export function putNewest(
   tx: Transaction,
   at: WindowPlace & { readonly seriesId: number },

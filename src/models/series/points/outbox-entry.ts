@@ -1,12 +1,12 @@
 /**
- * With several shards: a change of points that the meta shard has committed, and is still to bring
- * to the shards that have them.
+ * In a sharded database, an outbox entry is a change to points that the meta shard has committed
+ * but not yet delivered to the shards that own them. These rows are involved:
  *
  *   outbox     kind u8; 0: a chunk (chunk.ts), 1: a drop (drop.ts) with head 0, 2: JSON, a list of
  *              removals (removal-note.ts)
- *   delivered  on each shard: the key of the last entry that it has applied
- *   brought    empty, put and deleted at once: the next chunk in the log is nothing new, but this
- *              shard's part of one
+ *   delivered  on each shard, the key of the last entry that the shard has applied
+ *   forwarded  an empty marker that is put and deleted at once: the next chunk in the log is not a
+ *              new write, but this shard's part of an outbox entry
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
@@ -27,7 +27,7 @@ const REMOVALS = 2;
 export type OutboxEntry =
   | { readonly kind: "points"; readonly batch: WriteBatch }
   | { readonly kind: "drop"; readonly dropped: DroppedPoints }
-  /** All of one measurement in one policy. */
+  /** The removals all belong to the same measurement and policy. */
   | { readonly kind: "removals"; readonly removals: readonly Removal[] };
 
 const writer = new SeriesWriter();
@@ -44,7 +44,7 @@ export function encodeEntry(entry: OutboxEntry): Buffer {
   return after(POINTS, encodeChunk(writer, batch, shapes));
 }
 
-/** Throws CORRUPTION. */
+/** Decodes an outbox entry. Throws CORRUPTION if it is invalid. */
 export function decodeEntry(value: Uint8Array): OutboxEntry {
   const kind = value[0];
   const rest = value.subarray(1);

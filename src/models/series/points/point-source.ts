@@ -1,24 +1,24 @@
 /**
- * Some points of one series in one window, in the order of time: what a block or a head has of it,
- * or the result of merging those. Sources are what scans, sealing, merging and deletes work on.
+ * A point source is a time-ordered run of points of one series in one window. It comes from a
+ * block, a head, or a merge of other sources. Scans, sealing, merging and deletes all use sources.
  */
 import type { Column } from "../columns/column.ts";
 import type { ColumnSummary } from "../columns/series-scan.ts";
 
 export interface PointSource {
-  /** Where points have the same time, those of the larger sequence win, field by field. */
+  /** For points with the same time, the source with the higher sequence wins, field by field. */
   readonly sequence: number;
   readonly count: number;
   readonly firstOffset: number;
   readonly lastOffset: number;
-  /** Whether a time may be there more than once: the later of such points wins. */
+  /** Whether a time may occur more than once, in which case the later point wins. */
   readonly hasRepeats: boolean;
-  /** `count` offsets, ascending. Not to be changed. */
+  /** Returns the `count` time offsets in ascending order. The caller must not modify them. */
   offsets(): Float64Array;
-  /** Fields that any of the points has. */
+  /** Returns the ids of the fields that at least one point has. */
   fieldIds(): readonly number[];
-  /** Values of all points; undefined: none has the field. Not to be changed. */
+  /** Returns a field's values, or undefined if no point has it. The caller must not modify them. */
   column(fieldId: number): Column | undefined;
-  /** As PointBatch.summary. */
+  /** Returns a field's summary, "absent" if no point has it, or undefined if it must be decoded. */
   summary(fieldId: number): ColumnSummary | "absent" | undefined;
 }

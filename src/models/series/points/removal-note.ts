@@ -1,6 +1,7 @@
 /**
- * Tells readers of the log that results of a continuous query were taken back. The row is put and
- * deleted by the operation that removes the points: it is in the log only, exactly when they go.
+ * A removal note informs log readers that results of a continuous query were retracted. The
+ * operation that removes the points both puts and deletes the row, so the note exists only in the
+ * log, in the same record as the removal.
  *
  *   key    "Sr"
  *   value  JSON: Removal, with the time as decimal text
@@ -11,7 +12,7 @@ import { removalKey } from "../catalog/rows.ts";
 import { SECOND_NS, WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
-/** Points of one time. */
+/** The removal of the points of several series at one timestamp. */
 export interface Removal {
   readonly policyId: number;
   readonly measurementId: number;
@@ -38,7 +39,7 @@ export function removalOf(stored: StoredRemoval): Removal {
   return { ...stored, time: BigInt(stored.time) };
 }
 
-/** The removed points as a write without fields: for whoever asks about their series and times. */
+/** Converts a removal to a batch without fields, for code that needs only its series and times. */
 export function batchOfRemoval({ policyId, measurementId, time, seriesIds }: Removal): WriteBatch {
   const rows = seriesIds.length;
   const nanos = ((time % SECOND_NS) + SECOND_NS) % SECOND_NS;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { PointSource } from "./point-source.ts";
 import { batchesOf, clustersOf, sliceColumn } from "./scan.ts";
 
-/** A source of the points first, first + 1 … that records when it is decoded. */
+/** Creates a source with the offsets first, first + 1 … that records when it is decoded. */
 function source(first: number, count: number, decoded: string[] = []): PointSource {
   const offsets = Float64Array.from({ length: count }, (_, i) => first + i);
   const summary = { count, min: first, max: first + count - 1, sum: undefined };
@@ -25,7 +25,7 @@ function source(first: number, count: number, decoded: string[] = []): PointSour
 
 const part = { startHour: 0, from: 0, to: 1e9, descending: false, fieldIds: [1, 2] };
 
-test("clustersOf() puts together what overlaps, over others too", () => {
+test("clustersOf() groups sources that overlap, also transitively", () => {
   const clusters = clustersOf([source(20, 5), source(0, 5), source(4, 8), source(11, 1)]);
   assert.deepEqual(
     clusters.map((cluster) => cluster.map(({ firstOffset }) => firstOffset)),
@@ -33,7 +33,7 @@ test("clustersOf() puts together what overlaps, over others too", () => {
   );
 });
 
-test("batchesOf() tells summaries of whole sources and decodes only what is asked for", () => {
+test("batchesOf() returns summaries of whole sources and decodes only the requested columns", () => {
   const decoded: string[] = [];
   const sources = [source(0, 10, decoded), source(50, 10, decoded), source(100, 10, decoded)];
   const batches = [...batchesOf(sources, { ...part, from: 5, to: 80 })];
@@ -53,7 +53,7 @@ test("batchesOf() tells summaries of whole sources and decodes only what is aske
   assert.deepEqual(decoded, ["0/1"]);
 });
 
-test("batchesOf() gives large sources in parts, the last first when descending", () => {
+test("batchesOf() splits large sources, and starts with the last part when descending", () => {
   const batches = [...batchesOf([source(0, 20_000)], { ...part, descending: true })];
   assert.deepEqual(
     batches.map((batch) => [batch.firstOffset, batch.lastOffset]),

@@ -1,6 +1,6 @@
 /**
- * From the sources of a series in a window to batches. Sources that do not overlap any other are
- * given as they are, with their summaries, undecoded; those that overlap are merged first.
+ * Converts the sources of a series in a window to batches. A source that overlaps no other is
+ * passed through undecoded, with its summaries. Overlapping sources are merged first.
  */
 import { lowerBound, upperBound } from "./bounds.ts";
 import type { Column } from "../columns/column.ts";
@@ -9,20 +9,20 @@ import { MergedSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
 import type { ColumnSummary, PointBatch } from "../columns/series-scan.ts";
 
-/** Points of a batch, at most. */
+/** The maximum number of points in a batch. */
 const BATCH_POINTS_MAX = 8192;
 
 /** The part of a window that is requested. */
 export interface WindowPart {
   readonly startHour: number;
-  /** Offsets, both included. */
+  /** The inclusive range of time offsets to read. */
   readonly from: number;
   readonly to: number;
   readonly descending: boolean;
   readonly fieldIds: readonly number[];
 }
 
-/** Batches of the points of these sources, which are of one series in one window. */
+/** Yields the points of the sources in batches. All sources must share one series and window. */
 export function* batchesOf(
   sources: readonly PointSource[],
   part: WindowPart,
@@ -39,7 +39,7 @@ export function* batchesOf(
   }
 }
 
-/** Groups of sources that overlap, in the order of time. */
+/** Groups overlapping sources, and returns the groups in time order. */
 export function clustersOf(sources: readonly PointSource[]): PointSource[][] {
   const clusters: PointSource[][] = [];
   let last: PointSource[] = [];
@@ -110,7 +110,7 @@ class SourceBatch implements PointBatch {
   }
 }
 
-/** Rows `start` to `end` (not included); undefined when none of them has a value. */
+/** Returns rows `start` to `end` (exclusive) of a column, or undefined if none has a value. */
 export function sliceColumn(column: Column, start: number, end: number): Column | undefined {
   const present = column.present?.subarray(start, end);
   if (present?.every((flag) => flag === 0) === true) return undefined;

@@ -47,7 +47,7 @@ test("Sealer makes blocks in several operations and deletes the chunks in the la
   const [head] = heads.all;
   assert.ok(head !== undefined);
   let operations = 0;
-  // Anew each time, as after restarts.
+  // Create a new sealer for each operation, as if the process had restarted.
   for (let isLast = false; !isLast; operations++) {
     assert.equal(count(shard, chunkPrefix), 1);
     isLast = shard.run((tx) => new Sealer(head, tx, new Drops()).seal(tx));
@@ -63,7 +63,7 @@ test("Sealer makes blocks in several operations and deletes the chunks in the la
   await shard.close();
 });
 
-test("Sealer leaves out what was dropped", async () => {
+test("Sealer omits dropped points", async () => {
   const { shard } = await openTestShard();
   const heads = await frozenHead(shard);
   const drops = new Drops();
@@ -82,13 +82,13 @@ test("Sealer leaves out what was dropped", async () => {
 });
 
 test("Sealer continues within a series that is too large for one operation", async () => {
-  // As in a cluster.
+  // Use the size limit that applies in a cluster.
   const log = new MemoryLog(8_000_000);
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 }, { log });
   const heads = new Heads(shard, { bytesMax: 1e9, onFrozen: () => {} });
   heads.load(shard.tip, new Drops());
   const times = Array.from({ length: 600 }, (_, i) => i);
-  // More than a transaction takes, in fewer points than a block may have.
+  // The data exceeds one transaction, although it has fewer points than a full block.
   for (const part of [times.slice(300), times.slice(0, 301)]) {
     const points = part.flatMap((i): TestPoint[] => [
       { seriesId: 1, time: BigInt(i), fields: { 1: String(i).padEnd(10_000) } },
@@ -102,7 +102,7 @@ test("Sealer continues within a series that is too large for one operation", asy
   let sealer = new Sealer(head, shard.tip, new Drops());
   const at = { policyId: 1, startHour: 0 };
   for (let operations = 0, isLast = false; !isLast; operations++) {
-    // As after a restart.
+    // Simulate a restart.
     if (operations % 2 === 0) sealer = new Sealer(head, shard.tip, new Drops());
     const before = readStats(shard.tip, at).bytes;
     isLast = await shard.execute((tx) => sealer.seal(tx));

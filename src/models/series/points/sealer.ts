@@ -1,12 +1,12 @@
 /**
- * Turns a frozen head into blocks, in operations of bounded work. The last one deletes the chunks.
+ * Converts a frozen head to blocks in operations of bounded size. The last one deletes the chunks.
  *
- *   op 1: blocks, place ── op 2: blocks, place ── … ── op n: blocks; no chunks, no place any more
+ *   op 1: blocks, progress ── op 2: blocks, progress ── … ── op n: blocks; delete chunks, progress
  *
- * The place, policy, window and series of the last block, is a row, so that sealing continues there
- * after a restart, also within a series that is too large for one operation. Until the end readers
- * see the points twice, in blocks and in the head, which shows the same as once: both have the
- * head's sequence.
+ * A progress row holds the policy, window and series of the last block, so that sealing resumes
+ * there after a restart, even within a series that is too large for one operation. Until sealing
+ * ends, readers find points both in blocks and in the head. This is harmless, because both copies
+ * have the head's sequence number and merge into one point.
  */
 import { keyU48Max } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -20,39 +20,41 @@ import { chunksOf, readChunkKey, sealedKey, sealKey } from "../catalog/rows.ts";
 import { SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
 import { NO_ROW } from "../index/series-table.ts";
 
-/** Work of one operation: rows, and as much again for each series. */
+/**
+ * The work budget of one operation. Each row costs 1, and each series an additional SERIES_COST.
+ */
 const SLICE_COST_MAX = 4096;
 const SERIES_COST = 4;
 const U32_MAX = 0xffffffff;
 const HOUR_MIN = -(2 ** 31);
 const HOUR_MAX = 2 ** 31 - 1;
 
-/** What must no longer be stored. */
+/** Identifies the dropped windows and series, whose points must not be sealed. */
 export interface Dropped {
   window(head: Head, window: HeadWindow): boolean;
   series(head: Head, seriesId: number): boolean;
 }
 
-/** A series of which only the first rows, in the order of time, are in blocks. */
+/** A partly sealed series, of which only the earliest `rows` rows are in blocks. */
 interface BegunSeries {
   readonly seriesId: number;
   readonly rows: number;
-  /** Its points, so that they are not read anew for each operation. */
+  /** The series' points, which are cached so that each operation need not read them again. */
   readonly points?: NewestSource;
 }
 
-/** A head on its way into blocks. */
+/** Seals one frozen head, step by step. */
 export class Sealer {
   readonly head: Head;
   readonly #dropped: Dropped;
   readonly #windows: readonly HeadWindow[];
   #window = 0;
-  /** Series of the window, and how many of them are done. */
+  /** The series of the current window, and how many of them are sealed. */
   #series: Uint32Array;
   #done = 0;
   #begun: BegunSeries | undefined;
 
-  /** Resumes sealing of this head where the rows say that it stopped. */
+  /** Resumes from the head's progress row, if there is one. */
   constructor(head: Head, view: ReadView, dropped: Dropped) {
     this.head = head;
     this.#dropped = dropped;
@@ -64,7 +66,10 @@ export class Sealer {
     if (place !== undefined) this.#skipTo(new SeriesReader(place));
   }
 
-  /** One operation's work, done when it is applied; true if it is the last one. */
+  /**
+   * Seals the next part in one operation, and returns true if it was the last. The sealer advances
+   * only when the operation is applied.
+   */
   seal(tx: Transaction): boolean {
     let { window, series, done } = { window: this.#window, series: this.#series, done: this.#done };
     let begun = this.#begun;
@@ -107,7 +112,7 @@ export class Sealer {
     return window >= this.#windows.length;
   }
 
-  /** `rows`: how many it read; `begun`: it is not complete. */
+  /** Seals one series. Returns the number of rows read, and `begun` if the series is unfinished. */
   #sealSeries(
     edit: BlockEdit,
     window: HeadWindow,
@@ -175,7 +180,7 @@ export class Sealer {
   }
 }
 
-/** All of the head is in blocks: its chunks go, and no head gets its number again. */
+/** Deletes the chunks of a fully sealed head, and ensures that its number is never reused. */
 function finishHead(tx: Transaction, head: Head): void {
   const { start, end } = chunksOf(head.sequence);
   const sealed = readSealed(tx);
@@ -192,11 +197,11 @@ function finishHead(tx: Transaction, head: Head): void {
   tx.delete(sealKey(head.sequence));
 }
 
-/** Heads that were sealed: what must come after them. */
+/** The high-water marks of the heads that have been sealed. */
 export interface Sealed {
-  /** The number of the next head, at least. */
+  /** The lowest sequence number that a new head may have. */
   readonly nextHead: number;
-  /** The newest record that had a chunk of them; 0: none had. */
+  /** The newest log record that contained a chunk of a sealed head, or 0 if there is none. */
   readonly record: number;
 }
 

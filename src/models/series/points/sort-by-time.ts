@@ -1,4 +1,7 @@
-/** Concurrent writers leave the points of a series in long ascending runs, which are merged. */
+/**
+ * Sorts the points of a series with a natural merge sort, which suits the long ascending runs that
+ * concurrent writers produce.
+ */
 
 /** Sorts both arrays by `offsets`. Equal times keep their order. */
 export function sortByTime(rows: Int32Array, offsets: Float64Array): void {

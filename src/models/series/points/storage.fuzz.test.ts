@@ -1,6 +1,6 @@
 /**
- * The storage of points against a map of times: whatever is written, in whatever order, is what
- * every scan shows, also after a restart; a view shows what was there when it was taken.
+ * Compares point storage with a simple map. Every scan must return the written points, in whatever
+ * order they were written and also after a restart. A view must keep the state of its creation.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -64,7 +64,7 @@ class Pair {
     await assert.rejects(run, RangeError);
   }
 
-  /** The log fails: what was written, and what runs in the background, is undone. */
+  /** Make the log fail, which rolls back pending writes and background work. */
   async writeAndLose(points: readonly TestPoint[]): Promise<void> {
     const { shard, log, clock } = this.parts;
     const batch = seriesBatch(points, { policyId, windowHours });
@@ -90,7 +90,7 @@ class Pair {
   async dropSeries(seriesId: number): Promise<void> {
     const what = { seriesIds: [seriesId], policyIds: [policyId] };
     await this.parts.shard.execute((tx) => this.storage.dropSeries(tx, what));
-    // Its points may be seen for a while, but not after it was sealed.
+    // The dropped series' points may remain visible until the next seal.
     await this.storage.seal();
     this.model.delete({ from: -(2n ** 63n), to: 2n ** 63n, seriesIds: [seriesId] });
   }
@@ -105,7 +105,7 @@ class Pair {
     };
     const where = value === undefined ? undefined : { fieldIds: [700], matches };
     const run = this.storage.deletePoints({ policyId, seriesIds: ids, from, to, where });
-    // What is written while it runs stays.
+    // Points that are written during the delete must survive it.
     const points = ids.map((seriesId) => ({ seriesId, time: from, fields: { 1: 0.5 } }));
     const written = seriesBatch(points, { policyId, windowHours });
     const write = this.parts.shard.execute((tx) => this.storage.write(tx, written));
@@ -163,7 +163,7 @@ function check(view: SeriesView, model: SeriesModel, scan: Scan): void {
   for (const seriesId of seriesIds) {
     const series = { policyId, measurementId: seriesId, seriesId };
     const batches = [...view.scan(series, scan.fieldIds, scan)];
-    // Inside a batch times ascend; the order of batches is turned.
+    // Only the order of batches is reversed. Times within a batch still ascend.
     if (scan.descending) batches.reverse();
     const shown = pointsOf(batches, scan.fieldIds);
     assert.deepEqual(shown, model.scan(seriesId, { from: scan.from, to: scan.to }, scan.fieldIds));
@@ -257,10 +257,10 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constant<Step>((pair) => pair.reopen()) },
 );
 
-/** A head of one byte is sealed after each write. */
+/** With a size limit of one byte, the head is sealed after each write. */
 const headBytes = fc.constantFrom(1, 1e9);
 
-test("SeriesStorage shows what a map of times shows, whatever is done", async () => {
+test("SeriesStorage matches a simple map after any sequence of operations", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(steps, { maxLength: 25 }), headBytes, async (program, bytes) => {
       const pair = await Pair.open(bytes);

@@ -15,7 +15,7 @@ test("SeriesStorage.write() refuses a batch that is too large", async () => {
   await shard.close();
 });
 
-test("SeriesStorage seals and merges when no points came for a while", async () => {
+test("SeriesStorage seals and merges after a period without writes", async () => {
   const { shard, clock } = await openTestShard();
   const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
   for (let i = 0; i < 2; i++) {
@@ -31,7 +31,7 @@ test("SeriesStorage seals and merges when no points came for a while", async () 
   await shard.close();
 });
 
-test("SeriesStorage.windows() has those whose points are not sealed yet", async () => {
+test("SeriesStorage.windows() includes windows whose points are not sealed yet", async () => {
   const { shard, clock } = await openTestShard();
   const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
   const later = seriesBatch([{ seriesId: 1, time: 10n ** 18n, fields: { 1: 1 } }]);

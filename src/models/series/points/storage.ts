@@ -1,13 +1,14 @@
 /**
- * The storage of points. A write is one chunk row, and rows in the head in memory; a head that is
- * large is frozen and sealed into blocks in the background, and its chunks are deleted then.
+ * Stores the points of time series. A write adds one chunk row and appends its points to the
+ * in-memory head. A large head is frozen and sealed into blocks in the background, after which its
+ * chunks are deleted.
  *
  *   write ─▶ chunk row (durable) + head ──freeze──▶ sealed into blocks ──▶ merged
  *
- * What is in memory is derived from chunk rows, and read from them when the database opens.
+ * The heads are rebuilt from the chunk rows when the database opens.
  *
- * Background work is done by one job at a time (background.ts), in operations of bounded work with
- * turns of the event loop between them.
+ * Background jobs (background.ts) run one at a time, in operations of bounded size, and yield to
+ * the event loop between operations.
  */
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -40,22 +41,22 @@ import type { WriteBatch } from "../lines/write-batch.ts";
 import type { DroppedPoints } from "./drop.ts";
 import type { SeriesOutside } from "./window-series.ts";
 
-/** Points of one batch, at most. */
+/** The maximum number of points in one batch. */
 export const BATCH_ROWS_MAX = 100_000;
-/** Memory of a head above which it is sealed; there may be a few that wait for it. */
+/** The size at which a head is frozen. A few frozen heads may be in memory at the same time. */
 const HEAD_BYTES_MAX = 64 * 1024 * 1024;
 const OFFSET_END_BIG = BigInt(OFFSET_END);
 
-/** Points of a policy. */
+/** Selects the points to delete from one retention policy. */
 export interface PointsToDelete {
   readonly policyId: number;
   readonly seriesIds: Iterable<number>;
-  /** Nanoseconds since 1970, both included. */
+  /** The inclusive time range, in nanoseconds since 1970. */
   readonly from: bigint;
   readonly to: bigint;
-  /** Undefined: all of them. */
+  /** A condition on field values. If omitted, all points in the range are deleted. */
   readonly where?: DeleteCondition | undefined;
-  /** See WindowDelete. */
+  /** If set, only these fields are removed (see WindowDelete). */
   readonly fieldIds?: readonly number[] | undefined;
   /** Called in each operation, after it has removed its points. */
   readonly afterStep?: (tx: Transaction) => void;
@@ -64,21 +65,21 @@ export interface PointsToDelete {
 export interface SeriesStorageOptions {
   readonly shard: Shard;
   readonly clock: Clock;
-  /** Called with the reason when background work failed; it is tried again. */
+  /** Called when background work fails. The work is retried later. */
   readonly onError: (error: unknown) => void;
-  /** Memory of points above which they are sealed. */
+  /** The size in bytes at which a head is frozen and sealed. */
   readonly headBytesMax?: number;
 }
 
 export class SeriesStorage implements DerivedState {
   readonly #shard: Shard;
-  /** Shared by the views that are opened while this record is the last durable one. */
+  /** The window cache that views share for as long as `record` is the last durable record. */
   #stored = { record: -1, windows: new WindowCache() };
   readonly #heads: Heads;
   readonly #drops = new Drops();
   readonly #background: Background;
 
-  /** Reads what is in memory from the rows of the shard. */
+  /** Rebuilds the in-memory state from the shard's rows, and starts the background work. */
   constructor(options: SeriesStorageOptions) {
     const { shard, clock, onError, headBytesMax = HEAD_BYTES_MAX } = options;
     this.#shard = shard;
@@ -103,15 +104,14 @@ export class SeriesStorage implements DerivedState {
     this.#heads.load(view, this.#drops);
   }
 
-  /** What to wait for before the next write when sealing cannot keep up. */
+  /** Applies backpressure: returns a promise to await before writing if sealing cannot keep up. */
   room(): Promise<void> | undefined {
     return this.#heads.room();
   }
 
   /**
-   * Stores the points of a batch, which passed every check. The batch may be used again when the
-   * transaction committed. They are seen when they are durable. Throws OVERLOADED when too much
-   * waits to be sealed.
+   * Stores a batch of validated points, which become visible when they are durable. The batch may
+   * be reused after the transaction commits. Throws OVERLOADED if too many heads wait to be sealed.
    */
   write(tx: Transaction, batch: WriteBatch): void {
     if (batch.rows > BATCH_ROWS_MAX) {
@@ -123,7 +123,7 @@ export class SeriesStorage implements DerivedState {
     this.#background.watch();
   }
 
-  /** What is durable now, as it is until it is released. */
+  /** Returns a snapshot of the durable points. The caller must release it. */
   view(mayBeOld = false): StorageView {
     const record = this.#shard.durableIndex;
     if (this.#stored.record !== record) this.#stored = { record, windows: new WindowCache() };
@@ -131,7 +131,9 @@ export class SeriesStorage implements DerivedState {
     return new StorageView(this.#shard.snapshot(mayBeOld), parts);
   }
 
-  /** One of the next three. */
+  /**
+   * Dispatches to dropSeries(), dropPolicy() or dropWindow(), depending on the scope of the drop.
+   */
   drop(tx: Transaction, { policyIds, startHour, seriesIds }: DroppedPoints): void {
     if (seriesIds !== undefined) return this.dropSeries(tx, { seriesIds, policyIds });
     for (const policyId of policyIds) {
@@ -140,14 +142,14 @@ export class SeriesStorage implements DerivedState {
     }
   }
 
-  /** Drops all points of a policy, whose id is not used again. */
+  /** Drops all points of a policy. Its id must never be reused. */
   dropPolicy(tx: Transaction, policyId: number): void {
     deleteRange(tx, blocksOfPolicy(policyId));
     deleteRange(tx, windowsOf(policyId));
     this.#drop(tx, { policyIds: [policyId] });
   }
 
-  /** Drops all points of a policy's window; later ones may come. */
+  /** Drops all points in a window of a policy. The window can receive new points afterwards. */
   dropWindow(tx: Transaction, at: WindowPlace): void {
     deleteRange(tx, allOfWindow(at));
     tx.delete(windowKey(at));
@@ -155,8 +157,8 @@ export class SeriesStorage implements DerivedState {
   }
 
   /**
-   * Drops series from these policies. Queries for them may still find their points until those are
-   * removed in the background, and they must get no new ones before seal() has done that.
+   * Drops series from the given policies. Queries may still find their points until these are
+   * removed in the background. The series must not receive new points before seal() has done so.
    */
   dropSeries(
     tx: Transaction,
@@ -167,22 +169,24 @@ export class SeriesStorage implements DerivedState {
   }
 
   /**
-   * Ids of series that have blocks in a window, ascending: at most `limit`, from `from` on. Points
-   * that are not in blocks yet are not seen.
+   * Returns up to `limit` ascending ids, starting at `from`, of series that have blocks in a
+   * window. Unsealed points are ignored.
    */
   seriesIn(at: WindowPlace, part: { readonly from: number; readonly limit: number }): number[] {
     return seriesWithBlocks(this.#shard.tip, at, part);
   }
 
-  /** Whether a series has points in another window of these policies than `but`. */
+  /**
+   * Returns whether a series has points in any window of the given policies except `series.but`.
+   */
   hasPointsElsewhere(view: ReadView, series: SeriesOutside): boolean {
     const recent = { heads: this.#heads.all, drops: this.#drops };
     return hasPointsElsewhere(view, series, recent);
   }
 
   /**
-   * Windows of a policy, or of all, in the order of policies and time. Points that are not in
-   * blocks yet are not counted, but their windows are there.
+   * Returns the windows of one policy or all policies, ordered by policy and time. Windows with
+   * only unsealed points are included, but the statistics count only sealed points.
    */
   windows(policyId?: number): readonly Window[] {
     const range = policyId === undefined ? rangeOf(windowPrefix) : windowsOf(policyId);
@@ -201,7 +205,7 @@ export class SeriesStorage implements DerivedState {
     return windows.sort((a, b) => a.policyId - b.policyId || a.startHour - b.startHour);
   }
 
-  /** Memory of points that are not in blocks yet, and how many those are. */
+  /** The memory usage and number of the points that are not sealed yet. */
   get headStats(): { readonly bytes: number; readonly points: number } {
     let bytes = 0;
     let points = 0;
@@ -218,15 +222,15 @@ export class SeriesStorage implements DerivedState {
     await this.#background.seal();
   }
 
-  /** Merges blocks until none is smaller than it must be. */
+  /** Merges the small and overlapping blocks of all windows. */
   merge(): Promise<void> {
     return this.#background.merge();
   }
 
   /**
-   * Deletes the points that are durable now and match, in operations of bounded work; points that
-   * are written after this was called stay. Resolves with how many there were when all of them are
-   * deleted. After a crash or a rejection some of them are; the same delete continues then.
+   * Deletes the matching points that are durable now, in operations of bounded size, and resolves
+   * with their number. Points written after the call survive. A crash or an error can leave the
+   * delete partly done, and repeating it completes it.
    */
   async deletePoints(what: PointsToDelete): Promise<number> {
     this.#heads.freeze();
@@ -257,14 +261,14 @@ export class SeriesStorage implements DerivedState {
   }
 
   /**
-   * Runs operations of another model in the background, until one returns that nothing is left to
-   * do, or fails; then it resolves.
+   * Repeats an operation of another model in the background, and resolves when the operation
+   * returns false or fails.
    */
   work(operation: (tx: Transaction) => boolean): Promise<void> {
     return this.#background.work(operation);
   }
 
-  /** Ends background work; what it has not done is done after the next start. */
+  /** Stops the background work. Unfinished work resumes after the next start. */
   async close(): Promise<void> {
     this.#heads.endWaiting();
     await this.#background.close();
@@ -272,7 +276,7 @@ export class SeriesStorage implements DerivedState {
 
   #drop(tx: Transaction, what: DroppedPoints): void {
     tx.atCommit((at) => {
-      // What is written from now on is not dropped: it goes into the next head.
+      // Start a new head, so that the drop does not apply to points written from now on.
       this.#heads.freeze();
       const head = this.#heads.active.sequence - 1;
       const { policyIds, startHour, seriesIds } = what;

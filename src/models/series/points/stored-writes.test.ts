@@ -6,7 +6,7 @@ import { Drops } from "./drop.ts";
 import { Heads } from "./heads.ts";
 import { writeAfter } from "./stored-writes.ts";
 
-test("writeAfter() goes from record to record, through all heads", async () => {
+test("writeAfter() iterates over the records of all heads", async () => {
   const { shard } = await openTestShard();
   const heads = new Heads(shard, { bytesMax: 1e9, onFrozen: () => {} });
   heads.load(shard.tip, new Drops());
@@ -17,7 +17,7 @@ test("writeAfter() goes from record to record, through all heads", async () => {
   };
   write();
   await shard.tipDurable();
-  // One record, with chunks in two heads.
+  // Write one record whose chunks are in two heads.
   write();
   write();
   heads.freeze();

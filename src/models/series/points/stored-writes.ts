@@ -1,6 +1,6 @@
 /**
- * Reads writes from chunks, in the order of the log: for readers that fell so far behind that the
- * log was trimmed. Chunks are kept until their head is sealed.
+ * Reads writes from chunks in log order, for readers that fell so far behind that the log was
+ * trimmed. Chunks are kept until their head is sealed.
  */
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -14,7 +14,7 @@ export interface StoredWrite {
   readonly batches: readonly WriteBatch[];
 }
 
-/** The first write after the record `after`; undefined: there is none. */
+/** Returns the first write after the log record `after`, or undefined if there is none. */
 export function writeAfter(view: ReadView, after: number): StoredWrite | undefined {
   const start = firstAfter(view, after);
   if (start === undefined) return undefined;
@@ -28,7 +28,9 @@ export function writeAfter(view: ReadView, after: number): StoredWrite | undefin
   return { record, batches };
 }
 
-/** Key of the first chunk of a later record: heads follow each other, and so do their records. */
+/**
+ * Returns the key of the first chunk after record `after`. Later heads always hold later records.
+ */
 function firstAfter(view: ReadView, after: number): Key | undefined {
   const all = rangeOf(chunkPrefix);
   for (let from = all.start; ;) {

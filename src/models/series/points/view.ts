@@ -1,6 +1,6 @@
 /**
- * One consistent state of everything stored: a snapshot of the rows, and of each head the rows that
- * were durable. Heads that are sealed in the meantime are still read here as they were.
+ * A consistent view of all stored points: a snapshot of the store, plus the rows of each head that
+ * were durable at that moment. The view keeps reading its heads even if they are sealed meanwhile.
  */
 import { assert } from "../../../base/assert.ts";
 import { BlockAhead } from "./block-ahead.ts";
@@ -20,26 +20,26 @@ import type { Snapshot } from "../../../store/base-tree.ts";
 
 const OFFSET_END_BIG = BigInt(OFFSET_END);
 
-/** A head as a view sees it. */
+/** A head, with the row count and the windows that are visible to a view. */
 interface HeadPart {
   readonly head: Head;
   readonly rows: number;
   readonly windows: readonly HeadWindow[];
 }
 
-/** What there is of a policy in a window. */
+/** The blocks and heads that hold the points of one window of a policy. */
 interface WindowParts {
   readonly startHour: number;
-  /** Spans of its blocks; 0: it has none. */
+  /** The bit mask of the span classes of the window's blocks, or 0 if it has no blocks. */
   readonly spans: number;
-  /** Whether series may have rows of their newest points. */
+  /** Whether the window may have newest-point rows. */
   readonly hasNewest: boolean;
-  /** Reads blocks of one series after the other; undefined: the window has none. */
+  /** The read-ahead for the window's blocks, or undefined if it has no blocks. */
   readonly ahead: BlockAhead | undefined;
   readonly heads: { readonly part: HeadPart; readonly window: HeadWindow }[];
 }
 
-/** What is to be read of a series: these fields, in these windows, from one instant to another. */
+/** The fields, windows and time range of a read whose cost is estimated. */
 export interface ReadPart {
   readonly fieldIds: readonly number[];
   readonly startHours: ReadonlySet<number>;
@@ -47,21 +47,21 @@ export interface ReadPart {
   readonly to: bigint;
 }
 
-/** What reading a series takes. */
+/** The estimated cost of reading a series. */
 export interface ReadCost {
-  /** That have points of it. */
+  /** The number of windows that have points of the series. */
   readonly windows: number;
-  /** That are not in blocks yet. */
+  /** The number of values that are in heads rather than in blocks. */
   readonly cachedValues: number;
-  /** Windows that have blocks of it. */
+  /** The number of windows that have blocks of the series. */
   readonly sealedWindows: number;
   readonly blocks: number;
   readonly blockBytes: number;
 }
 
-/** Points at an end of a part. */
+/** The points at the start or the end of a scanned range. */
 interface PartEnd {
-  /** Offsets between which they are all there are. */
+  /** The range of offsets for which `sources` contain all points. */
   readonly from: number;
   readonly to: number;
   readonly sources: readonly PointSource[];
@@ -70,14 +70,14 @@ interface PartEnd {
 interface ViewParts {
   readonly heads: readonly Head[];
   readonly drops: Drops;
-  /** Must be valid for the snapshot. */
+  /** The cache of window statistics, which must match the snapshot. */
   readonly stored: WindowCache;
 }
 
 export class StorageView implements SeriesView {
   readonly #snapshot: Snapshot;
   readonly #heads: readonly HeadPart[];
-  /** Windows of each policy that was requested, in the order of time. */
+  /** The windows of each policy that has been read so far, in time order. */
   readonly #windows = new Map<number, readonly WindowParts[]>();
   readonly #stored: WindowCache;
   #isReleased = false;
@@ -104,7 +104,7 @@ export class StorageView implements SeriesView {
       const { from, to } = offsetsIn(startHour, range);
       if (from > to) continue;
       const part = { startHour, from, to, descending, fieldIds };
-      // The newest point may have a row of its own, which is less to read than the blocks.
+      // Skip the read-ahead if a newest-point row may exist, since it is cheaper than the blocks.
       const isNewest = descending && range.takesFew === true && window.hasNewest;
       const near = isNewest ? undefined : window.ahead?.blocksOf(series.seriesId);
       if (near !== undefined) {
@@ -112,7 +112,7 @@ export class StorageView implements SeriesView {
         yield* batchesOf([...near.map(({ source }) => source), ...heads], part);
         continue;
       }
-      // A query for one end only does not read all blocks.
+      // A query for only the first or last points should not have to read all blocks.
       const end = range.takesFew === true ? this.#endOf(series, window, part) : undefined;
       if (end !== undefined) {
         yield* batchesOf(end.sources, { ...part, from: end.from, to: end.to });
@@ -123,12 +123,12 @@ export class StorageView implements SeriesView {
     }
   }
 
-  /** When the windows of a policy begin, hours since 1970, ascending. */
+  /** Returns the start times of a policy's windows in ascending order, as hours since 1970. */
   windowStarts(policyId: number): readonly number[] {
     return this.#windowsOf(policyId).map(({ startHour }) => startHour);
   }
 
-  /** What there is to read of a series. */
+  /** Estimates the cost of reading a series. */
   costOf(
     { policyId, seriesId }: SeriesPlace,
     { fieldIds, startHours, from, to }: ReadPart,
@@ -174,7 +174,9 @@ export class StorageView implements SeriesView {
     return [...blocks.map(({ source }) => source), ...headSources(window, seriesId, range)];
   }
 
-  /** What a part begins with in its order, about a block; undefined: read all of it. */
+  /**
+   * Returns roughly the first block of points in scan order, or undefined to read the whole range.
+   */
   #endOf(series: SeriesPlace, window: WindowParts, part: WindowPart): PartEnd | undefined {
     const { from, to, descending } = part;
     if (descending) return this.#newestPart(series, window, { from, to });
@@ -202,7 +204,7 @@ export class StorageView implements SeriesView {
     const at = { policyId, startHour, seriesId };
     const known = hasNewest ? readNewest(this.#snapshot, at, seriesId) : undefined;
     if (known !== undefined && known.lastOffset <= range.to) {
-      // No block has a point after it.
+      // No block has a later point than the newest-point row.
       from = Math.max(from, known.lastOffset);
       const last = headSources(window, seriesId, { from, to: range.to });
       const sources = known.lastOffset === from ? [known, ...last] : last;
@@ -242,7 +244,7 @@ export class StorageView implements SeriesView {
   }
 }
 
-/** What the heads of a window have of a series. */
+/** Returns the points of a series in each head that covers the window. */
 function headSources(
   { heads }: WindowParts,
   seriesId: number,
@@ -260,7 +262,7 @@ function noBlocks(startHour: number): WindowParts {
   return { startHour, spans: 0, hasNewest: false, ahead: undefined, heads: [] };
 }
 
-/** Where a span of time begins and ends in a window, ns from its start; it may lie outside. */
+/** Clips a time range to offsets in a window. If they do not overlap, `from` exceeds `to`. */
 function offsetsIn(
   startHour: number,
   span: { readonly from: bigint; readonly to: bigint },
@@ -271,7 +273,7 @@ function offsetsIn(
   return { from: Number(from), to: Number(to) };
 }
 
-/** How many points have a value. */
+/** Returns the number of points that have a value. */
 function valueCount(column: Column | undefined): number {
   if (column === undefined) return 0;
   const { present, values } = column;

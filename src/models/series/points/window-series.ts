@@ -1,4 +1,4 @@
-/** Which series have points in a window, and which of them have points elsewhere, too. */
+/** Finds the series that have points in a window, and checks whether they have points elsewhere. */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Drops } from "./drop.ts";
 import type { Head } from "./head.ts";
@@ -15,7 +15,7 @@ import { readWindows } from "./window-stats.ts";
 
 const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allSpans };
 
-/** Ids of at most `limit` series, from `from` on, that have blocks in the window; ascending. */
+/** Returns up to `limit` ascending ids, starting at `from`, of series with blocks in the window. */
 export function seriesWithBlocks(
   view: ReadView,
   at: WindowPlace,
@@ -40,7 +40,7 @@ export interface SeriesOutside {
   readonly but?: WindowPlace | undefined;
 }
 
-/** Whether a series has points in any window of these policies but `but`. */
+/** Returns whether a series has points in any window of the given policies except `series.but`. */
 export function hasPointsElsewhere(
   view: ReadView,
   series: SeriesOutside,

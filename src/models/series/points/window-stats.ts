@@ -1,14 +1,14 @@
 /**
- * Statistics of a policy's window, readable without its blocks: a row, changed with them in the
- * same transactions.
+ * The statistics of a window, which can be read without its blocks. They are stored in one row that
+ * is updated in the same transaction as the blocks.
  *
  *   value   format u8 (1), points, blocks, bytes, spans, seals, dirty from, dirty to, newest;
  *           numbers as in series-bytes.ts
  *
- * Points of blocks that overlap count in each. `spans` has a bit for each span of a block that the
- * window has or had. `seals` is how many heads were sealed into the window since it was merged, and
- * the dirty offsets are from the first to the last of their points; 1 and 0 when there are none.
- * `newest` is 1 when series of the window may have rows of their newest points.
+ * A point that is in several overlapping blocks is counted in each. `spans` has a bit for each span
+ * class that the window's blocks have ever used. `seals` counts the heads sealed into the window
+ * since its last merge. The dirty offsets cover the points of those heads, and are 1 and 0 if there
+ * are none. `newest` is 1 if the window may have newest-point rows.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -22,7 +22,7 @@ const FORMAT = 1;
 export interface WindowStats {
   readonly points: number;
   readonly blocks: number;
-  /** Bytes of blocks, without keys. */
+  /** The total size of the blocks, excluding their keys. */
   readonly bytes: number;
   readonly spans: number;
   readonly seals: number;
@@ -51,7 +51,7 @@ export function readStats(view: ReadView, at: WindowPlace): WindowStats {
   return bytes === undefined ? noStats : decode(bytes);
 }
 
-/** Writes the row; deletes it when the window has no block. */
+/** Stores a window's statistics, or deletes them if the window has no blocks. */
 export function writeStats(tx: Transaction, at: WindowPlace, stats: WindowStats): void {
   if (stats.blocks === 0) return tx.delete(windowKey(at));
   const writer = new SeriesWriter();
@@ -62,14 +62,14 @@ export function writeStats(tx: Transaction, at: WindowPlace, stats: WindowStats)
   tx.put(windowKey(at), writer.written());
 }
 
-/** The windows whose rows are in the range, in the order of policies and time. */
+/** Returns the windows in a key range, ordered by policy and time. */
 export function readWindows(view: ReadView, range: KeyRange): readonly Window[] {
   return Array.from(view.range(range.start, range.end), ([key, bytes]) => {
     return { ...readWindowKey(key), stats: decode(bytes) };
   });
 }
 
-/** The windows of policies, read once for all views of one state. */
+/** Caches the windows of each policy for all views of the same database state. */
 export class WindowCache {
   readonly #windows = new Map<number, readonly Window[]>();
 
