@@ -1,10 +1,10 @@
 /**
  * The syntax tree of InfluxQL: the parser builds it, the printer prints it and the executor runs
- * it. Its nodes are plain readonly objects with a `kind`; a parsed tree shares nothing and is never
- * changed.
+ * it. Its nodes are plain readonly objects with a `kind`. A parsed tree shares no nodes and never
+ * changes.
  *
- * Beyond 1.x: joins, merge(), aliases of sources, IN, BETWEEN, NOT, HAVING, ORDER BY a column,
- * calendar durations in time().
+ * These constructs extend InfluxDB 1.x: joins, merge(), source aliases, IN, BETWEEN, NOT, HAVING,
+ * ORDER BY a column, and calendar durations in time().
  */
 import type { FieldTypeName } from "../models/series/columns/field-type.ts";
 
@@ -47,26 +47,28 @@ export interface BooleanLiteral {
   readonly value: boolean;
 }
 
-/** A span of time. `months` is not 0 for calendar durations only, which stand in time() only. */
+/**
+ * A duration. `months` is nonzero only for calendar durations, which are allowed only in time().
+ */
 export interface DurationLiteral {
   readonly kind: "duration";
   readonly ns: bigint;
   readonly months: number;
 }
 
-/** An instant, ns since 1970: made when conditions are reduced, never by the parser itself. */
+/** A time in nanoseconds since 1970. It results from reducing a condition, never from parsing. */
 export interface TimeLiteral {
   readonly kind: "time";
   readonly ns: bigint;
 }
 
-/** A regular expression; `source` is what stands between the slashes, `\/` already undone. */
+/** A regular expression. `source` is the text between the slashes, with `\/` unescaped. */
 export interface RegexLiteral {
   readonly kind: "regex";
   readonly source: string;
 }
 
-/** Names between parentheses: the keys of SHOW TAG VALUES … WITH KEY IN (a, b). */
+/** A parenthesized list of names, as in SHOW TAG VALUES … WITH KEY IN (a, b). */
 export interface ListLiteral {
   readonly kind: "list";
   readonly values: readonly string[];
@@ -90,14 +92,14 @@ export interface Reference {
   readonly cast: CastType | undefined;
 }
 
-/** A function call; `name` in lower case. now() is one too. */
+/** A function call, including now(). `name` is in lower case. */
 export interface Call {
   readonly kind: "call";
   readonly name: string;
   readonly args: readonly Expression[];
 }
 
-/** DISTINCT field, without parentheses. */
+/** The form `DISTINCT field`, which has no parentheses. */
 export interface Distinct {
   readonly kind: "distinct";
   readonly name: string;
@@ -141,13 +143,13 @@ export interface Parens {
   readonly inner: Expression;
 }
 
-/** NOT condition. */
+/** The expression `NOT condition`. */
 export interface Not {
   readonly kind: "not";
   readonly inner: Expression;
 }
 
-/** operand [NOT] IN (literal, …). */
+/** The expression `operand [NOT] IN (literal, …)`. */
 export interface In {
   readonly kind: "in";
   readonly operand: Expression;
@@ -155,7 +157,7 @@ export interface In {
   readonly isNegated: boolean;
 }
 
-/** operand [NOT] BETWEEN low AND high, both ends included. */
+/** The expression `operand [NOT] BETWEEN low AND high`. Both bounds are inclusive. */
 export interface Between {
   readonly kind: "between";
   readonly operand: Expression;
@@ -164,7 +166,7 @@ export interface Between {
   readonly isNegated: boolean;
 }
 
-/** A negative number is a literal; -x is (-1 * x): there is no unary minus in the tree. */
+/** The tree has no unary minus: a negative number is a literal, and -x becomes (-1 * x). */
 export type Expression =
   | Literal
   | Reference
@@ -177,14 +179,14 @@ export type Expression =
   | In
   | Between;
 
-/** db.rp.name; a part left out is "". Exactly one of name and regex is there. */
+/** A source of the form db.rp.name. Omitted parts are "". Either `name` or `regex` is set. */
 export interface Measurement {
   readonly kind: "measurement";
   readonly database: string;
   readonly policy: string;
   readonly name: string;
   readonly regex: RegexLiteral | undefined;
-  /** AS x; "" if there is none. */
+  /** The alias given with AS, or "" if there is none. */
   readonly alias: string;
 }
 
@@ -195,27 +197,31 @@ export interface Subquery {
 }
 
 /**
- * "pair" is the rule of 0.8: streams read in time order, one row out when each has delivered.
- * The others match rows of equal tags `on` and equal time; asof takes the right's last row that
- * is not after the left's (and not more than `tolerance` before it).
+ * "pair" is the join of InfluxDB 0.8: it reads the inputs in time order and emits a row whenever
+ * each has supplied one. The other types match rows with equal times and equal `on` tags, except
+ * that "asof" takes the latest right row at or before the left row, within the tolerance.
  */
 export type JoinType = "pair" | "inner" | "left" | "full" | "asof";
 
 /**
- * Two or more sources side by side; columns are `alias.column` (the name of the measurement
- * stands in when there is no alias). a JOIN b JOIN c nests to the left, except that join(a, b, c)
- * and chains of the pair rule are one node.
+ * A join of two or more sources. Columns are named `alias.column`, and the alias defaults to the
+ * measurement name. `a JOIN b JOIN c` nests to the left, but join(a, b, c) and chains of "pair"
+ * joins are a single node.
  */
 export interface Join {
   readonly kind: "join";
   readonly type: JoinType;
   readonly sources: readonly Source[];
-  /** Tags that must be equal; empty: none named (pair), or all common tags by GROUP BY. */
+  /**
+   * The tags that must be equal. If empty, "pair" uses none, and other joins use the GROUP BY tags.
+   */
   readonly on: readonly string[];
   readonly toleranceNs: bigint | undefined;
 }
 
-/** merge(a, b) or merge(/re/): one stream named "merged", extra column _orig_series. */
+/**
+ * merge(a, b) or merge(/re/), which yields one stream named "merged" with a column _orig_series.
+ */
 export interface Merge {
   readonly kind: "merge";
   readonly sources: readonly Source[];
@@ -226,11 +232,11 @@ export type Source = Measurement | Subquery | Join | Merge;
 /** A selected column. */
 export interface Field {
   readonly expression: Expression;
-  /** AS x; "" if there is none. */
+  /** The alias given with AS, or "" if there is none. */
   readonly alias: string;
 }
 
-/** ORDER BY column; "time" is the default. */
+/** A column of ORDER BY. The default is "time". */
 export interface SortField {
   readonly name: string;
   readonly isAscending: boolean;
@@ -241,8 +247,8 @@ export type Fill =
   | { readonly mode: "number"; readonly value: number | bigint };
 
 /**
- * Where INTO writes. `isSameName`: INTO db.rp.:MEASUREMENT, `name` is "" then. `splitBy`: INTO
- * name.[tag], a measurement for each value of the tag.
+ * The destination of INTO. `isSameName` stands for INTO db.rp.:MEASUREMENT, where `name` is "".
+ * `splitBy` is the tag of INTO name.[tag], which writes one measurement per tag value.
  */
 export interface Target {
   readonly database: string;
@@ -258,25 +264,25 @@ export interface SelectStatement {
   readonly into: Target | undefined;
   readonly sources: readonly Source[];
   readonly condition: Expression | undefined;
-  /** GROUP BY: references, wildcards, regexes and one call of time(). */
+  /** The GROUP BY items: references, wildcards, regexes and at most one call of time(). */
   readonly dimensions: readonly Expression[];
   readonly having: Expression | undefined;
-  /** undefined: not said, which is null fill. */
+  /** The fill() clause. If omitted, empty windows are filled with null. */
   readonly fill: Fill | undefined;
-  /** Empty: not said, which is ascending by time. */
+  /** The ORDER BY columns. If empty, rows are ordered by ascending time. */
   readonly orderBy: readonly SortField[];
-  /** 0: not said, for all four. */
+  /** LIMIT, OFFSET, SLIMIT and SOFFSET are each 0 if omitted. */
   readonly limit: number;
   readonly offset: number;
   readonly slimit: number;
   readonly soffset: number;
-  /** tz('Zone'), a known zone; undefined: UTC. */
+  /** The validated zone name from tz(), or undefined for UTC. */
   readonly timeZone: string | undefined;
 }
 
 /** The parts that many SHOW statements have in common. */
 export interface ShowParts {
-  /** ON db; "" if there is none. */
+  /** The database named with ON, or "" if there is none. */
   readonly database: string;
   readonly sources: readonly Measurement[];
   readonly condition: Expression | undefined;
@@ -285,14 +291,14 @@ export interface ShowParts {
   readonly offset: number;
 }
 
-/** WITH KEY = k, != k, =~ /r/, !~ /r/, IN (a, b). */
+/** A WITH KEY clause: = k, != k, =~ /r/, !~ /r/ or IN (a, b). */
 export interface TagKeyFilter {
   readonly operator: "=" | "!=" | "=~" | "!~" | "IN";
   readonly key: StringLiteral | RegexLiteral | ListLiteral;
 }
 
 export interface PolicyParts {
-  /** ns; 0: infinite. undefined: not said. */
+  /** The retention in nanoseconds, 0 for unlimited, or undefined if omitted. */
   readonly durationNs: bigint | undefined;
   readonly replication: number | undefined;
   readonly shardDurationNs: bigint | undefined;
@@ -309,7 +315,7 @@ export type ShowStatement =
   | (Plain<"show retention policies"> & { readonly database: string })
   | (Plain<"show measurements"> &
       ShowParts & {
-        /** WITH MEASUREMENT = name or =~ /regex/. */
+        /** The clause WITH MEASUREMENT = name or =~ /regex/. */
         readonly filter: Measurement | undefined;
       })
   | (Plain<"show series"> & ShowParts)
@@ -322,7 +328,7 @@ export type ShowStatement =
   | (Plain<"show tag values"> & ShowParts & { readonly filter: TagKeyFilter })
   | (Plain<"show field keys"> &
       ShowParts & {
-        /** SHOW FIELD TYPES. */
+        /** Set for SHOW FIELD TYPES, which lists the types of each field over time. */
         readonly isByTime?: true;
       })
   | (Plain<"show cardinality"> &
@@ -330,7 +336,7 @@ export type ShowStatement =
         readonly of: "series" | "measurement" | "tag key" | "tag values" | "field key";
         readonly isExact: boolean;
         readonly dimensions: readonly Expression[];
-        /** Of tag values only. */
+        /** The WITH KEY clause, which only the cardinality of tag values has. */
         readonly filter: TagKeyFilter | undefined;
       })
   | Plain<"show continuous queries">
@@ -349,7 +355,7 @@ export type ShowStatement =
 export type CreateStatement =
   | (Plain<"create database"> & {
       readonly name: string;
-      /** WITH …; undefined without. */
+      /** The retention policy from the WITH clause, if there is one. */
       readonly policy: (PolicyParts & { readonly name: string }) | undefined;
     })
   | (Plain<"create retention policy"> & {
@@ -357,7 +363,7 @@ export type CreateStatement =
       readonly database: string;
       readonly durationNs: bigint;
       readonly replication: number;
-      /** 0: by the policy's duration. */
+      /** The shard duration, or 0 to derive it from the policy's duration. */
       readonly shardDurationNs: bigint;
       readonly isDefault: boolean;
     })
@@ -368,7 +374,7 @@ export type CreateStatement =
       readonly policy: string;
       readonly mode: "ALL" | "ANY";
       readonly destinations: readonly string[];
-      /** WHERE: which points are sent; undefined: all. */
+      /** The WHERE condition that selects the points to send. If omitted, all points are sent. */
       readonly condition: Expression | undefined;
     })
   | (Plain<"create user"> & {
@@ -380,16 +386,18 @@ export type CreateStatement =
       readonly name: string;
       readonly database: string;
       readonly access: "READ" | "WRITE";
-      /** FOR /regex/: measurements the key is good for; undefined: all. */
+      /** The FOR pattern that limits the key to matching measurements, if there is one. */
       readonly pattern: RegexLiteral | undefined;
     })
   | (Plain<"create binding"> & {
       readonly name: string;
       readonly database: string;
       readonly topic: string;
-      /** INTO [rp.]measurement. */
+      /** The destination, given as INTO [rp.]measurement. */
       readonly into: Target;
-      /** TAGS a, b and FIELDS c, d: which members of the event; empty: every one that fits. */
+      /**
+       * The event members listed with TAGS and FIELDS. An empty list selects all suitable members.
+       */
       readonly tags: readonly string[];
       readonly fields: readonly string[];
     });
@@ -401,8 +409,8 @@ export interface CreateContinuousQuery {
   readonly resampleEveryNs: bigint;
   readonly resampleForNs: bigint;
   /**
-   * BACKFILL: compute what is past already, all of it ("all") or the last so many ns; undefined:
-   * only what comes.
+   * How much past data BACKFILL computes: "all", or a duration in nanoseconds. If omitted, only new
+   * data is processed.
    */
   readonly backfill: bigint | "all" | undefined;
   readonly select: SelectStatement;
@@ -422,7 +430,7 @@ export type AlterStatement =
       readonly change: MeasurementChange;
     });
 
-/** Unit and description: undefined when not said, "" takes it away. */
+/** A change of ALTER MEASUREMENT. An undefined unit or description is kept, and "" removes it. */
 export type MeasurementChange =
   | { readonly kind: "rename"; readonly to: string }
   | { readonly kind: "rename tag" | "rename field"; readonly from: string; readonly to: string }
@@ -436,7 +444,7 @@ export type MeasurementChange =
   | { readonly kind: "set type"; readonly field: string; readonly type: FieldTypeName }
   | {
       readonly kind: "describe";
-      /** "" for the measurement itself. */
+      /** The field to describe, or "" for the measurement itself. */
       readonly field: string;
       readonly unit: string | undefined;
       readonly description: string | undefined;
@@ -489,7 +497,7 @@ export type Statement =
   | (Plain<"run continuous query"> & {
       readonly name: string;
       readonly database: string;
-      /** FROM t TO t: the range to compute; undefined: the last complete group. */
+      /** The time range given with FROM and TO. The default is the last complete window. */
       readonly condition: Expression | undefined;
     });
 

@@ -1,4 +1,4 @@
-/** Values of parameters as tokens. */
+/** Tests the conversion of parameter values to tokens. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bindParameters } from "./bind-parameters.ts";
@@ -36,7 +36,7 @@ const faults: readonly (readonly [unknown, string])[] = [
 ];
 
 for (const [value, text] of faults) {
-  test(`bindParameters() keeps for its use: ${text}`, () => {
+  test(`bindParameters() defers an error until the parameter is used: ${text}`, () => {
     assert.deepEqual(bindParameters({ p: value }).get("p"), { kind: "BOUNDPARAM", text });
   });
 }

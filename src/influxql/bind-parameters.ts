@@ -7,13 +7,15 @@ import { plainDigits } from "./plain-digits.ts";
 import type { TokenKind } from "./token.ts";
 
 /**
- * Values by name: a string, number, bigint (a whole number), boolean, or an object of one member
- * that says what it is: { regex: "…" }, { duration: "…" | ns }, { identifier: "…" },
- * { string: "…" }, { float: … }, { integer: … }.
+ * Parameter values by name. A value is a string, number, bigint, boolean, or an object whose only
+ * member names the type: { regex: "…" }, { duration: "…" | ns }, { identifier: "…" }, { string: "…"
+ * }, { float: … } or { integer: … }.
  */
 export type QueryParameters = Readonly<Record<string, unknown>>;
 
-/** The token a parameter becomes; of kind BOUNDPARAM when `text` says what is wrong with it. */
+/**
+ * The token that replaces a parameter. An invalid value gives BOUNDPARAM with an error in `text`.
+ */
 export interface BoundValue {
   readonly kind: TokenKind;
   readonly text: string;

@@ -1,4 +1,4 @@
-/** Which statements only read. */
+/** Distinguishes statements that modify the database from read-only statements. */
 import type { Statement } from "./ast.ts";
 
 export function changesSomething(statement: Statement): boolean {

@@ -1,4 +1,4 @@
-/** Type of a column as far as it is known; times are of type "time", unknown columns all null. */
+/** The type of a result column. A column of type "unknown" contains only nulls. */
 export type ColumnType =
   | "time"
   | "float"

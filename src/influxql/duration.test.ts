@@ -1,4 +1,4 @@
-/** Spans of time: read, written, rejected. */
+/** Tests the parsing and formatting of durations. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatDuration, formatMonths, parseCalendarMonths, parseDuration } from "./duration.ts";
@@ -9,7 +9,7 @@ test("parseDuration() adds up parts of every unit", () => {
   assert.equal(parseDuration("0s"), 0n);
 });
 
-test("parseDuration() refuses what is no span and what overflows", () => {
+test("parseDuration() rejects invalid and overflowing durations", () => {
   for (const text of ["1", "h", "1M", "1h30", "1.5h", "1x", "99999999999999999999s"]) {
     assert.throws(() => parseDuration(text), { message: "error parsing query: invalid duration" });
   }
@@ -24,7 +24,7 @@ test("formatDuration() takes the longest unit that fits", () => {
   }
 });
 
-test("calendar spans are months, written back as years when they are", () => {
+test("calendar durations are parsed as months, and formatted as years when possible", () => {
   assert.deepEqual(["1mo", "3M", "2y", "5m"].map(parseCalendarMonths), [1, 3, 24, undefined]);
   assert.deepEqual([1, 24].map(formatMonths), ["1mo", "2y"]);
 });

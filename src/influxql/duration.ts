@@ -1,11 +1,11 @@
 /**
- * Spans of time as InfluxQL writes them: `1h30m`, units ns u µ ms s m h d w; and, in time() only,
- * the calendar's `1mo` (or `1M`) and `1y`.
+ * Parses and formats InfluxQL durations such as `1h30m`, with the units ns, u, µ, ms, s, m, h, d
+ * and w. The calendar durations `1mo` (or `1M`) and `1y` are allowed only in time().
  */
 import { INT64_MAX } from "../base/bigints.ts";
 import { ParseError } from "./parse-error.ts";
 
-/** Nanoseconds of each unit, longest first, as they are written. */
+/** The length of each unit in nanoseconds, longest first. */
 const units: readonly (readonly [string, bigint])[] = [
   ["w", 604_800_000_000_000n],
   ["d", 86_400_000_000_000n],
@@ -19,7 +19,10 @@ const units: readonly (readonly [string, bigint])[] = [
 
 const unitSizes: ReadonlyMap<string, bigint> = new Map([...units, ["µ", 1000n]]);
 
-/** Reads a span, ns. Fails with 1.x's text; `place` is put after it, as ` at line 1, char 9`. */
+/**
+ * Parses a duration into nanoseconds. Errors match InfluxDB 1.x and end with `place`, such as " at
+ * line 1, char 9".
+ */
 export function parseDuration(text: string, place = ""): bigint {
   if (!/^-?(?:\d+(?:ns|ms|[uµmshdw]))+$/u.test(text)) {
     throw new ParseError(`invalid duration${place}`);
@@ -31,7 +34,7 @@ export function parseDuration(text: string, place = ""): bigint {
     const { 0: part, 1: digits, 2: unit } = found;
     const count = BigInt(digits ?? "0");
     if (count > INT64_MAX) throw new ParseError(`invalid duration${place}`);
-    // 64 bits that wrap around, as in 1.x: what overflows twice is not noticed there either.
+    // The total wraps at 64 bits as in InfluxDB 1.x, which also fails to notice a double overflow.
     total = BigInt.asIntN(64, total + count * (unitSizes.get(unit ?? "") ?? 0n));
     last = part.replace(/^0+(?=\d)/, "");
   }
@@ -43,21 +46,21 @@ export function parseDuration(text: string, place = ""): bigint {
   return isNegative ? -total : total;
 }
 
-/** Months of `1mo`, `1M` or `2y`; undefined: no span of the calendar. */
+/** Parses `1mo`, `1M` or `2y` into months. Returns undefined if it is not a calendar duration. */
 export function parseCalendarMonths(text: string): number | undefined {
   const [, digits, unit] = /^(\d{1,6})(mo|M|y)$/.exec(text) ?? [];
   if (digits === undefined) return undefined;
   return Number(digits) * (unit === "y" ? 12 : 1);
 }
 
-/** Writes a span in its longest fitting unit. */
+/** Formats a duration in the largest unit that divides it exactly. */
 export function formatDuration(ns: bigint): string {
   if (ns === 0n) return "0s";
   const [unit, size] = units.find(([, unitNs]) => ns % unitNs === 0n) ?? ["ns", 1n];
   return `${ns / size}${unit}`;
 }
 
-/** Writes a span of the calendar. */
+/** Formats a calendar duration as years if possible, and otherwise as months. */
 export function formatMonths(months: number): string {
   return months % 12 === 0 ? `${months / 12}y` : `${months}mo`;
 }

@@ -5,8 +5,8 @@ import { MemoryData } from "../../test/support/influxql/memory-data.ts";
 import { contextOf, runQuery } from "../../test/support/influxql/select-testing.ts";
 
 /**
- * Random points and random queries: what the executor answers from columns and windows must equal
- * what a few lines over plain rows answer.
+ * Runs random queries over random points, and compares the executor's results with those of a
+ * simple row-based reference implementation.
  */
 interface Point {
   readonly host: string;
@@ -36,7 +36,7 @@ const queries = fc.record({
   condition: fc.constantFrom("", "host != 'b'", "n > 0", "host = 'a' or u <= 1", "u > 0 and n < 2"),
   from: fc.integer({ min: -100, max: 700_000 }),
   length: fc.integer({ min: 1, max: 900_000 }),
-  /** Seconds; 0: no windows. */
+  /** The GROUP BY interval in seconds, or 0 for none. */
   window: fc.constantFrom(0, 50_000, 300_000, 86_400),
   byHost: fc.boolean(),
   isAscending: fc.boolean(),
@@ -59,7 +59,9 @@ function fits(condition: string, { host, u, n }: Point): boolean {
   }
 }
 
-/** The value of a function over rows in the order of time; of equal times the greater is later. */
+/**
+ * Computes a function over rows in time order. For equal times, the greater value counts as later.
+ */
 function compute(name: Query["name"], rows: readonly { time: number; value: number }[]): number {
   const values = rows.map(({ value }) => value);
   const sum = values.reduce((total, value) => total + value, 0);
@@ -129,7 +131,7 @@ function textOf(query: Query): string {
   ].join("");
 }
 
-test("executeSelect gives what plain rows give, for any points and queries", async () => {
+test("executeSelect matches a reference implementation for any points and queries", async () => {
   const property = fc.asyncProperty(points, queries, async (all, query) => {
     const data = new MemoryData();
     data.addPolicy("db", "autogen");

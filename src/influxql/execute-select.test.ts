@@ -11,7 +11,7 @@ const data = new MemoryData();
 data.addPolicy("db", "autogen");
 data.write("db", "autogen", selectLines().join("\n"));
 
-/** The result of a query over the data above. */
+/** Runs a query over the test data and returns its result. */
 function run(text: string, changes: Partial<SelectContext> = {}): Promise<string[]> {
   return runQuery(text, { ...contextOf(data), ...changes });
 }
@@ -19,7 +19,7 @@ function run(text: string, changes: Partial<SelectContext> = {}): Promise<string
 for (const [query = "", ...lines] of selectCases) {
   test(`executeSelect answers ${query}`, async () => {
     assert.deepEqual(await run(query), lines);
-    // As with very many series, of which all or one point is held.
+    // Lower the buffer limit to simulate very many series, which hold either all points or one.
     assert.deepEqual(await run(query, { fewSeries: 0 }), lines);
     assert.deepEqual(await run(query, { fewSeries: 0, pagedValues: 1 }), lines);
   });
@@ -35,7 +35,7 @@ test("executeSelect refuses too many windows before it reads", async () => {
   assert.equal(few.length, 15);
 });
 
-test("executeSelect keeps to the limits of series and points", async () => {
+test("executeSelect enforces the limits on series and points", async () => {
   assert.deepEqual(await run("select u from cpu", { limits: { ...testLimits, seriesMax: 2 } }), [
     "error: max-select-series limit exceeded: (3/2)",
   ]);
@@ -44,7 +44,7 @@ test("executeSelect keeps to the limits of series and points", async () => {
   assert.match(error ?? "", /^error: max-select-point limit exceeed: \(\d+\/20\)$/);
 });
 
-test("executeSelect cuts long series into chunks", async () => {
+test("executeSelect splits long series into chunks", async () => {
   const [statement] = parseQuery("select u from cpu where host = 'a'");
   assert.ok(statement?.kind === "select");
   const sizes: number[] = [];
@@ -80,14 +80,14 @@ test("executeSelect orders points of equal time as InfluxDB does", async () => {
     const [, ...rows] = await runQuery(text, contextOf(tied));
     return rows.map((row) => row.split(" ")[1]).join(" ");
   };
-  // Ordered by the first column with text; without one, in the order of a heap of cursors.
+  // Ties are ordered by the first string column or, without one, by the heap order of the cursors.
   assert.equal(await order("select f from m"), "0 4 3 2 1");
   assert.equal(await order("select f from m order by time desc"), "4 0 1 2 3");
   assert.equal(await order("select s from m"), "5 6 7 8 9");
   assert.equal(await order("select h, s from m"), "a b c d e");
 });
 
-test("executeSelect says why there is nothing, and nothing where there is something", async () => {
+test("executeSelect explains an empty result, and gives no warning for a result with rows", async () => {
   const told = async (text: string): Promise<string[]> => {
     const warnings: string[] = [];
     await run(text, { warn: (message) => void warnings.push(message) });
@@ -108,7 +108,7 @@ test("executeSelect says why there is nothing, and nothing where there is someth
   assert.deepEqual(await told("select mean(u), mean(nosuch) from cpu"), []);
 });
 
-test("executeSelect knows HAVING, ORDER BY a column, IN, BETWEEN and NOT", async () => {
+test("executeSelect supports HAVING, ORDER BY a column, IN, BETWEEN and NOT", async () => {
   const having = "select mean(u) from cpu group by host having mean(u) > 49";
   assert.equal((await run(having)).filter((line) => line.startsWith("cpu")).length, 2);
   const sorted = await run("select u from cpu where host = 'a' order by u desc limit 2");
@@ -156,7 +156,7 @@ test("executeSelect groups by months, and by weeks from Thursday or a named day"
   ]);
 });
 
-test("executeSelect tells the bins of histogram() beside the counts", async () => {
+test("executeSelect returns the bins of histogram() next to the counts", async () => {
   const bins = new MemoryData();
   bins.addPolicy("db", "autogen");
   const lines = [1, 5, 12, 13, 99].map((v, i) => `m,h=${i % 2 ? "a" : "b"} v=${v} ${i}000000000`);

@@ -14,8 +14,8 @@ import type { RunSettings, SelectRun } from "./select/run/run-select.ts";
 import { pointCounter } from "./select/run/run-select.ts";
 
 /**
- * The chunks of the result, series by series. Errors are those of InfluxDB 1.x, thrown before the
- * first chunk where 1.x finds them before it runs.
+ * Yields the result in chunks, series by series. Errors match InfluxDB 1.x, and those that 1.x
+ * detects before execution are thrown before the first chunk.
  */
 export async function* executeSelect(
   statement: SelectStatement,
@@ -57,7 +57,7 @@ export async function* executeSelect(
   } finally {
     memory.end();
   }
-  // Explains an empty result; a result with rows gets no such messages.
+  // The warnings explain why a result is empty, so they are dropped if it has rows.
   if (!hasRows) for (const message of warnings) given.warn(message);
 }
 

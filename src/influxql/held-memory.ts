@@ -1,20 +1,20 @@
 /**
- * The memory that a query holds, reported in advance: a query that would exceed the limit is
- * rejected.
+ * Accounts for the memory of a query. Memory is reserved before it is used, so that a query that
+ * would exceed the limit is rejected.
  */
 export interface HeldMemory {
-  /** @throws CronosError TOO_LARGE when all queries together would hold more than they may */
+  /** Reserves memory. Throws TOO_LARGE if the total of all queries would exceed the limit. */
   hold(bytes: number): void;
-  /** Releases a part of it. */
+  /** Releases previously reserved memory. */
   release(bytes: number): void;
 }
 
-/** For queries without a limit. */
+/** A memory account that enforces no limit. */
 export const unlimitedMemory: HeldMemory = { hold: () => {}, release: () => {} };
 
 /**
- * What a part of the work holds: all of it is released at once when the part is done. What comes
- * after that, from parts of the part, is no longer counted.
+ * Tracks the memory of one phase of a query, so that end() can release all of it at once. Later
+ * calls, such as those from nested scopes, are ignored.
  */
 export class HeldPart implements HeldMemory {
   readonly #whole: HeldMemory;

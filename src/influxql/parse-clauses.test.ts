@@ -1,4 +1,4 @@
-/** The clauses that statements share. */
+/** Tests the parsing of the clauses that several statements share. */
 import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
 
 testCanonical("clauses", [

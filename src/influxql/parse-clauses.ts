@@ -1,4 +1,6 @@
-/** The clauses that several statements share: WHERE, GROUP BY, ORDER BY, LIMIT and so on. */
+/**
+ * Parses the clauses that several statements share, such as WHERE, GROUP BY, ORDER BY and LIMIT.
+ */
 import { redacted } from "../base/masked-url.ts";
 import type { Expression, SortField, TagKeyFilter } from "./ast.ts";
 import { parseDuration } from "./duration.ts";
@@ -35,14 +37,14 @@ function parseDimension(cursor: TokenCursor): Expression {
   return expression;
 }
 
-/** A comma that follows at once: a comment between is not skipped, as in 1.x. */
+/** Consumes a comma if it is the very next token. As in InfluxDB 1.x, comments are not skipped. */
 export function acceptComma(cursor: TokenCursor): boolean {
   if (cursor.scan().kind === ",") return true;
   cursor.back();
   return false;
 }
 
-/** ORDER BY: [time] ASC | DESC, or columns. */
+/** Parses an optional ORDER BY clause: either a bare ASC or DESC, or a list of columns. */
 export function parseOrderBy(cursor: TokenCursor): SortField[] {
   if (!cursor.accept("ORDER")) return [];
   cursor.expect("BY");
@@ -65,7 +67,7 @@ function parseSortField(cursor: TokenCursor): SortField {
   return { name, isAscending: true };
 }
 
-/** LIMIT n and the like; 0 if absent. */
+/** Parses an optional clause such as LIMIT n. Returns 0 if it is absent. */
 export function parseCount(cursor: TokenCursor, keyword: Keyword): number {
   if (!cursor.accept(keyword)) return 0;
   const token = cursor.next();
@@ -74,12 +76,12 @@ export function parseCount(cursor: TokenCursor, keyword: Keyword): number {
   return Math.min(Number(token.text), Number.MAX_SAFE_INTEGER);
 }
 
-/** ON db; "" if absent. */
+/** Parses an optional `ON database` clause. Returns "" if it is absent. */
 export function parseOn(cursor: TokenCursor): string {
   return cursor.accept("ON") ? parseName(cursor) : "";
 }
 
-/** WITH KEY = k, IN (a, b), =~ /re/ … */
+/** Parses a WITH KEY clause, such as `= k`, `IN (a, b)` or `=~ /re/`. */
 export function parseTagKeyFilter(cursor: TokenCursor): TagKeyFilter {
   cursor.expect("WITH", "KEY");
   const token = cursor.next();
@@ -110,7 +112,7 @@ export function parseText(cursor: TokenCursor): string {
   return token.text;
 }
 
-/** A word without quotes in its place is likely the password, too: it is not shown. */
+/** Parses a quoted password. Errors omit the unexpected token, which is probably the password. */
 export function parsePassword(cursor: TokenCursor): string {
   const token = cursor.next();
   if (token.kind === "STRING") return token.text;
@@ -124,7 +126,7 @@ export function parseTexts(cursor: TokenCursor): string[] {
   return texts;
 }
 
-/** A span, ns; INF is 0. */
+/** Parses a duration into nanoseconds. INF becomes 0. */
 export function parseSpan(cursor: TokenCursor): bigint {
   const token = cursor.next();
   if (token.kind === "INF") return 0n;
@@ -132,13 +134,13 @@ export function parseSpan(cursor: TokenCursor): bigint {
   return parseDuration(token.text, ` at ${cursor.placeOf(token)}`);
 }
 
-/** A span that must be there and not be INF. */
+/** Parses a duration, and rejects INF. */
 export function parseFiniteSpan(cursor: TokenCursor): bigint {
   if (cursor.peek().kind === "INF") throw cursor.unexpected(cursor.next(), "duration");
   return parseSpan(cursor);
 }
 
-/** Copies of each point: 1 and more. */
+/** Parses a replication factor, which must be at least 1. */
 export function parseReplication(cursor: TokenCursor): number {
   const token = cursor.next();
   if (token.kind !== "INTEGER") throw cursor.unexpected(token, "integer");
@@ -153,7 +155,7 @@ export function parseReplication(cursor: TokenCursor): number {
   return Number(value);
 }
 
-/** An id: unsigned, 64 bits. */
+/** Parses an unsigned 64-bit id. */
 export function parseId(cursor: TokenCursor): bigint {
   const token = cursor.next();
   if (token.kind !== "INTEGER") throw cursor.unexpected(token, "integer");

@@ -1,4 +1,4 @@
-/** CREATE statements. */
+/** Tests the parsing of CREATE statements. */
 import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
 
 testCanonical("parseCreate()", [

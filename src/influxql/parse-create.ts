@@ -1,4 +1,4 @@
-/** The CREATE statements. */
+/** Parses the CREATE statements. */
 import type {
   CreateContinuousQuery,
   CreateStatement,
@@ -64,7 +64,7 @@ function parseCreateDatabase(cursor: TokenCursor): CreateStatement {
 
 const policyWords: ReadonlySet<string> = new Set(["DURATION", "NAME", "REPLICATION", "SHARD"]);
 
-/** SHARD DURATION d, if it follows. */
+/** Parses an optional SHARD DURATION clause. */
 function parseShardDuration(cursor: TokenCursor): bigint | undefined {
   if (!cursor.accept("SHARD")) return undefined;
   cursor.expect("DURATION");
@@ -92,13 +92,13 @@ function parseCreatePolicy(cursor: TokenCursor): CreateStatement {
   };
 }
 
-/** SHARD DURATION d, if it follows; INF is rejected. */
+/** Parses an optional SHARD DURATION clause, and rejects INF. */
 function parseFiniteShardDuration(cursor: TokenCursor): bigint | undefined {
   if (!cursor.accept("SHARD")) return undefined;
   return parseShardSpan(cursor);
 }
 
-/** DURATION d after SHARD. */
+/** Parses the rest of a SHARD DURATION clause after the word SHARD. */
 export function parseShardSpan(cursor: TokenCursor): bigint {
   cursor.expect("DURATION");
   const token = cursor.next();
@@ -116,7 +116,7 @@ function parseCreateUser(cursor: TokenCursor): CreateStatement {
   return { kind: "create user", name, password, isAdmin };
 }
 
-/** A database and a policy, joined by a dot at once. */
+/** Parses `database.policy`. No whitespace may precede the dot. */
 export function parsePolicyPath(cursor: TokenCursor): { database: string; policy: string } {
   const database = parseName(cursor);
   const dot = cursor.scan();
@@ -136,7 +136,7 @@ function parseCreateSubscription(cursor: TokenCursor): CreateStatement {
   return { kind: "create subscription", name, ...path, mode: mode.kind, destinations, condition };
 }
 
-/** CREATE API KEY name ON db FOR READ|WRITE [SERIES /regex/]. */
+/** Parses CREATE API KEY name ON db FOR READ|WRITE [SERIES /regex/]. */
 function parseCreateApiKey(cursor: TokenCursor): CreateStatement {
   cursor.expect("KEY");
   const name = parseName(cursor);
@@ -153,7 +153,9 @@ function parseCreateApiKey(cursor: TokenCursor): CreateStatement {
   return { kind: "create api key", name, database, access: access.kind, pattern };
 }
 
-/** CREATE BINDING name ON db FROM TOPIC topic INTO [rp.]measurement [TAGS a, b] [FIELDS c, d]. */
+/**
+ * Parses CREATE BINDING name ON db FROM TOPIC t INTO [rp.]measurement [TAGS a, b] [FIELDS c, d].
+ */
 function parseCreateBinding(cursor: TokenCursor): CreateStatement {
   const name = parseName(cursor);
   cursor.expect("ON");
@@ -186,7 +188,7 @@ function parseCreateContinuousQuery(cursor: TokenCursor): CreateContinuousQuery 
   const select = parseSelect(cursor, true);
   const intervalNs = groupInterval(select);
   if (isAggregating(select) && intervalNs === undefined) {
-    // 1.x reports the token before the last: two steps back, one forward.
+    // InfluxDB 1.x reports the second-to-last token here, so go back two tokens and read one.
     cursor.back();
     cursor.back();
     throw cursor.unexpected(cursor.next(), "GROUP BY time(...)");
@@ -211,7 +213,7 @@ function parseResample(cursor: TokenCursor): Resample {
   return { resampleEveryNs, resampleForNs };
 }
 
-/** BACKFILL [d]. */
+/** Parses an optional BACKFILL [duration] clause. */
 function parseBackfill(cursor: TokenCursor): bigint | "all" | undefined {
   if (!acceptWord(cursor, "backfill")) return undefined;
   return cursor.peek().kind === "DURATIONVAL" ? parseFiniteSpan(cursor) : "all";
@@ -223,7 +225,7 @@ function isAggregating(select: SelectStatement): boolean {
   );
 }
 
-/** Length of the groups of GROUP BY time(…); months count as 28 days; undefined: there are none. */
+/** Returns the GROUP BY time() interval, if there is one. A month counts as 28 days. */
 function groupInterval(select: SelectStatement): bigint | undefined {
   for (const dimension of select.dimensions) {
     if (dimension.kind !== "call" || dimension.name !== "time") continue;

@@ -1,11 +1,11 @@
-/** Expressions: precedence, literals, references, and what is beyond 1.x. */
+/** Tests the parsing of expressions: precedence, literals, references and our extensions. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseCondition, parseQuery } from "./parse.ts";
 import { printExpression } from "./print-expression.ts";
 import { testRefused } from "../../test/support/influxql/testing.ts";
 
-/** The tree with parentheses everywhere. */
+/** Prints an expression fully parenthesized. */
 function shape(text: string): string {
   const walk = (expression: ReturnType<typeof parseCondition>): string => {
     if (expression.kind === "binary") {
@@ -33,7 +33,7 @@ for (const [text, expected] of shapes) {
   test(`parseExpression() groups ${text}`, () => assert.equal(shape(text), expected));
 }
 
-test("parseExpression() keeps the ends of the 64-bit range", () => {
+test("parseExpression() preserves the limits of the 64-bit range", () => {
   assert.deepEqual(parseCondition("-9223372036854775808"), {
     kind: "integer",
     value: -(2n ** 63n),
@@ -41,13 +41,13 @@ test("parseExpression() keeps the ends of the 64-bit range", () => {
   assert.equal(parseCondition("18446744073709551615").kind, "unsigned");
 });
 
-test("parseExpression() takes spans of the calendar in time() only", () => {
+test("parseExpression() accepts calendar durations only in time()", () => {
   const [select] = parseQuery("SELECT max(v) FROM m GROUP BY time(1mo)");
   assert.equal(select?.kind, "select");
   assert.throws(() => parseQuery("SELECT v FROM m WHERE time > now() - 1mo"), /invalid duration/);
 });
 
-test("parseExpression() refuses chains and nests without bound", () => {
+test("parseExpression() rejects overly long chains and deep nesting", () => {
   const chain = `a = 1${" OR a = 1".repeat(5000)}`;
   assert.throws(() => parseCondition(chain), /too long/);
   assert.throws(() => parseCondition("(".repeat(500)), /too deeply/);

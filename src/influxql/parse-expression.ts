@@ -1,6 +1,6 @@
 /**
- * Expressions: operands joined by binary operators of five precedences, all left-associative.
- * There is no unary minus in the tree: -3 is a literal, -x is -1 * x.
+ * Parses expressions. Binary operators have five precedence levels and are all left-associative.
+ * The tree has no unary minus: -3 is a literal, and -x becomes -1 * x.
  */
 import { RE2JS } from "re2js";
 import { isError } from "../base/any-realm.ts";
@@ -13,7 +13,7 @@ import { isWhitespace, isWord, precedenceOf } from "./token.ts";
 import type { Token, TokenKind } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 
-/** Most operators in one chain: what walks the tree goes as deep. */
+/** The maximum number of operators in one chain, which bounds the recursion depth of tree walks. */
 const CHAIN_MAX = 4000;
 /** Precedence of comparisons, IN and BETWEEN. */
 const COMPARISON = 3;
@@ -61,7 +61,7 @@ function wordOperator(token: Token): WordOperator | undefined {
   return isWord(token, "not") ? "not" : undefined;
 }
 
-/** Reads what follows IN, BETWEEN, NOT IN or NOT BETWEEN; undefined: NOT and neither, put back. */
+/** Parses the rest of an IN, BETWEEN, NOT IN or NOT BETWEEN expression after its first word. */
 function parseWordOperator(
   cursor: TokenCursor,
   operand: Expression,
@@ -129,7 +129,7 @@ function parseParens(cursor: TokenCursor): Expression {
   return { kind: "parens", inner };
 }
 
-/** A name: a call if a parenthesis follows at once, NOT if an operand follows, else a column. */
+/** Parses an operand that starts with an identifier: a negation, a function call or a column. */
 function parseNamed(cursor: TokenCursor, name: Token): Expression {
   const follower = cursor.scan();
   if (isWord(name, "not") && isNegation(cursor, follower)) return parseNot(cursor);
@@ -139,7 +139,7 @@ function parseNamed(cursor: TokenCursor, name: Token): Expression {
   return parseReference(cursor);
 }
 
-/** Whether what follows the word NOT begins an operand; leaves the cursor after `follower`. */
+/** Returns whether the word NOT is followed by an operand. If so, the operand is left unread. */
 function isNegation(cursor: TokenCursor, follower: Token): boolean {
   if (follower.kind === "(") {
     cursor.back();
@@ -233,7 +233,7 @@ function parseCall(cursor: TokenCursor, callName: string): Expression {
   });
 }
 
-/** A span of the calendar, which only time() takes; undefined: something else follows. */
+/** Parses a calendar duration for time(). Returns undefined if the next token is not one. */
 function parseCalendar(cursor: TokenCursor): Expression | undefined {
   const token = cursor.next();
   const months = token.kind === "DURATIONVAL" ? parseCalendarMonths(token.text) : undefined;
@@ -278,8 +278,8 @@ export function skipWhitespace(cursor: TokenCursor): void {
 }
 
 /**
- * Names joined by dots, at most three; an empty one between two dots is "". What follows a dot and
- * begins with one of `others` (a regular expression, `:MEASUREMENT`) is the caller's.
+ * Parses up to three dot-separated names, where two adjacent dots give "". It stops if a character
+ * in `others` follows a dot, and leaves that part (a regex or `:MEASUREMENT`) to the caller.
  */
 export function parseSegments(cursor: TokenCursor, others = "/:"): string[] {
   const segments = [parseName(cursor)];
@@ -304,7 +304,7 @@ export function parseName(cursor: TokenCursor): string {
   return token.text;
 }
 
-/** Names between commas. */
+/** Parses a comma-separated list of names. */
 export function parseNames(cursor: TokenCursor): string[] {
   const names = [parseName(cursor)];
   while (cursor.accept(",")) names.push(parseName(cursor));

@@ -1,4 +1,4 @@
-/** SELECT, clause by clause. */
+/** Tests the parsing of each clause of SELECT. */
 import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
 
 testCanonical("parseSelect()", [

@@ -1,4 +1,4 @@
-/** The SELECT statement. */
+/** Parses the SELECT statement. */
 import { namedZone } from "../base/time-zone.ts";
 import type { Expression, Field, Fill, SelectStatement, Target } from "./ast.ts";
 import {
@@ -39,7 +39,7 @@ export function parseSelect(cursor: TokenCursor, isTargetRequired = false): Sele
   const orderBy = parseOrderBy(cursor);
   for (const { name } of orderBy) {
     if (mayOrderBy(name, fields, dimensions)) continue;
-    // Clients of 1.x know this text from queries with functions, and behind time.
+    // Keep the message of InfluxDB 1.x for queries that have functions or order by time first.
     if (mayHave || orderBy[0]?.name.toLowerCase() === "time") {
       throw new ParseError("only ORDER BY time supported at this time");
     }
@@ -67,7 +67,7 @@ function isCall({ kind }: Expression): boolean {
   return kind === "call" || kind === "distinct";
 }
 
-/** Only time, columns and tags grouped by can be ordered by. */
+/** Returns whether ORDER BY accepts a name: time, a selected column or a GROUP BY tag. */
 function mayOrderBy(
   name: string,
   fields: readonly Field[],
@@ -108,7 +108,7 @@ function parseFieldExpression(cursor: TokenCursor): Expression {
   throw new ParseError(`${message}; operator is intended for WHERE clause`);
 }
 
-/** The first operator in an expression that makes a truth value. */
+/** Returns the first comparison or logical operator in an expression, if there is one. */
 function conditionOperator(expression: Expression): string | undefined {
   let found: string | undefined;
   anyExpression(expression, (part) => {
@@ -123,7 +123,7 @@ function conditionOperator(expression: Expression): string | undefined {
 
 const conditionOperators: ReadonlySet<string> = new Set("= != =~ !~ < <= > >= AND OR".split(" "));
 
-/** INTO [[db.]rp.]name, [[db.]rp.]name.[tag] or [[db.]rp.]:MEASUREMENT. */
+/** Parses INTO [[db.]rp.]name, [[db.]rp.]name.[tag] or [[db.]rp.]:MEASUREMENT. */
 function parseTarget(cursor: TokenCursor, isRequired: boolean): Target | undefined {
   const token = cursor.next();
   if (token.kind !== "INTO") {

@@ -1,4 +1,4 @@
-/** SHOW statements. */
+/** Tests the parsing of SHOW statements. */
 import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
 
 testCanonical("parseShow()", [

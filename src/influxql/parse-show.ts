@@ -1,4 +1,4 @@
-/** The SHOW statements. */
+/** Parses the SHOW statements. */
 import type { Expression, Measurement, ShowParts, ShowStatement, SortField } from "./ast.ts";
 import {
   parseCondition,
@@ -99,7 +99,7 @@ function parseShowParts(cursor: TokenCursor): ShowParts {
   };
 }
 
-/** WHERE, ORDER BY, LIMIT and OFFSET. */
+/** Parses the trailing WHERE, ORDER BY, LIMIT and OFFSET clauses. */
 function parseShowTail(cursor: TokenCursor): Omit<ShowParts, "database" | "sources"> {
   return {
     condition: parseCondition(cursor),
@@ -109,7 +109,7 @@ function parseShowTail(cursor: TokenCursor): Omit<ShowParts, "database" | "sourc
   };
 }
 
-/** ORDER BY, which SHOW takes and does not need. */
+/** Parses ORDER BY time, which SHOW accepts although it has no effect. */
 function parseTimeOrder(cursor: TokenCursor): SortField[] {
   const fields = parseOrderBy(cursor);
   if (fields.every(({ name }) => name === "time")) return fields;
@@ -185,7 +185,7 @@ function acceptExact(cursor: TokenCursor): boolean {
   return cursor.accept("EXACT");
 }
 
-/** Reads CARDINALITY and what follows. */
+/** Parses the keyword CARDINALITY and the clauses after it. */
 function parseCardinality(cursor: TokenCursor, of: CardinalityOf, isExact: boolean): ShowStatement {
   const token = cursor.next();
   if (token.kind === "CARDINALITY") return parseCardinalityParts(cursor, of, isExact);

@@ -1,4 +1,4 @@
-/** Sources: paths, subqueries, joins, merges. */
+/** Tests the parsing of sources: paths, subqueries, joins and merges. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "./parse.ts";
@@ -13,7 +13,7 @@ testCanonical("parseSources()", [
   "SELECT v FROM merge(a, b), merge(/re/)",
 ]);
 
-test("parseSources() takes the forms of 0.8 for its pairing join and its merge", () => {
+test("parseSources() accepts the join and merge syntax of InfluxDB 0.8", () => {
   for (const [text, kind] of [
     ["SELECT x.v FROM a AS x INNER JOIN b AS y INNER JOIN c", "join"],
     ["SELECT v FROM a merge b merge c", "merge"],
@@ -26,7 +26,7 @@ test("parseSources() takes the forms of 0.8 for its pairing join and its merge",
   }
 });
 
-test("parseSources() takes join, left and merge for names of measurements", () => {
+test("parseSources() accepts join, left and merge as measurement names", () => {
   const [select] = parseQuery("SELECT v FROM join, merge, left INNER JOIN full ON asof");
   assert.ok(select?.kind === "select");
   assert.equal(select.sources.length, 3);

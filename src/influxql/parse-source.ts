@@ -1,13 +1,13 @@
 /**
- * The sources after FROM: measurements by name or regular expression, subqueries, joins and merges,
- * between commas.
+ * Parses the comma-separated sources after FROM: measurements by name or regular expression,
+ * subqueries, joins and merges.
  *
- *   a AS x INNER JOIN b AS y ON host        left, full; asof [TOLERANCE d]
- *   a AS x INNER JOIN b AS y                the pairing rule of 0.8, also join(a, b, c), join(/re/)
+ *   a AS x INNER JOIN b AS y ON host        also left, full and asof [TOLERANCE d]
+ *   a AS x INNER JOIN b AS y                InfluxDB 0.8's join; also join(a, b, c), join(/re/)
  *   merge(a, b), merge(/re/), a MERGE b
  *
- * JOIN, MERGE and the words before them are reserved here only: as names of measurements they
- * need no quotes.
+ * JOIN, MERGE and the join types are keywords only in these positions, so measurements with those
+ * names need no quotes.
  */
 import type { Join, JoinType, Measurement, SelectStatement, Source } from "./ast.ts";
 import { parseDuration } from "./duration.ts";
@@ -16,10 +16,10 @@ import { isWord } from "./token.ts";
 import type { Token } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 
-/** Reads a SELECT after its first word; the parser of sources is given it to read subqueries. */
+/** A callback that parses a subquery after its SELECT keyword. */
 export type ParseSubquery = (cursor: TokenCursor) => SelectStatement;
 
-/** Sources of a SELECT. */
+/** Parses the sources of a SELECT. */
 export function parseSources(cursor: TokenCursor, parseSubquery: ParseSubquery): Source[] {
   const sources: Source[] = [];
   do sources.push(parseJoined(cursor, parseSubquery));
@@ -27,7 +27,7 @@ export function parseSources(cursor: TokenCursor, parseSubquery: ParseSubquery):
   return sources;
 }
 
-/** Sources of all other statements: measurements only. */
+/** Parses the sources of statements other than SELECT, which accept only measurements. */
 export function parseMeasurements(cursor: TokenCursor): Measurement[] {
   const measurements: Measurement[] = [];
   do measurements.push(parseMeasurement(cursor));
@@ -35,20 +35,20 @@ export function parseMeasurements(cursor: TokenCursor): Measurement[] {
   return measurements;
 }
 
-/** A measurement without its alias. */
+/** Parses a measurement without its alias. */
 export function parseMeasurement(cursor: TokenCursor): Measurement {
   const regex = parseRegex(cursor);
   return regex === undefined ? parseNamed(cursor) : measurement([], regex);
 }
 
-/** A measurement whose database, policy or name comes first. */
+/** Parses a measurement that starts with an identifier rather than a regex. */
 function parseNamed(cursor: TokenCursor): Measurement {
   const segments = parseSegments(cursor);
   if (segments.length === 3) return measurement(segments, undefined);
   return measurement(segments, parseRegex(cursor));
 }
 
-/** Segments are db, policy and name from the right; with a regex it stands for the name. */
+/** Builds a measurement from the segments [[database,] policy,] name. A regex replaces the name. */
 function measurement(segments: readonly string[], regex: Measurement["regex"]): Measurement {
   const parts = regex === undefined ? segments : [...segments, ""];
   const [name = "", policy = "", database = ""] = parts.toReversed();
@@ -62,7 +62,7 @@ function parseJoined(cursor: TokenCursor, parseSubquery: ParseSubquery): Source 
   for (;;) {
     const type = acceptJoin(cursor);
     if (type === undefined) {
-      // A single source needs no alias, and 1.x has none.
+      // Reject an alias outside a join or merge, as InfluxDB 1.x does.
       if (place.kind === "AS" && left.kind !== "join" && left.kind !== "merge") {
         throw cursor.unexpected(place, ";");
       }
@@ -84,7 +84,7 @@ interface JoinShape extends Omit<Join, "sources"> {
 }
 
 function joined(shape: JoinShape, left: Source, right: Source): Join {
-  // Without ON, INNER JOIN is that of InfluxDB 0.8.
+  // An INNER JOIN without ON pairs rows as InfluxDB 0.8 did.
   const type = shape.type === "inner" && shape.on.length === 0 ? "pair" : shape.type;
   const isChain = type === "pair" && left.kind === "join" && left.type === "pair";
   return { ...shape, type, sources: isChain ? [...left.sources, right] : [left, right] };
@@ -129,7 +129,7 @@ function expectJoin(cursor: TokenCursor, token: Token): void {
   if (!isWord(token, "join")) throw cursor.unexpected(token, "JOIN");
 }
 
-/** A source and its alias. */
+/** Parses a source and its optional alias. */
 function parseAliased(cursor: TokenCursor, parseSubquery: ParseSubquery): Source {
   return parseAlias(cursor, parseSource(cursor, parseSubquery));
 }
@@ -162,7 +162,7 @@ function parseSubquerySource(cursor: TokenCursor, parseSubquery: ParseSubquery):
   });
 }
 
-/** join(a, b) or merge(a, b), after the parenthesis. */
+/** Parses join(a, b) or merge(a, b) after the opening parenthesis. */
 function parseList(cursor: TokenCursor, isJoin: boolean, parseSubquery: ParseSubquery): Source {
   return cursor.nested(() => {
     const sources: Source[] = [];

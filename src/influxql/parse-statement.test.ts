@@ -1,4 +1,4 @@
-/** Statements by their first word. */
+/** Tests the statements that parse-statement.ts parses. */
 import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
 
 testCanonical("parseStatement()", [

@@ -1,4 +1,7 @@
-/** Statements by their first words, and those that have no file of their own. */
+/**
+ * Dispatches on the first word of a statement, and parses the statements that have no separate
+ * file.
+ */
 import type {
   AlterStatement,
   DropStatement,
@@ -62,7 +65,7 @@ export function parseStatement(cursor: TokenCursor): Statement {
   }
 }
 
-/** FROM and WHERE of DELETE and DROP SERIES; one of them must be there. */
+/** Parses the FROM and WHERE clauses of DELETE and DROP SERIES. At least one is required. */
 function parseSelection(
   cursor: TokenCursor,
 ): Pick<Extract<Statement, { kind: "delete" }>, "sources" | "condition"> {
@@ -79,9 +82,9 @@ function parseSelection(
   return { sources, condition };
 }
 
-/** Deletes work on the selected database, in all of its policies. */
+/** Rejects qualified names, because deletes apply to all policies of the current database. */
 function checkBare(sources: readonly Measurement[]): void {
-  // 1.x reports these errors at line 1, char 1, and of several faults the last one.
+  // InfluxDB 1.x reports only the last of these errors, and always at line 1, char 1.
   for (const { database, policy } of sources.toReversed()) {
     if (policy !== "") throw new ParseError("retention policy not supported at line 1, char 1");
     if (database !== "") throw new ParseError("database not supported at line 1, char 1");
@@ -128,7 +131,9 @@ function parseRevoke(cursor: TokenCursor): Statement {
   return { kind: "revoke admin", user: parseName(cursor) };
 }
 
-/** Reads ON (true), or TO or FROM, which only ALL PRIVILEGES may be followed by. */
+/**
+ * Consumes ON and returns true. For ALL PRIVILEGES, it also accepts `userWord` and returns false.
+ */
 function isAboutDatabase(cursor: TokenCursor, privilege: Privilege, userWord: string): boolean {
   const token = cursor.next();
   if (token.kind === "ON") return true;
@@ -150,7 +155,7 @@ function parseKill(cursor: TokenCursor): Statement {
   return { kind: "kill query", id, host: cursor.accept("ON") ? parseName(cursor) : "" };
 }
 
-/** RUN CONTINUOUS QUERY name ON db [WHERE time …]. */
+/** Parses RUN CONTINUOUS QUERY name ON db [WHERE time …]. */
 function parseRun(cursor: TokenCursor): Statement {
   cursor.expect("CONTINUOUS", "QUERY");
   const name = parseName(cursor);
@@ -197,7 +202,7 @@ function parseDropOurs(cursor: TokenCursor, token: Token): DropStatement {
   return { kind: "drop api key", ...parseOwned(cursor) };
 }
 
-/** name ON db. */
+/** Parses `name ON database`. */
 function parseOwned(cursor: TokenCursor): { name: string; database: string } {
   const name = parseName(cursor);
   cursor.expect("ON");
@@ -240,7 +245,7 @@ type PolicyOptions = Omit<
   "kind" | "name" | "database"
 >;
 
-/** DURATION, REPLICATION, SHARD DURATION and DEFAULT: each once, in any order, one at least. */
+/** Parses one or more of DURATION, REPLICATION, SHARD DURATION and DEFAULT, each at most once. */
 function parsePolicyOptions(cursor: TokenCursor): PolicyOptions {
   let options: PolicyOptions = {
     durationNs: undefined,
@@ -277,8 +282,8 @@ function expectWord<W extends string>(cursor: TokenCursor, ...words: readonly W[
 }
 
 /**
- * ALTER MEASUREMENT m [ON db] and then RENAME TO n, RENAME TAG|FIELD a TO b, FIELD f SET TYPE
- * float, or [FIELD f] SET UNIT 'ms' DESCRIPTION 'text' (one of the two or both).
+ * Parses ALTER MEASUREMENT m [ON db] and its change, such as RENAME TO n, RENAME TAG|FIELD a TO b,
+ * FIELD f SET TYPE float, or [FIELD f] SET [UNIT 'ms'] [DESCRIPTION 'text'].
  */
 function parseAlterMeasurement(cursor: TokenCursor): AlterStatement {
   const name = parseName(cursor);

@@ -1,4 +1,6 @@
-/** The parser throws its own error only, and what it prints it reads as the same tree. */
+/**
+ * Tests that the parser throws only ParseError, and that printed statements parse to the same tree.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -7,7 +9,7 @@ import { ParseError } from "./parse-error.ts";
 import { parseQuery } from "./parse.ts";
 import { printStatement } from "./print-statement.ts";
 
-/** Pieces that texts are put together from: enough to get deep into every statement. */
+/** The fragments from which random queries are built. They reach deep into every statement. */
 const pieces = [
   ..."SELECT FROM WHERE GROUP BY ORDER SHOW TAG VALUES WITH KEY IN NOT BETWEEN AND OR".split(" "),
   ..."AS INTO JOIN INNER LEFT ASOF ON merge ( ) , ; . .. :: * / // /a+/ /(/ 'x' ' \" $p".split(" "),
@@ -58,7 +60,7 @@ test("parseQuery() throws ParseError only; printStatement() keeps the tree", () 
   );
 });
 
-test("parseQuery() takes deep and long texts without running out of stack", () => {
+test("parseQuery() handles deep and long queries without a stack overflow", () => {
   for (const query of [
     `SELECT ${"(".repeat(100_000)}`,
     `SELECT ${"f(".repeat(100_000)}`,

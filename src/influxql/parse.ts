@@ -1,7 +1,7 @@
 /**
- * The parser of InfluxQL: text to syntax trees. It accepts what 1.x accepts and returns the same
- * errors, word for word; ast.ts lists what it accepts beyond 1.x. It throws only ParseError, for
- * any input, and its time grows with the length of the text only.
+ * Parses InfluxQL into syntax trees. The parser accepts everything that InfluxDB 1.x accepts and
+ * returns the same error messages. ast.ts lists its extensions. For any input, it throws only
+ * ParseError, and its running time depends only on the length of the text.
  */
 import type { QueryParameters } from "./bind-parameters.ts";
 import type { Expression, Statement } from "./ast.ts";
@@ -10,10 +10,10 @@ import { parseExpression } from "./parse-expression.ts";
 import { parseStatement } from "./parse-statement.ts";
 import { TokenCursor } from "./token-cursor.ts";
 
-/** Longest text of a query, UTF-16 units. */
+/** The maximum length of a query in UTF-16 code units. */
 export const QUERY_LENGTH_MAX = 4 * 1024 * 1024;
 
-/** Reads statements, divided by semicolons. */
+/** Parses statements that are separated by semicolons. */
 export function parseQuery(text: string, parameters: QueryParameters = {}): Statement[] {
   if (text.length > QUERY_LENGTH_MAX) {
     throw new ParseError(`query is too long: ${text.length} characters, at most 4194304`);
@@ -35,7 +35,7 @@ export function parseQuery(text: string, parameters: QueryParameters = {}): Stat
   }
 }
 
-/** Reads one expression, to its end: a condition that stands alone, as of a subscription. */
+/** Parses the whole text as one expression, such as the condition of a subscription. */
 export function parseCondition(text: string): Expression {
   const cursor = new TokenCursor(text);
   const expression = parseExpression(cursor);

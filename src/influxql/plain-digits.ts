@@ -1,6 +1,6 @@
-/** Numbers as the digits of a literal: InfluxQL reads no exponents. */
+/** Formats numbers for InfluxQL literals, which cannot have an exponent. */
 
-/** The shortest digits that read back as `value`, without an exponent. */
+/** Returns the shortest decimal text without an exponent that parses back to `value`. */
 export function plainDigits(value: number): string {
   const text = String(value);
   const [, sign = "", whole = "", fraction = "", exponent] =

@@ -1,4 +1,4 @@
-/** The plan of a SELECT that is not run: what its sources and columns are, as the data is now. */
+/** Plans a SELECT without running it, to find its sources and columns for the current data. */
 import type { SelectStatement } from "./ast.ts";
 import { HeldPart } from "./held-memory.ts";
 import type { SelectContext } from "./result.ts";
@@ -7,7 +7,7 @@ import { Pacer } from "./select/plan/pacer.ts";
 import type { SelectPlan } from "./select/plan/plan.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
 
-/** Throws what the SELECT would throw before it reads a point. */
+/** Returns the plan, and throws the errors that the SELECT would throw before reading any point. */
 export function planAlone(statement: SelectStatement, given: SelectContext): SelectPlan {
   const memory = new HeldPart(given.memory);
   const context = { ...given, memory };

@@ -1,7 +1,8 @@
 /**
- * What the executor asks of the shards when the points are on several. It plans as ever, since
- * names, tags and ids are all in one place; a shard is told which of its series to read, and how.
- * All is plain data. The two ends are spread-groups.ts and read-for-query.ts.
+ * The requests that the executor sends when points are stored on several shards. Planning is
+ * unchanged, because names, tags and ids are all on one shard. Each request lists the series that a
+ * shard should read, as plain data. spread-groups.ts sends the requests, and read-for-query.ts
+ * serves them.
  */
 import type { Column } from "../models/series/columns/column.ts";
 import type { Call, Expression } from "./ast.ts";
@@ -12,9 +13,9 @@ import type { ColumnType } from "./column-type.ts";
 
 export interface PointShards {
   shardOf(seriesId: number): number;
-  /** A page for each series. */
+  /** Reads one page of points for each requested series. */
   scan(shard: number, request: ScanRequest): Promise<readonly SeriesPage[]>;
-  /** A partial result for each group. */
+  /** Computes a partial aggregate for each requested group. */
   fold(shard: number, request: FoldRequest): Promise<readonly PartialResult[]>;
 }
 
@@ -31,14 +32,17 @@ export interface SeriesSource {
   readonly condition: Expression | undefined;
 }
 
-/** `source` is a place in the request's list. Without tags the condition holds for all points. */
+/**
+ * A series to read. `source` indexes the request's sources. `tags` is omitted if the condition
+ * holds for all points.
+ */
 export type AskedSeries = readonly [source: number, id: number, tags?: Tags];
 
 export interface ScanRequest {
   readonly sources: readonly SeriesSource[];
   readonly series: readonly AskedSeries[];
   readonly bounds: TimeBounds;
-  /** Of each series. */
+  /** The maximum number of points to return per series. */
   readonly pointsMax: number;
 }
 
@@ -49,7 +53,7 @@ export interface SentPoints {
   readonly columns: readonly (Column | undefined)[];
 }
 
-/** What was read before the condition was applied. */
+/** The amount of data that was read before the condition was applied. */
 export interface ReadCount {
   readonly batches: number;
   readonly points: number;
@@ -57,15 +61,15 @@ export interface ReadCount {
 
 export interface SeriesPage extends ReadCount {
   readonly sent: readonly SentPoints[];
-  /** The time at which to go on; undefined: there is no more. */
+  /** The time at which the next page starts, or undefined if this is the last page. */
   readonly next: bigint | undefined;
 }
 
-/** A function of windows that each shard can compute for its own points. */
+/** An aggregate or selector that each shard can compute over its local points. */
 export interface SharedCall {
   readonly call: Call;
   readonly slot: number;
-  /** What a shard sends: a few numbers for each window, or the points that may be chosen. */
+  /** Whether a shard returns its accumulator state for each window, or candidate points. */
   readonly sends: "state" | "points";
   readonly isInteger: boolean;
   readonly tagSlots: readonly number[] | undefined;
@@ -76,18 +80,22 @@ export interface FoldRequest {
   readonly groups: readonly (readonly AskedSeries[])[];
   readonly buckets: BucketOptions;
   readonly calls: readonly SharedCall[];
-  /** See SelectLimits. */
+  /** The maximum number of values that a function may buffer (see SelectLimits). */
   readonly heldMax: number;
 }
 
-/** Values that accumulators have saved, one after the other. */
+/** The serialized states of accumulators, concatenated. */
 export type SavedState = (number | bigint | string | boolean | undefined)[];
 
 export interface PartialResult extends ReadCount {
-  /** Of the windows that it has; undefined: those are all of a dense grid. */
+  /**
+   * The start times of the result's windows, or undefined if it has every window of a dense grid.
+   */
   readonly starts: readonly bigint[] | undefined;
-  /** By call, and in a call by window. */
+  /** The accumulator states, ordered by call and then by window. */
   readonly state: Readonly<SavedState>;
-  /** Each with the place of its series in the group of the request; in the order of reading. */
+  /**
+   * The candidate points in scan order, each with the index of its series in the requested group.
+   */
   readonly chosen: readonly (readonly [place: number, SentPoints])[];
 }

@@ -1,4 +1,4 @@
-/** Literals as text, and parentheses where a tree needs them. */
+/** Tests the printing of literals and of necessary parentheses. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Expression } from "./ast.ts";

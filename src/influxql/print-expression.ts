@@ -1,7 +1,7 @@
 /**
- * Expressions as canonical text, as 1.x writes them, but for two things: numbers keep all their
- * digits (1.x cuts them at three decimals), and parentheses are put where the text would else be
- * read as another tree.
+ * Prints expressions in the canonical form of InfluxDB 1.x, with two differences. Numbers keep all
+ * their digits (1.x rounds to three decimals), and parentheses are added wherever the text would
+ * otherwise parse to a different tree.
  */
 import { unreachable } from "../base/assert.ts";
 import { floorDivide } from "../base/bigints.ts";
@@ -62,7 +62,7 @@ export function printExpression(expression: Expression): string {
   }
 }
 
-/** What IN and BETWEEN bind like; NOT takes a comparison and everything tighter. */
+/** The precedence of IN and BETWEEN. The operand of NOT must bind at least as tightly. */
 const comparison = 3;
 const notPrecedence = 3;
 
@@ -72,7 +72,7 @@ function printBinary({ operator, left, right }: Binary): string {
   return `${first} ${operator} ${printOperand(right, precedence + 1)}`;
 }
 
-/** An operand of something that takes what binds at least this tightly. */
+/** Prints an operand, in parentheses if it binds less tightly than `precedence`. */
 function printOperand(expression: Expression, precedence: number): string {
   const text = printExpression(expression);
   return bindingOf(expression) < precedence ? `(${text})` : text;
@@ -96,7 +96,7 @@ function printReference({ name, cast }: Reference): string {
   return cast === undefined ? text : `${text}::${cast === "anyField" ? "field" : cast}`;
 }
 
-/** At least three decimals, and as many as the value needs. */
+/** Prints a float with three decimals, or more if the value needs them. */
 export function printNumber(value: number): string {
   const short = value.toFixed(3);
   if (Number(short) === value && !short.includes("e")) return short;
@@ -104,13 +104,13 @@ export function printNumber(value: number): string {
 }
 
 const DAY_NS = 86_400_000_000_000n;
-/** The day that was printed last: consecutive rows are mostly of one day. */
+/** The most recently printed date, which is cached because consecutive rows usually share it. */
 let lastDay = { start: 0n, text: "1970-01-01T" };
-/** "hh:mm:" by minute of the day, and "ssZ" by second; filled on demand. */
+/** Caches of the text "hh:mm:" for each minute of the day, and of "ssZ" for each second. */
 const minuteTexts = new Array<string | undefined>(1440);
 const secondTexts = new Array<string | undefined>(60);
 
-/** RFC 3339 in UTC, with as many decimals as it needs. */
+/** Formats a time as RFC 3339 in UTC, with as many decimals as necessary. */
 export function printTime(ns: bigint): string {
   let inDay = Number(ns - lastDay.start);
   if (inDay < 0 || inDay >= 86_400e9) {
@@ -134,7 +134,7 @@ function dayAt(ns: bigint): typeof lastDay {
   return { start: days * DAY_NS, text };
 }
 
-/** RFC 3339 in a zone whose clock is `offset` ns ahead of UTC then. */
+/** Formats a time as RFC 3339 in a zone that is `offset` nanoseconds ahead of UTC. */
 export function printLocalTime(ns: bigint, offset: bigint): string {
   if (offset === 0n) return printTime(ns);
   const minutes = Number(offset / 60_000_000_000n);

@@ -1,11 +1,11 @@
-/** Paths and clauses of SELECT as text. */
+/** Tests the printing of the paths and clauses of SELECT. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { printCount, printMeasurement, printTarget } from "./print-select.ts";
 
 const base = { database: "", policy: "", name: "m" } as const;
 
-test("printMeasurement() leaves out what is not there", () => {
+test("printMeasurement() omits empty parts", () => {
   const rest = { kind: "measurement", regex: undefined, alias: "" } as const;
   assert.equal(printMeasurement({ ...base, ...rest }), "m");
   assert.equal(printMeasurement({ ...base, ...rest, database: "d" }), "d..m");
@@ -14,10 +14,10 @@ test("printMeasurement() leaves out what is not there", () => {
   assert.equal(printMeasurement({ ...base, ...rest, name: "", regex }), "/a\\/b/");
 });
 
-test("printTarget() writes the place holder of equal names", () => {
+test("printTarget() writes the :MEASUREMENT placeholder", () => {
   assert.equal(printTarget({ ...base, policy: "p", name: "", isSameName: true }), "p.:MEASUREMENT");
 });
 
-test("printCount() writes what is not 0", () => {
+test("printCount() omits a count of 0", () => {
   assert.deepEqual([printCount("LIMIT", 0), printCount("LIMIT", 3)], ["", " LIMIT 3"]);
 });

@@ -1,4 +1,7 @@
-/** SELECT statements and the clauses that others have too, as canonical text. */
+/**
+ * Prints SELECT statements, and the clauses that they share with other statements, in canonical
+ * form.
+ */
 import { unreachable } from "../base/assert.ts";
 import type {
   Expression,
@@ -45,7 +48,7 @@ export function printTarget(target: Target): string {
   return printPath(target, isSameName ? ":MEASUREMENT" : quoteName(name) + split);
 }
 
-/** Writes `last` after the database and the policy, where they are there. */
+/** Prefixes `last` with the database and the policy, if they are set. */
 function printPath(path: { database: string; policy: string }, last: string): string {
   const database = path.database === "" ? "" : `${quoteName(path.database)}.`;
   const policy = path.policy === "" ? "" : quoteName(path.policy);
@@ -101,7 +104,7 @@ function printFill(fill: Fill): string {
   return ` fill(${fill.mode === "number" ? printFillValue(fill.value) : fill.mode})`;
 }
 
-/** As short as it can be, but a number with a decimal point remains one. */
+/** Prints a fill value concisely. A float keeps its decimal point so that it parses as a float. */
 function printFillValue(value: number | bigint): string {
   if (typeof value === "bigint") return String(value);
   const short = String(value);

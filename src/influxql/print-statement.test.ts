@@ -1,10 +1,10 @@
-/** Statements whose text is not what was read: passwords. The others are tested by reading. */
+/** Tests the redaction of passwords. The parser's tests cover the printing of other statements. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "./parse.ts";
 import { printStatement, shownText } from "./print-statement.ts";
 
-test("printStatement() never tells a password", () => {
+test("printStatement() never reveals a password", () => {
   const create = "CREATE USER u WITH PASSWORD 's3cret' WITH ALL PRIVILEGES";
   assert.deepEqual(parseQuery(`${create}; SET PASSWORD FOR u = 's3cret'`).map(printStatement), [
     "CREATE USER u WITH PASSWORD [REDACTED] WITH ALL PRIVILEGES",
@@ -12,7 +12,7 @@ test("printStatement() never tells a password", () => {
   ]);
 });
 
-test("shownText() is what was sent, but for secrets", () => {
+test("shownText() returns the original text unless it contains a secret", () => {
   const to = "CREATE SUBSCRIPTION s ON d.p DESTINATIONS ALL";
   const cases: readonly (readonly [sent: string, shown: string])[] = [
     ["select v  from m", "select v  from m"],

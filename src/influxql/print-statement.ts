@@ -1,6 +1,6 @@
 /**
- * Statements as canonical text, for SHOW QUERIES, SHOW CONTINUOUS QUERIES and messages. Parsing it
- * again returns the same tree, except for passwords: they are never written.
+ * Prints statements in canonical form, for SHOW QUERIES, SHOW CONTINUOUS QUERIES and messages. The
+ * output parses back to the same tree, except that passwords are always redacted.
  */
 import { unreachable } from "../base/assert.ts";
 import { maskedUrl, redacted } from "../base/masked-url.ts";
@@ -30,7 +30,9 @@ import {
 } from "./print-select.ts";
 import { quoteName, quoteString } from "./quote.ts";
 
-/** The text of statements as others may see it: as it was sent, unless that has a secret. */
+/**
+ * Returns query text that is safe to display: the original, or a redacted form if it has secrets.
+ */
 export function shownText(text: string, statements: readonly Statement[]): string {
   return statements.some(hasSecret) ? statements.map(printStatement).join("; ") : text;
 }

@@ -1,4 +1,4 @@
-/** Names and strings as they are written in a query. */
+/** Quotes identifiers and strings for use in a query. */
 import { isNameChar, isDigit, keywordOf } from "./token.ts";
 
 /** Writes a string between single quotes. */
@@ -7,8 +7,8 @@ export function quoteString(value: string): string {
 }
 
 /**
- * Writes names joined by dots, in double quotes where they need them; all but the last get them
- * always, and an empty one in the middle gets none.
+ * Joins names with dots. The last name is double-quoted only if necessary. The others are always
+ * quoted, except for an empty name in the middle.
  */
 export function quoteName(...segments: readonly string[]): string {
   const last = segments.length - 1;

@@ -1,6 +1,6 @@
 /**
- * The result of a SELECT, chunks of series, and the context in which it runs. Times are ns since
- * 1970 as bigints; integers are doubles while they are safe integers, bigints beyond.
+ * The types for the result of a SELECT and for the context in which it runs. Times are bigint
+ * nanoseconds since 1970. Integers are doubles in the safe range, and bigints outside it.
  */
 import type { CancelSignal } from "../base/cancellation.ts";
 import type { ColumnType } from "./column-type.ts";
@@ -11,73 +11,75 @@ import type { SelectData } from "./select-data.ts";
 export type Value = number | bigint | string | boolean | null;
 
 /**
- * Some rows of one series of a result. The chunks of a series follow each other; `isPartial`: more
- * rows of the same series follow in the next chunk.
+ * A run of rows of one result series. The chunks of a series are consecutive, and `isPartial` is
+ * true if the next chunk continues the same series.
  */
 export interface SeriesChunk {
   readonly name: string;
-  /** Of GROUP BY, in the order of their names. */
+  /** The GROUP BY tags, sorted by name. */
   readonly tags: readonly (readonly [string, string])[];
   readonly columns: readonly string[];
   readonly types: readonly ColumnType[];
   readonly rows: readonly (readonly Value[])[];
   readonly isPartial: boolean;
-  /** Times are shown as the clocks of this zone show them: tz(). */
+  /** The zone from tz() in which times are displayed. */
   readonly timeZone?: string;
 }
 
 /** A series of a result, without its rows. */
 export type NamedGroup = Pick<SeriesChunk, "name" | "tags">;
 
-/** The part of a result that is computed, as it is in the whole (seams.ts). */
+/** A time span to compute so that its rows match those of a query over all time (see seams.ts). */
 export interface SeamlessSpan {
-  /** Borders of windows; `to` is not included. */
+  /** The bounds of the span, which must be window boundaries. `to` is exclusive. */
   readonly from: bigint;
   readonly to: bigint;
-  /** The longest silence of a series that is bridged. */
+  /** The longest gap between points across which neighboring values are still used. */
   readonly gapNs: bigint;
 }
 
-/** 0: no limit. */
+/** The resource limits of a SELECT. A value of 0 means unlimited. */
 export interface SelectLimits {
   readonly seriesMax: number;
   readonly pointsMax: number;
   readonly bucketsMax: number;
-  /** Values that a function may hold: median(), distinct() and others need all of a window. */
+  /**
+   * The maximum number of values buffered by a function that needs a whole window, like median().
+   */
   readonly heldMax: number;
-  /** Rows of a chunk. */
+  /** The maximum number of rows per chunk. */
   readonly chunkRows: number;
 }
 
 export interface SelectContext {
   readonly data: SelectData;
-  /** Where the points are read, if not from `data`. */
+  /** The shards from which points are read. If omitted, points are read from `data`. */
   readonly shards?: PointShards | undefined;
-  /** For sources that name no database; "" if none was given. */
+  /** The database for sources that do not name one, or "" if there is none. */
   readonly database: string;
-  /** For sources that name no policy; "" is the default policy. */
+  /** The policy for sources that do not name one. "" selects the database's default policy. */
   readonly policy: string;
-  /** ns since 1970. */
+  /** The value of now(), in nanoseconds since 1970. */
   readonly now: bigint;
   readonly limits: SelectLimits;
-  /** Receives what the query holds in memory. */
+  /** The account to which the query's memory usage is charged. */
   readonly memory: HeldMemory;
-  /** Of more series than that little is held for each, and they are read in parts; for tests. */
+  /** Lets tests override the number of series above which each series is read in small pages. */
   readonly fewSeries?: number;
-  /** Values of all parts that are held then. */
+  /** Lets tests override the total number of values that are buffered when reading in pages. */
   readonly pagedValues?: number;
-  /** Which groups are computed; absent: all. */
+  /** Selects the groups to compute. If omitted, all groups are computed. */
   readonly wants?: ((group: NamedGroup) => boolean) | undefined;
-  /** For a SELECT with GROUP BY time; absent: it reads what its condition says. */
+  /** The span that a GROUP BY time query computes. If omitted, its condition sets the range. */
   readonly seamless?: SeamlessSpan | undefined;
-  /** Aborted: the query ends with the reason as its error. */
+  /** Cancels the query, which then fails with the signal's reason. */
   readonly signal: CancelSignal;
-  /** Lets other work run. */
+  /** Yields to the event loop so that other work can run. */
   readonly pause: () => Promise<void>;
-  /** ms, monotonic. */
+  /** Returns a monotonic time in milliseconds. */
   readonly clock: () => number;
-  /** A random number, 0 … 1, of sample(). */
+  /** Returns a random number between 0 and 1 for sample(). */
   readonly random: () => number;
-  /** Sends the user a message that is no error. */
+  /** Sends a warning to the user. */
   readonly warn: (message: string) => void;
 }

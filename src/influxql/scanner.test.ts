@@ -1,4 +1,4 @@
-/** Text to tokens: values, and the places in messages. */
+/** Tests the values of tokens, and their positions as error messages report them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Scanner } from "./scanner.ts";
@@ -27,7 +27,7 @@ const kinds: readonly (readonly [string, readonly string[]])[] = [
 ];
 
 for (const [text, expected] of kinds) {
-  test(`scan() tells the kinds in ${text}`, () => {
+  test(`scan() returns the token kinds of ${text}`, () => {
     const found = tokens(text).filter(({ kind }) => kind !== "WS");
     assert.deepEqual(
       found.map(({ kind }) => kind),
@@ -43,24 +43,24 @@ test("scan() undoes escapes in strings and names", () => {
   assert.equal(name?.isQuoted, true);
 });
 
-test("scan() tells a string at the character before its quote", () => {
+test("scan() positions a string at the character before its quote", () => {
   assert.equal(tokens("ab 'c'").at(-1)?.at, 2);
   assert.equal(tokens("'c'")[0]?.at, 0);
 });
 
-test("scan() tells the end one further once it was seen", () => {
+test("scan() positions the end one character later once it has been read", () => {
   const afterName = new Scanner("ab");
   assert.deepEqual([afterName.scan().at, afterName.scan().at], [0, 3]);
   const afterNumber = new Scanner("12");
   assert.deepEqual([afterNumber.scan().at, afterNumber.scan().at], [0, 2]);
 });
 
-test("scanRegex() reads to the slash and undoes its escape only", () => {
+test("scanRegex() reads to the closing slash and unescapes only slashes", () => {
   const scanner = new Scanner("/a\\/b\\.c/ x");
   assert.equal(scanner.scanRegex().text, "a/b\\.c");
   assert.equal(new Scanner("/a\nb/").scanRegex().kind, "BADREGEX");
 });
 
-test("Scanner takes every kind of line end, and a NUL for the end", () => {
+test("Scanner accepts every kind of line ending, and treats NUL as the end", () => {
   assert.equal(new Scanner("\ufeffa\r\nb\rc\0d").text, "a\nb\nc");
 });

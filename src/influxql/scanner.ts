@@ -1,17 +1,17 @@
 /**
- * Cuts the text of a query into tokens, comments and white space included.
+ * Splits a query into tokens, including comments and whitespace.
  *
- * The places of tokens are exactly those of 1.x, because its messages contain them: a string has
- * the place of the character before its quote, and the end of the text is one further once it was
- * read before.
+ * Token positions match InfluxDB 1.x exactly, because error messages contain them. A string is
+ * positioned at the character before its quote, and the end of the text moves one character later
+ * once it has been read.
  */
 import { isDigit, isLetter, isNameChar, isWhitespace, keywordOf } from "./token.ts";
 import type { Sign, Token, TokenKind } from "./token.ts";
 
-/** What read() gives at the end. */
+/** The value that #read() returns at the end of the text. */
 const end = "";
 
-/** Signs of two characters, by their first. */
+/** The two-character operators, keyed by their first and then their second character. */
 const pairs: ReadonlyMap<string, Readonly<Record<string, Sign>>> = new Map<
   string,
   Readonly<Record<string, Sign>>
@@ -23,7 +23,7 @@ const pairs: ReadonlyMap<string, Readonly<Record<string, Sign>>> = new Map<
   [":", { ":": "::" }],
 ]);
 
-/** Signs of one character that need no look ahead or may stand alone. */
+/** The operators and punctuation marks that can be a single character. */
 const singles: ReadonlyMap<string, Sign> = new Map(
   (["+", "*", "%", "&", "|", "^", "=", ">", "<", "(", ")", ",", ";", ":"] as const).map(
     (sign) => [sign, sign] as const,
@@ -40,12 +40,12 @@ const runs = {
 } as const;
 
 export class Scanner {
-  /** Without a byte-order mark, line ends made \n; cut at a NUL, which 1.x takes for the end. */
+  /** The query without a byte order mark and with \n line endings. As in 1.x, a NUL ends it. */
   readonly text: string;
   #next = 0;
-  /** Whether the end was read before: its place is reported one further from then on. */
+  /** Whether the end has been read. Its position is then reported one character later. */
   #isEndSeen = false;
-  /** Place of the character that was read last. */
+  /** The position of the most recently read character. */
   #place = 0;
 
   constructor(text: string) {
@@ -80,7 +80,7 @@ export class Scanner {
     }
   }
 
-  /** Scans from a slash on as a regular expression: what is between slashes, with `\/` undone. */
+  /** Scans a regular expression from its opening slash, and unescapes `\/` in it. */
   scanRegex(): Token {
     const at = Math.max(0, this.#next - 1);
     this.#read();
@@ -94,7 +94,7 @@ export class Scanner {
     }
   }
 
-  /** The next character, unread; looking at the end counts as having seen it. */
+  /** Returns the next character without consuming it. Peeking at the end counts as reading it. */
   peek(): string {
     if (this.#next >= this.text.length) this.#read();
     return this.#peek();
@@ -136,7 +136,7 @@ export class Scanner {
 
   #name(first: string, at: number): Token {
     const word = first + this.#readWhile(runs.name);
-    // A quote inside a word: as in 1.x, only the quoted part counts.
+    // If a quote follows a word directly, only the quoted part is used, as in InfluxDB 1.x.
     if (this.#peek() === '"') {
       this.#read();
       return this.#quotedName(at, this.#place);
@@ -152,7 +152,7 @@ export class Scanner {
     return { kind: "IDENT", text: quoted.text, at, isQuoted: true };
   }
 
-  /** Reads what follows an opening quote. */
+  /** Scans a quoted string after its opening quote. */
   #quoted(quote: string, quoteAt: number): Token {
     const at = Math.max(0, quoteAt - 1);
     let value = "";
@@ -185,7 +185,7 @@ export class Scanner {
     return token("BOUNDPARAM", `$${name}`, at);
   }
 
-  /** A number, or a span of time when letters follow the digits. */
+  /** Scans a number, or a duration if letters follow the digits. */
   #number(first: string, at: number): Token {
     let digits = first === "." ? "" : first + this.#readWhile(runs.digits);
     if (first === "." || this.#peek() === ".") {

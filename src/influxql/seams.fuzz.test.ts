@@ -1,4 +1,7 @@
-/** A seamless SELECT has the same rows however it is cut, and knows which a point changes. */
+/**
+ * Tests that a seamless SELECT returns the same rows however its time range is split, and that
+ * reachOf() finds every row that a point changes.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryData } from "../../test/support/influxql/memory-data.ts";
@@ -12,14 +15,14 @@ import type { SelectContext } from "./result.ts";
 import { reachOf } from "./survey-select.ts";
 
 const SECOND = 1_000_000_000n;
-/** Seconds. Windows have 10, and the points lie around the full hour that begins a period. */
+/** Times are in seconds. Windows last 10 seconds, and the points surround the start of a period. */
 const FIRST = 3400;
 const END = 3800;
 const SHORT_GAP = 40n * SECOND;
 const LONG_GAP = 1000n * SECOND;
 
 const by = "GROUP BY time(10s), host";
-/** These equal a SELECT over all the time, as long as no gap is too long. */
+/** These queries match a SELECT over all time, as long as no gap is too long. */
 const likeWhole = [
   `difference(sum(v)), elapsed(max(v)) FROM m WHERE $ ${by}`,
   `moving_average(non_negative_derivative(mean(v)), 3) FROM m WHERE $ ${by} FILL(none)`,
@@ -32,7 +35,7 @@ const likeWhole = [
   `difference(max(s)) FROM (SELECT sum(v) AS s FROM m WHERE $ ${by} FILL(linear)) WHERE # ${by}`,
   `max(d) FROM (SELECT derivative(sum(v)) AS d FROM m WHERE $ ${by}) WHERE # GROUP BY time(20s)`,
 ];
-/** These start anew in each period, or have no rows before the first point. */
+/** These queries restart in each period, or have no rows before the first point. */
 const others = [
   `cumulative_sum(sum(v)) FROM m WHERE $ ${by}`,
   `exponential_moving_average(mean(v), 2) FROM m WHERE $ ${by}`,
@@ -49,7 +52,7 @@ function statementOf(text: string): SelectStatement {
   return statement;
 }
 
-/** "seconds host values" of the rows that have a value. */
+/** Formats each row that has a value as "seconds host values". */
 async function rowsOf(statement: SelectStatement, context: SelectContext): Promise<string[]> {
   const lines: string[] = [];
   for await (const { tags, rows } of executeSelect(statement, context)) {

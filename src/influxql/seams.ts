@@ -1,11 +1,12 @@
 /**
- * A SELECT that is computed span by span has seams where a result depends on other windows:
- * difference() needs the value before, FILL(linear) the next one too, however far away they are.
- * With `seamless` in its context it reads those as well (select/run/timeline.ts), and the rows of a
- * span are those that the SELECT has over all time. Two rules bound what that costs:
+ * When a SELECT is computed one time span at a time, results at the boundaries (*seams*) may depend
+ * on other windows. difference() needs the previous value and FILL(linear) also the next, however
+ * far away they are. With `seamless` in its context, the query reads those values too
+ * (select/run/timeline.ts), so a span's rows match those of a query over all time. Two rules bound
+ * the cost:
  *
- *   - A series that is silent for longer than the gap ends, and begins anew.
- *   - Functions that never forget, such as cumulative_sum(), start again in each period.
+ *   - A series without points for longer than the maximum gap is treated as starting over.
+ *   - Functions that depend on all earlier values, like cumulative_sum(), restart in each period.
  */
 import { DAY_NS, HOUR_NS_BIG } from "../models/series/catalog/series-time.ts";
 import type { Call, SelectStatement, Source } from "./ast.ts";
@@ -18,15 +19,15 @@ const MINUTE_NS = HOUR_NS_BIG / 60n;
 const GAP_WINDOWS = 1000n;
 
 export interface Seams {
-  /** Results also depend on later windows. */
+  /** Whether results also depend on later windows. */
   readonly looksAhead: boolean;
-  /** It has a function that starts again in each period. */
+  /** Whether the query has a function with unbounded history, which restarts in each period. */
   readonly isEndless: boolean;
 }
 
 /**
- * undefined: each window stands alone; or the result is one of the span as a whole: a forecast, or
- * functions that go back in time.
+ * Returns how a query's windows depend on each other. Returns undefined if they are independent, or
+ * if the result depends on the span as a whole, as for forecasts and descending queries.
  */
 export function seamsOf(select: SelectStatement): Seams | undefined {
   const statements = statementsIn(select);
@@ -53,13 +54,16 @@ export function seamsOf(select: SelectStatement): Seams | undefined {
   };
 }
 
-/** The longest silence that is bridged, ns. */
+/** Returns the longest gap between points, in nanoseconds, that a seamless query bridges. */
 export function gapOf(interval: TimeInterval): bigint {
   const windows = GAP_WINDOWS * longestNs(interval);
   return windows > DAY_NS ? windows : DAY_NS;
 }
 
-/** Hours, days or years. A window belongs to the period in which it starts. */
+/**
+ * Returns the restart period: an hour, a day or a year. A window belongs to the period of its
+ * start.
+ */
 export function periodOf(interval: TimeInterval): TimeInterval {
   const length = longestNs(interval);
   const period = { ns: 0n, months: 0, offsetNs: 0n, zone: interval.zone };

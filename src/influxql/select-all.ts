@@ -3,7 +3,7 @@ import type { Measurement, SelectStatement } from "./ast.ts";
 
 const wildcard = { kind: "wildcard", type: undefined } as const;
 
-/** SELECT * FROM sources GROUP BY *. */
+/** Builds the statement SELECT * FROM sources GROUP BY *. */
 export function selectAll(sources: SelectStatement["sources"]): SelectStatement {
   return {
     kind: "select",

@@ -1,29 +1,33 @@
 /**
- * The interface between the executor and the database: names, fields, tags and points. They are one
- * consistent state for the time of a query.
+ * The interface through which the executor reads names, fields, tags and points. It presents one
+ * consistent state of the database for the duration of a query.
  */
 import type { FieldType } from "../models/series/columns/field-type.ts";
 import type { PointBatch, ScanRange, SeriesPlace } from "../models/series/columns/series-scan.ts";
 
 export interface FieldInfo {
   readonly name: string;
-  /** Within the measurement. */
+  /** The field's id, which is unique within its measurement. */
   readonly id: number;
-  /** Of several forms the strongest type that points have in the range that was asked for. */
+  /** The field's type. If it has several in the requested range, the highest precedence wins. */
   readonly type: FieldType;
-  /** All forms of a field that has points of several types, the newest first. */
+  /** The type variants of a field that has values of several types, newest first. */
   readonly forms?: readonly FieldForm[];
-  /** Whether all forms are to be read as `type`, also those that a cast would leave out. */
+  /**
+   * Whether the type was set explicitly, so that even values that a cast would omit are converted.
+   */
   readonly isSet?: boolean;
 }
 
-/** A field as it is where it has one type. */
+/** One type variant of a field, which is stored under its own id. */
 export interface FieldForm {
   readonly id: number;
   readonly type: FieldType;
 }
 
-/** Nanoseconds since 1970, both included; undefined: there is no bound. */
+/**
+ * The inclusive time range, in nanoseconds, that determines field types. Both ends are optional.
+ */
 export interface TypeRange {
   readonly from?: bigint | undefined;
   readonly to?: bigint | undefined;
@@ -33,38 +37,41 @@ export interface MeasurementInfo {
   readonly policyId: number;
   readonly measurementId: number;
   readonly name: string;
-  /** Those that points of the range have. */
+  /** The fields that occur in the requested time range. */
   readonly fields: readonly FieldInfo[];
-  /** Whether there is such a field at another time. */
+  /** Returns whether a field exists at any time, even outside the requested range. */
   readonly isKnownField?: (name: string) => boolean;
   readonly tagKeys: readonly string[];
 }
 
-/** Tags of a series, by key. */
+/** The tags of a series, sorted by key. */
 export type Tags = readonly (readonly [string, string])[];
 
 /** A value of a tag. */
 export interface TagValue {
   readonly value: string;
-  /** Ids of its series, ascending; to be requested before the next value is. */
+  /** Returns the ascending ids of the value's series. Call it before the iterator advances. */
   readonly series: () => Uint32Array;
 }
 
 export interface SelectData {
   /**
-   * Id of a retention policy; "" names the default one.
-   * @throws CronosError NOT_FOUND "database not found: x", "retention policy not found: x"
+   * Returns the id of a retention policy, where "" selects the default policy. Throws NOT_FOUND if
+   * the database or the policy does not exist.
    */
   policyId(database: string, policy: string): number;
-  /** In the order of their bytes. */
+  /** Returns the measurement names in byte order. */
   measurementNames(policyId: number): Iterable<string>;
-  /** Undefined: there is no such measurement. Fields have the types of a range of time. */
+  /**
+   * Returns a measurement with the field types that it has in `range`, or undefined if it is
+   * missing.
+   */
   measurement(policyId: number, name: string, range?: TypeRange): MeasurementInfo | undefined;
-  /** Ids of all series of a measurement, ascending. */
+  /** Returns the ids of all series of a measurement in ascending order. */
   allSeries(measurement: MeasurementInfo): Uint32Array;
-  /** Ids of the series with this value of a tag, ascending. */
+  /** Returns the ids of the series that have the given tag value, in ascending order. */
   seriesWithTag(measurement: MeasurementInfo, key: string, value: string): Uint32Array;
-  /** Every value a tag has in a measurement. */
+  /** Returns every value that a tag has in a measurement. */
   tagValues(measurement: MeasurementInfo, key: string): Iterable<TagValue>;
   tagsOf(measurement: MeasurementInfo, seriesId: number): Tags;
   scan(place: SeriesPlace, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch>;

@@ -4,7 +4,7 @@ import { contextOf, runQuery } from "../../../test/support/influxql/select-testi
 import { MemoryData } from "../../../test/support/influxql/memory-data.ts";
 import { functionNames } from "./function-facts.ts";
 
-/** Arguments behind the first one, where a function needs any. */
+/** The additional arguments of the functions that take more than one. */
 const more: Readonly<Record<string, string>> = {
   percentile: ", 50",
   sample: ", 1",

@@ -1,32 +1,32 @@
 /**
- * What queries must know of each function of SELECT. How its arguments are checked is in
- * select/compile/check-call.ts, how it is computed in select/run/make-accumulator.ts (functions of
- * a window) and make-point-function.ts (functions of ordered points). Functions of one value, such
- * as abs(), are in math.ts.
+ * The table of the properties of each SELECT function. Arguments are checked in
+ * select/compile/check-call.ts. Results are computed in select/run/make-accumulator.ts (functions
+ * of a window) and make-point-function.ts (functions of ordered points). Scalar functions such as
+ * abs() are in math.ts.
  */
 import type { Call } from "../ast.ts";
 import { binColumn } from "./histogram.ts";
 import { indicatorNames } from "./technical-analysis.ts";
 
 export interface FunctionFacts {
-  /** Type of the result; "argument": that of the first argument. */
+  /** The result type. "argument" means the type of the first argument. */
   readonly type: "float" | "integer" | "argument";
-  /** What it computes with; others are an error, as in 1.x. */
+  /** The accepted input types. As in InfluxDB 1.x, any other type is an error. */
   readonly accepts: "numbers" | "numbers, booleans" | "anything";
   /**
-   * aggregate: a value of each window. selector: chooses points of each window. transformation:
-   * works on ordered points, or on the windows of another function.
+   * An aggregate computes a value for each window, and a selector picks points from each window. A
+   * transformation processes ordered points, or the per-window results of another function.
    */
   readonly kind: "aggregate" | "selector" | "transformation";
-  /** The result does not depend on the order in which series are read. */
+  /** Whether the result is independent of the order in which series are read. */
   readonly isOrderless?: true;
-  /** It returns any number of rows for a window, so its windows are not filled. */
+  /** Whether the function returns any number of rows per window, so that fill() does not apply. */
   readonly returnsRows?: true;
-  /** It compares a window with the one before, which is therefore read, too. */
+  /** Whether the function needs the previous window, which must then be read too. */
   readonly readsWindowBefore?: true;
-  /** It draws lines between points, also to the nearest ones outside of the time range. */
+  /** Whether the function interpolates between points, including the nearest outside the range. */
   readonly spansGaps?: true;
-  /** What 1.x calls it in errors about types, if that is not its name. */
+  /** The name that InfluxDB 1.x uses for the function in type errors, if it differs. */
   readonly nameInErrors?: string;
 }
 
@@ -74,19 +74,19 @@ const facts: ReadonlyMap<string, FunctionFacts> = new Map<string, FunctionFacts>
   ...indicatorNames.map((name): [string, FunctionFacts] => [name, { ...comparing, type: "float" }]),
 ]);
 
-/** Of a function that no row is about, nothing is special. */
+/** The default properties of a function that is not in the table. */
 const unknown: FunctionFacts = comparing;
 
 export function factsOf({ name }: Pick<Call, "name">): FunctionFacts {
   return facts.get(name) ?? unknown;
 }
 
-/** The functions that queries may name. */
+/** The names of the functions that queries can call. */
 export const functionNames: readonly string[] = [...facts.keys()].filter((name) => {
   return name !== binColumn;
 });
 
-/** top() and bottom(), which also return the tags that they are given. */
+/** Returns whether the call is top() or bottom(), which also return the tags in their arguments. */
 export function isTop({ name }: Call): boolean {
   return name === "top" || name === "bottom";
 }

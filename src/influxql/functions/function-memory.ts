@@ -1,24 +1,24 @@
-/** Which other values the result of a function of points is computed from, beside its own. */
+/** Describes which neighboring values a function needs to compute its result for one point. */
 import type { Call } from "../ast.ts";
 import { factsOf } from "./function-facts.ts";
 import { isMathFunction } from "./math.ts";
 import { isIndicator } from "./technical-analysis.ts";
 
-/** After so many periods an exponential average has all but forgotten where it began. */
+/** After this many periods, the start value has a negligible effect on an exponential average. */
 const WARM_PERIODS = 10;
 
 export interface FunctionMemory {
-  /** How many values before it. */
+  /** The number of preceding values that the result depends on. */
   readonly before: number;
-  /** Whether also the next value. */
+  /** Whether the result also depends on the next value. */
   readonly looksAhead: boolean;
-  /** It has results in windows without values. */
+  /** Whether the function produces results for windows without values. */
   readonly spansGaps?: boolean;
-  /** It never forgets a value; `before` are enough to start with. */
+  /** Whether all earlier values affect the result. `before` is then the length of the warm-up. */
   readonly isEndless: boolean;
 }
 
-/** undefined: it is a function of one window, or of one value. */
+/** Returns a function's lookback, or undefined if it depends on only one window or value. */
 export function memoryOf(call: Call): FunctionMemory | undefined {
   const { name } = call;
   const one = { before: 1, looksAhead: false, isEndless: false };

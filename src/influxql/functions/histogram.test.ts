@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { binStart } from "./histogram.ts";
 
-test("binStart() gives the bin between the bounds", () => {
+test("binStart() returns the bin of values within the bounds", () => {
   const starts = (values: number[], options: Parameters<typeof binStart>[1]): unknown[] =>
     values.map((value) => binStart(value, options));
   assert.deepEqual(starts([-1, 0, 9.9, 10, 95], { step: 10 }), [-10, 0, 0, 10, 90]);
@@ -15,7 +15,7 @@ test("binStart() gives the bin between the bounds", () => {
   ]);
 });
 
-test("binStart() of decimal steps is what a person expects", () => {
+test("binStart() avoids rounding errors with decimal steps", () => {
   for (let tenths = 0; tenths < 100; tenths++) {
     assert.equal(binStart(tenths / 10, { step: 0.1 }), tenths / 10);
   }

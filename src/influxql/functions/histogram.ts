@@ -1,29 +1,29 @@
 /**
- * The bins of histogram(field, step [, start [, stop]]): each is a step wide, `start` (or 0) begins
- * one of them, and only values from `start` on and before `stop` are in any.
+ * Computes the bins of histogram(field, step [, start [, stop]]). Bins are `step` wide and aligned
+ * to `start` (or 0). Only values from `start` up to, but excluding, `stop` are counted.
  */
 export interface BinOptions {
-  /** Width of a bin, above 0. */
+  /** The width of a bin, which must be positive. */
   readonly step: number;
   readonly start?: number | undefined;
   readonly stop?: number | undefined;
 }
 
-/** The column of the bins, and the call that gives it; InfluxDB 0.8 had it under this name. */
+/** The name of the bin column, as in InfluxDB 0.8, and of the internal call that computes it. */
 export const binColumn = "bucket_start";
 
-/** Where the bin of a value begins; undefined: it is in none. */
+/** Returns the lower bound of a value's bin, or undefined if the value is out of range. */
 export function binStart(value: number, { step, start, stop }: BinOptions): number | undefined {
   if (start !== undefined && value < start) return undefined;
   if (stop !== undefined && value >= stop) return undefined;
   const origin = start ?? 0;
   const bin = Math.floor((value - origin) / step);
-  // A quotient such as 0.3 / 0.1 comes out just below the whole number that it is.
+  // Rounding makes a quotient such as 0.3 / 0.1 slightly too small, so check the next bin too.
   const next = plain(origin + (bin + 1) * step);
   return next <= value ? next : plain(origin + bin * step);
 }
 
-/** Without what binary fractions add: 0.3 for 0.30000000000000004. */
+/** Removes floating-point noise, turning 0.30000000000000004 into 0.3. */
 function plain(value: number): number {
   return Number.isInteger(value) ? value : Number(value.toPrecision(15));
 }

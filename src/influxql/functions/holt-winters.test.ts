@@ -15,7 +15,7 @@ test("holt_winters predicts a straight line", () => {
   assert.ok(Math.abs(Number(predicted[0]?.[1]) - 18) < 0.5);
 });
 
-test("holt_winters_with_fit gives the known span too, from the first point on", () => {
+test("holt_winters_with_fit also returns the fitted values, starting at the first point", () => {
   const points = Array.from({ length: 8 }, (_, i): TestPoint => [BigInt(i) * 10n, 5 + (i % 2)]);
   const options = { count: 2, season: 2, intervalNs: 10n, withFit: true };
   const fitted = runPoints(makeHoltWinters(options), points);
@@ -26,7 +26,7 @@ test("holt_winters_with_fit gives the known span too, from the first point on", 
   assert.equal(fitted[0]?.[1], 5);
 });
 
-test("holt_winters gives nothing for less than two points, or than a season", () => {
+test("holt_winters returns nothing for fewer than two points or less than one season", () => {
   const options = { count: 2, season: 4, intervalNs: 10n, withFit: true };
   const points: TestPoint[] = [
     [0n, 1],

@@ -1,9 +1,10 @@
 /**
- * holt_winters: the damped trend method with multiplicative seasons. The parameters (smoothing of
- * level, trend and season, damping, first level, first trend, one factor per season) are those of
- * the least squared error, looked for by Nelder and Mead's method from a grid of first guesses.
+ * Implements holt_winters(): the damped trend method with multiplicative seasons. The parameters
+ * (smoothing of level, trend and season, damping, initial level and trend, and the seasonal
+ * factors) minimize the squared error. The Nelder-Mead method searches for them from a grid of
+ * initial guesses.
  *
- * Points are put on a grid of `intervalNs`; places without a point are NaN and count for no error.
+ * Points are aligned to multiples of `intervalNs`. Gaps are NaN and do not contribute to the error.
  */
 import type { PausedWork } from "../select/plan/pacer.ts";
 import type { FieldValue, PointFunction } from "./point-function.ts";
@@ -11,20 +12,20 @@ import { floatOf } from "./point-function.ts";
 import { minimize } from "./nelder-mead.ts";
 
 export interface HoltWintersOptions {
-  /** Values to predict. */
+  /** The number of values to predict. */
   readonly count: number;
-  /** Points of a season; below 2 there are no seasons. */
+  /** The number of points per season. A value below 2 disables seasonality. */
   readonly season: number;
   readonly intervalNs: bigint;
-  /** Whether the fit of the known points comes too. */
+  /** Whether the fitted values of the input points are returned too. */
   readonly withFit: boolean;
 }
 
 const GUESSES = [0.3, 0.7] as const;
 const EPSILON = 1e-4;
-/** Weight of the first value in the first guess of level and trend without seasons. */
+/** The weight of the first value in the initial level and trend when there are no seasons. */
 const FIRST_WEIGHT = 0.5;
-/** Places of the parameters before the seasons' factors. */
+/** Indexes into the parameter vector. The seasonal factors start at SEASONS. */
 const LEVEL = 4;
 const TREND = 5;
 const SEASONS = 6;
@@ -56,13 +57,13 @@ export function makeHoltWinters(options: HoltWintersOptions): PointFunction {
   };
 }
 
-/** Time divided by the interval, rounded half down. */
+/** Divides a time by the interval, rounding halves down. */
 function gridPlace(time: bigint, interval: bigint): bigint {
   const place = time / interval;
   return time % interval > interval / 2n ? place + 1n : place;
 }
 
-/** The values at their places from the first on, NaN between; the first of a place counts. */
+/** Aligns the values to the interval grid, with NaN in gaps. The first value in each cell wins. */
 function onGrid(times: readonly bigint[], values: readonly number[], interval: bigint) {
   const known: number[] = [];
   let start: bigint | undefined;
@@ -117,8 +118,8 @@ function firstParameters(known: Float64Array, season: number): Float64Array {
 }
 
 /**
- * The fit of the known values, then `count` predicted ones. Holds the first four parameters within
- * 0 … 1 and moves the seasons' factors on in place: the search relies on both.
+ * Returns the fitted values followed by `count` predictions. It clamps the first four parameters to
+ * 0 … 1 and updates the seasonal factors in place. The search relies on both side effects.
  */
 function forecast(known: Float64Array, parameters: Float64Array, count: number): Float64Array {
   for (let i = 0; i < 4; i++) parameters[i] = Math.min(1, Math.max(0, parameters[i] ?? 0));

@@ -1,32 +1,33 @@
 /**
- * Integers of 64 bits as Go has them: doubles while they are safe integers, bigints beyond, and
- * wrapping where int64 wraps. Every result is narrowed again, so that equal values have one form.
+ * 64-bit integer arithmetic that wraps like Go's int64. A value is a double if it is a safe
+ * integer, and a bigint otherwise. Every result is normalized, so equal values have the same
+ * representation.
  */
 import { INT64_MIN } from "../../base/bigints.ts";
 
 export type Int = number | bigint;
 
-/** The int64 that `value` wraps to, as a double if that is exact. */
+/** Wraps `value` to an int64, and returns it as a double if that is exact. */
 export function toInt(value: bigint): Int {
   return narrowed(BigInt.asIntN(64, value));
 }
 
 /**
- * The uint64 that `value` wraps to. Sums, differences and products have the same 64 bits with and
- * without a sign, so they are computed as int64 and converted by this.
+ * Wraps `value` to a uint64. Signed and unsigned sums, differences and products have the same bits,
+ * so they are computed as int64 and then converted here.
  */
 export function toUnsigned(value: Int): Int {
   if (typeof value === "number" && value >= 0 && Number.isSafeInteger(value)) return value;
   return narrowed(BigInt.asUintN(64, BigInt(value)));
 }
 
-/** As a double if that is exact. */
+/** Converts a bigint to a double if it is a safe integer. */
 export function narrowed(value: bigint): Int {
   const double = Number(value);
   return Number.isSafeInteger(double) ? double : value;
 }
 
-/** A number cut to an integer of the type; undefined: it is outside of the type's range. */
+/** Truncates a number to the given integer type. Returns undefined if it is out of range. */
 export function fitInto(value: Int, type: "integer" | "unsigned"): Int | undefined {
   if (typeof value === "number" && !Number.isFinite(value)) return undefined;
   const whole = typeof value === "number" ? BigInt(Math.trunc(value)) : value;
@@ -53,13 +54,13 @@ export function subtractInt(a: Int, b: Int): Int {
 export function multiplyInt(a: Int, b: Int): Int {
   if (typeof a === "number" && typeof b === "number") {
     const product = a * b;
-    // + 0: the product may be -0, which integers do not have.
+    // Adding 0 turns -0, which integers do not have, into 0.
     if (Number.isSafeInteger(product)) return product + 0;
   }
   return toInt(BigInt(a) * BigInt(b));
 }
 
-/** Remainder with the sign of the dividend; 0 when divided by 0, as InfluxQL has it. */
+/** Returns the remainder with the sign of the dividend. In InfluxQL, a divisor of 0 gives 0. */
 export function remainderInt(a: Int, b: Int): Int {
   const divisor = BigInt(b);
   return divisor === 0n ? 0 : toInt(BigInt(a) % divisor);
@@ -71,7 +72,7 @@ export function bitsOfInts(operator: "&" | "|" | "^", a: Int, b: Int): Int {
   return toInt(operator === "&" ? x & y : operator === "|" ? x | y : x ^ y);
 }
 
-/** A float cut to an int64: towards zero; what does not fit is the smallest int64, as on amd64. */
+/** Truncates a float toward zero. As on amd64, a value out of range becomes the smallest int64. */
 export function truncateToInt(value: number): Int {
   const whole = Math.trunc(value);
   if (Number.isSafeInteger(whole)) return whole + 0;

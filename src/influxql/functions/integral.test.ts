@@ -4,7 +4,7 @@ import { runPoints } from "../../../test/support/run-points.ts";
 import type { TestPoint } from "../../../test/support/run-points.ts";
 import { makeIntegral } from "./integral.ts";
 
-test("integral has the area of every window, cut at its borders", () => {
+test("integral splits the area at window boundaries", () => {
   const windowOf = (time: bigint) => {
     const start = time - (time % 10n);
     return { start, end: start + 10n };
@@ -21,7 +21,7 @@ test("integral has the area of every window, cut at its borders", () => {
   ]);
 });
 
-test("integral without windows is one area; of two points of one time the later goes on", () => {
+test("integral without windows returns one area, and continues from the later of two equal times", () => {
   const options = { unitNs: 10n, isAscending: true, windowOf: undefined, stamp: 7n };
   const points: TestPoint[] = [
     [0n, 4],

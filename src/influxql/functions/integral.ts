@@ -1,22 +1,22 @@
 /**
- * integral(): the area under the line through the points, by the trapezium rule, per unit of time.
- * With windows of time the line is cut at their borders and each window has its own area.
+ * Implements integral(): the area under the line through the points, by the trapezoidal rule. With
+ * GROUP BY time, the line is split at window boundaries and each window gets its own area.
  */
 import type { EmitPoint, FieldValue, PointFunction } from "./point-function.ts";
 import { floatOf } from "./point-function.ts";
 
 export interface IntegralWindow {
   readonly start: bigint;
-  /** Not included. */
+  /** The exclusive end of the window. */
   readonly end: bigint;
 }
 
 export interface IntegralOptions {
   readonly unitNs: bigint;
   readonly isAscending: boolean;
-  /** The window a time lies in; undefined: no GROUP BY time. */
+  /** Returns the window that contains a time. It is undefined without GROUP BY time. */
   readonly windowOf: ((time: bigint) => IntegralWindow) | undefined;
-  /** Time of the result without windows. */
+  /** The timestamp of the result when there are no windows. */
   readonly stamp: bigint;
 }
 
@@ -33,7 +33,7 @@ class Integral implements PointFunction {
   readonly #options: IntegralOptions;
   #before: Point | undefined;
   #sum = 0;
-  /** In the order of reading: newest first, the window is entered at its end. */
+  /** The current window's bounds in scan order. A descending scan enters a window at its end. */
   #windowFrom = 0n;
   #windowTo = 0n;
 
@@ -83,7 +83,7 @@ class Integral implements PointFunction {
     return this.#options.isAscending ? time >= this.#windowTo : time <= this.#windowTo;
   }
 
-  /** Adds what lies before the window's border and moves the last point onto the border. */
+  /** Adds the area up to the window boundary, and moves the previous point onto the boundary. */
   #closeWindow(before: Point, next: Point): void {
     const border = this.#windowTo;
     if (before.time === border) return;

@@ -1,6 +1,6 @@
 /**
- * Functions of one value (and a constant): abs, round, sin, log, pow and so on. An undefined result
- * (the root of -1) is NaN, which is returned as null. abs, round, ceil and floor keep integers.
+ * Scalar math functions such as abs, round, sin, log and pow. An undefined result, such as the
+ * square root of -1, is NaN and is returned as null. abs, round, ceil and floor preserve integers.
  */
 import type { FieldValue } from "./point-function.ts";
 import { multiplyInt } from "./int64.ts";
@@ -29,14 +29,14 @@ const binary: Readonly<Record<string, (x: number, y: number) => number>> = {
   log: (x, base) => Math.log(x) / Math.log(base),
 };
 
-/** Functions that leave integers integers. */
+/** The functions that return an integer for an integer argument. */
 const keepsIntegers: ReadonlySet<string> = new Set(["abs", "ceil", "floor", "round"]);
 
 export function isMathFunction(name: string): boolean {
   return Object.hasOwn(unary, name) || Object.hasOwn(binary, name);
 }
 
-/** Arguments a mathematical function takes: 1 or 2. */
+/** Returns the number of arguments that a math function takes. */
 export function mathArity(name: string): number {
   return Object.hasOwn(binary, name) ? 2 : 1;
 }
@@ -45,7 +45,7 @@ export function keepsInteger(name: string): boolean {
   return keepsIntegers.has(name);
 }
 
-/** The value of a mathematical function; null of what is not a number. */
+/** Evaluates a math function. Returns null if an argument is not a number. */
 export function computeMath(
   name: string,
   args: readonly (FieldValue | null | undefined)[],
@@ -67,7 +67,7 @@ function roundHalfAway(x: number): number {
   return Math.abs(x - cut) >= 0.5 ? cut + Math.sign(x) : cut;
 }
 
-/** 1 to any power is 1, also to NaN, and so is -1 to infinity: as C has it. */
+/** Follows C rather than JavaScript: 1 to any power (even NaN) is 1, and so is -1 to infinity. */
 function power(x: number, y: number): number {
   if (x === 1 || (x === -1 && Math.abs(y) === Infinity)) return 1;
   return x ** y;

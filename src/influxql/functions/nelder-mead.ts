@@ -1,9 +1,8 @@
 /**
- * Nelder and Mead's downhill simplex: finds the least value of a function of several numbers,
- * without derivatives. The function may move the point it gets (to keep it within bounds): the
- * simplex keeps the moved point. Steps, coefficients and the test of convergence are those of the
- * engine whose holt_winters() ours must agree with, because a search that stops elsewhere returns
- * other digits.
+ * The Nelder-Mead downhill simplex method, which minimizes a function of several variables without
+ * derivatives. The function may modify its argument to keep it within bounds, and the simplex then
+ * keeps the modified point. The steps, coefficients and convergence test match InfluxDB, because
+ * holt_winters() would return different digits if the search stopped elsewhere.
  */
 import type { PausedWork } from "../select/plan/pacer.ts";
 
@@ -19,13 +18,13 @@ export interface Minimum {
 
 export interface NelderMeadOptions {
   readonly start: Float64Array;
-  /** Ends when the values at the corners deviate less than this. */
+  /** The search ends when the standard deviation of the values at the vertices is below this. */
   readonly epsilon: number;
 }
 
 type Objective = (point: Float64Array) => number;
 
-/** With a pause after each step, since the function may take long. */
+/** Minimizes `objective`, yielding after each step because evaluating it may be slow. */
 export function* minimize(objective: Objective, options: NelderMeadOptions): PausedWork<Minimum> {
   const corners = firstSimplex(options.start);
   const values = new Float64Array(corners.length);
@@ -57,7 +56,9 @@ function firstSimplex(start: Float64Array): Float64Array[] {
 interface Extremes {
   readonly least: number;
   readonly greatest: number;
-  /** Greatest but one; the least if there is none between. */
+  /**
+   * The index of the second-greatest value, or of the least if no value lies between the extremes.
+   */
   readonly second: number;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Functions of all values of a group at once: median, mode, percentile, deviation, distinct.
- * Values come in the order of time; none is null. There may be very many, so all functions work
- * with pauses.
+ * Functions that need all values of a group at once: median, mode, percentile, stddev and distinct.
+ * The values are in time order and never null. There may be very many, so the functions are
+ * generators that yield regularly.
  */
 import type { PausedWork } from "../select/plan/pacer.ts";
 import { sortPlaces } from "./paused-sort.ts";
@@ -12,10 +12,10 @@ export function compareValues(a: FieldValue, b: FieldValue): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** Values that are looked at between two pauses. */
+/** The number of values processed between two pauses. */
 const STEP = 16_384;
 
-/** The middle value; of an even count the mean of the two in the middle. Undefined: no values. */
+/** Returns the middle value, the mean of the two middle values, or undefined if there are none. */
 export function* median(values: readonly FieldValue[]): PausedWork<number | undefined> {
   const numbers = numbersOf(values);
   const compare =
@@ -32,9 +32,9 @@ export function* median(values: readonly FieldValue[]): PausedWork<number | unde
 }
 
 /**
- * The most frequent value; if every value stands once, the smallest. Of equally frequent ones that
- * whose first point is not later than the last one of the other, in the order in which 1.x sorts
- * them. Of booleans true when both are equally frequent.
+ * Returns the most frequent value, or the smallest if all are distinct. Ties follow InfluxDB 1.x:
+ * in its sort order, a value displaces the current winner unless its first point is later than the
+ * winner's last. For booleans, true wins a tie.
  */
 export function* mode(
   values: readonly FieldValue[],
@@ -64,7 +64,7 @@ export function* mode(
   return best === undefined ? undefined : values[best];
 }
 
-/** Sample standard deviation; NaN for fewer than two values. */
+/** Returns the sample standard deviation, or NaN for fewer than two values. */
 export function* standardDeviation(values: readonly FieldValue[]): PausedWork<number> {
   let mean = 0;
   for (const [i, value] of values.entries()) mean += (Number(value) - mean) / (i + 1);
@@ -74,13 +74,13 @@ export function* standardDeviation(values: readonly FieldValue[]): PausedWork<nu
   return values.length < 2 ? NaN : Math.sqrt(sum / (values.length - 1));
 }
 
-/** Index among `count` ordered values of the `percent`th percentile (nearest rank), or -1. */
+/** Returns the nearest-rank index of a percentile among `count` sorted values, or -1. */
 export function percentileRank(count: number, percent: number): number {
   const rank = Math.floor((count * percent) / 100 + 0.5) - 1;
   return rank < 0 || rank >= count ? -1 : rank;
 }
 
-/** Places of the values from the least to the greatest, equal ones as 1.x leaves them. */
+/** Returns the indexes of the values in ascending order, with ties ordered as in InfluxDB 1.x. */
 function* inValueOrder(values: readonly FieldValue[]): PausedWork<Uint32Array> {
   const numbers = numbersOf(values);
   return yield* sortedPlaces(
@@ -91,7 +91,7 @@ function* inValueOrder(values: readonly FieldValue[]): PausedWork<Uint32Array> {
   );
 }
 
-/** Place in `values` of the percentile, or -1 if there is none. */
+/** Returns the index in `values` of the percentile, or -1 if there is none. */
 export function* percentilePlace(
   values: readonly FieldValue[],
   percent: number,
@@ -102,7 +102,7 @@ export function* percentilePlace(
   return places[rank] ?? -1;
 }
 
-/** Places of the first point of each value, in the order of `values`. */
+/** Returns the index of the first occurrence of each distinct value, in input order. */
 export function* distinctPlaces(values: readonly FieldValue[]): PausedWork<number[]> {
   const seen = new Set<FieldValue>();
   const places: number[] = [];
@@ -115,7 +115,7 @@ export function* distinctPlaces(values: readonly FieldValue[]): PausedWork<numbe
   return places;
 }
 
-/** The values as doubles, if they are. */
+/** Copies the values into a Float64Array. Returns undefined if any of them is not a number. */
 function numbersOf(values: readonly FieldValue[]): Float64Array | undefined {
   const numbers = new Float64Array(values.length);
   for (let place = 0; place < values.length; place++) {

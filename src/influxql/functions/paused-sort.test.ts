@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { finishWork } from "../select/plan/pacer.ts";
 import { sortPlaces } from "./paused-sort.ts";
 
-test("sortPlaces() sorts as toSorted() does, equal values in their order", () => {
+test("sortPlaces() is stable and agrees with toSorted()", () => {
   for (const count of [0, 1, 2, 4096, 4097, 8192, 12_289, 50_000]) {
     for (const kinds of [3, 1009, 1_000_003]) {
       const values = Array.from({ length: count }, (_, place) => (place * 7919) % kinds);

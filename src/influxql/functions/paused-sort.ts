@@ -1,13 +1,15 @@
-/** Sorting of many values with pauses: runs are sorted at once, then merged step by step. */
+/**
+ * A merge sort that yields regularly. It sorts short runs directly and then merges them in steps.
+ */
 import type { PausedWork } from "../select/plan/pacer.ts";
 
-/** Places of a run: a millisecond or two. */
+/** The length of an initial run, which takes a millisecond or two to sort. */
 const RUN_PLACES = 4096;
 const MERGED_PER_STEP = 16_384;
 
 type Compare = (a: number, b: number) => number;
 
-/** Sorts places by what `compare` says of them; equal ones stay in their order. */
+/** Sorts an array of indexes with `compare`. The sort is stable. */
 export function* sortPlaces(places: Uint32Array, compare: Compare): PausedWork<Uint32Array> {
   const { length } = places;
   for (let from = 0; from < length; from += RUN_PLACES) {
@@ -25,7 +27,7 @@ export function* sortPlaces(places: Uint32Array, compare: Compare): PausedWork<U
   return source;
 }
 
-/** Merges two runs of `width` places that lie side by side. */
+/** Merges two adjacent runs of `width` elements. */
 function* merge(
   source: Uint32Array,
   target: Uint32Array,

@@ -1,6 +1,6 @@
 /**
- * Functions from points to points, in the order of time, for derivative(), elapsed(),
- * moving_average() and the like. One object serves one group of one query.
+ * The interface of functions that transform a time-ordered stream of points, such as derivative(),
+ * elapsed() and moving_average(). Each instance serves one group of one query.
  */
 import type { PausedWork } from "../select/plan/pacer.ts";
 import type { Int } from "./int64.ts";
@@ -13,16 +13,16 @@ export type EmitPoint = (time: bigint, value: FieldValue) => void;
 export interface PointFunction {
   /** Takes the next point; values are never null. */
   push(time: bigint, value: FieldValue, emit: EmitPoint): void;
-  /** After the last point; what is returned is work that is still to be done. */
+  /** Called after the last point. It may return further work for the caller to run. */
   end?(emit: EmitPoint): PausedWork<void> | void;
 }
 
-/** The number a field value is to functions that compute with floats. */
+/** Converts a field value for functions that compute with floats. */
 export function floatOf(value: FieldValue): number {
   return Number(value);
 }
 
-/** The integer a value of an integer column is. */
+/** Narrows the value of an integer column to the type Int. */
 export function intOf(value: FieldValue): Int {
   return typeof value === "bigint" ? value : Number(value);
 }

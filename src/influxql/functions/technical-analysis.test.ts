@@ -4,7 +4,7 @@ import { runPoints } from "../../../test/support/run-points.ts";
 import type { TestPoint } from "../../../test/support/run-points.ts";
 import { makeIndicator } from "./technical-analysis.ts";
 
-test("indicators keep back their first values", () => {
+test("indicators omit their warm-up values", () => {
   const points = [1, 2, 3, 4, 5].map((value, i): TestPoint => [BigInt(i), value]);
   const options = { period: 3, hold: -1, warmUp: "simple" } as const;
   assert.deepEqual(runPoints(makeIndicator("exponential_moving_average", options), points), [

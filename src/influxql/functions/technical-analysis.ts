@@ -1,11 +1,11 @@
 /**
- * Indicators of technical analysis: moving averages with one, two and three exponential stages,
- * rate of the third (TRIX), relative strength, Kaufman's ratio and adaptive average, Chande's
- * momentum.
+ * Technical analysis indicators: single, double and triple exponential moving averages, the triple
+ * exponential derivative (TRIX), the relative strength index, Kaufman's efficiency ratio and
+ * adaptive average, and the Chande momentum oscillator.
  *
- * Every indicator returns a value for each sample; the first `hold` values are dropped. `hold` of
- * -1 means as many as the indicator needs to warm up. While an exponential average warms up it
- * either weighs with a growing window ("exponential") or is the plain mean ("simple").
+ * Every indicator computes a value for each sample, and the first `hold` values are dropped. A
+ * `hold` of -1 drops as many as the indicator needs to warm up. During its warm-up, an exponential
+ * average uses either a growing period ("exponential") or the plain mean ("simple").
  */
 import type { PointFunction } from "./point-function.ts";
 import { floatOf } from "./point-function.ts";
@@ -14,7 +14,7 @@ export type WarmUp = "exponential" | "simple" | "none";
 
 export interface IndicatorOptions {
   readonly period: number;
-  /** -1: the indicator's own. */
+  /** The number of initial values to drop, or -1 for the indicator's warm-up length. */
   readonly hold: number;
   readonly warmUp: WarmUp;
 }
@@ -42,7 +42,7 @@ class Average {
     return this.#count === this.period;
   }
 
-  /** Whether a second stage may read this one already. */
+  /** Whether this average is ready to be used as the input of the next stage. */
   get feeds(): boolean {
     return this.isWarm || this.isExponential;
   }
@@ -95,7 +95,7 @@ function tripleAverage(options: IndicatorOptions): Indicator {
   };
 }
 
-/** Rate of change in percent of the third stage. */
+/** Computes the percentage change of a triple-smoothed exponential average. */
 function tripleDerivative(options: IndicatorOptions): Indicator {
   const averages = makeAverages(options, 3);
   const isExponential = options.warmUp === "exponential";
@@ -115,7 +115,7 @@ function tripleDerivative(options: IndicatorOptions): Indicator {
   };
 }
 
-/** Averages of the rises and of the falls, which relative strength and momentum compare. */
+/** Tracks the average gains and losses, which the strength and momentum indicators compare. */
 function risesAndFalls(options: IndicatorOptions, rate: (up: number, down: number) => number) {
   const { period } = options;
   const isExponential = options.warmUp === "exponential";
@@ -141,7 +141,7 @@ function smoothMomentum(options: IndicatorOptions): Indicator {
   return risesAndFalls(options, (up, down) => 100 * ((up - down) / (up + down)));
 }
 
-/** Momentum over exactly the last samples, without smoothing. */
+/** Computes the momentum over a fixed window of recent samples, without smoothing. */
 function plainMomentum(options: IndicatorOptions): Indicator {
   const size = options.period - 1;
   const prices = new Float64Array(size);
@@ -191,7 +191,7 @@ function efficiencyRatio(period: number): Indicator & { readonly price: () => nu
   };
 }
 
-/** Smoothing constants of averages over 2 and over 30 samples, between which the ratio chooses. */
+/** The smoothing constants for 2 and 30 samples. The efficiency ratio interpolates between them. */
 const FAST = 2 / (2 + 1);
 const SLOW = 2 / (30 + 1);
 
@@ -229,14 +229,14 @@ export function isIndicator(name: string): boolean {
   return Object.hasOwn(indicators, name);
 }
 
-/** Indicators that leave out infinite values; of the others they come out as null. */
+/** The indicators that omit infinite results. All others return them as null. */
 const skipsInfinite: ReadonlySet<string> = new Set([
   "triple_exponential_derivative",
   "kaufmans_efficiency_ratio",
   "kaufmans_adaptive_moving_average",
 ]);
 
-/** The indicator called `name` (isIndicator) as a function of points. */
+/** Creates the point function for an indicator. `name` must satisfy isIndicator(). */
 export function makeIndicator(name: string, options: IndicatorOptions): PointFunction {
   const indicator = indicators[name]?.(options);
   if (indicator === undefined) throw new RangeError(`No indicator is called ${name}`);

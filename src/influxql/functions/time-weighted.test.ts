@@ -6,7 +6,7 @@ const HOUR = 3.6e12;
 const lines = [0, 1, 4].map((hour) => `m steady=100,rising=${hour * 10}i ${hour * HOUR}`);
 const hourly = "GROUP BY time(1h)";
 
-/** The column, the rest of the query, and the hour and value of each row. */
+/** Each case has the column, the rest of the query, and the hour and value of each expected row. */
 const cases = [
   ["time_weighted_integral(steady, 1h)", `WHERE time <= 4h ${hourly}`, "0:100 1:100 2:100 3:100"],
   ["time_weighted_integral(rising, 1h)", `WHERE time >= 2h AND time < 4h ${hourly}`, "2:25 3:35"],

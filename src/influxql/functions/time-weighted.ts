@@ -11,10 +11,10 @@ import { floatOf } from "./point-function.ts";
 
 export interface TimeWeightedOptions extends IntegralOptions {
   readonly isMean: boolean;
-  /** The query's range, both included. Points outside of it only give the lines their direction. */
+  /** The query's inclusive time range. Points outside it are used only for interpolation. */
   readonly from: bigint;
   readonly to: bigint;
-  /** 0: no limit. */
+  /** The maximum number of windows, or 0 for no limit. */
   readonly windowsMax: number;
 }
 
@@ -25,10 +25,10 @@ interface Point {
 
 interface OpenWindow {
   readonly stamp: bigint;
-  /** Value × ns. */
+  /** The area so far, in units of value × nanoseconds. */
   area: number;
   duration: bigint;
-  /** For the mean of a window in which the line has no length. */
+  /** The last point's value, which is used as the mean if `duration` is 0. */
   value: number;
 }
 
@@ -43,7 +43,7 @@ export class TimeWeighted implements PointFunction {
   constructor(options: TimeWeightedOptions) {
     const { from, to } = options;
     this.#options = options;
-    // `time > t` and `time < t` have become t ± 1 ns: the area reaches to t itself.
+    // `time > t` and `time < t` were converted to t ± 1 ns, but the area should extend to t itself.
     this.#start = (from - 1n) % 1000n === 0n ? from - 1n : from;
     this.#end = (to + 1n) % 1000n === 0n ? to + 1n : to;
   }
@@ -88,7 +88,9 @@ export class TimeWeighted implements PointFunction {
     }
   }
 
-  /** The window of a time; the one before it is complete. */
+  /**
+   * Returns the window that contains `time`. If that is a new window, the previous one is emitted.
+   */
   #enter(time: bigint, emit: EmitPoint): OpenWindow {
     const { windowOf, windowsMax } = this.#options;
     const stamp = windowOf?.(time).start ?? this.#options.stamp;

@@ -10,7 +10,7 @@ import {
   makeMovingAverage,
 } from "./transformations.ts";
 
-test("derivative passes over points of equal time and divides by its unit", () => {
+test("derivative skips points with equal times and scales to its unit", () => {
   const options = {
     unitNs: 10n,
     isNonNegative: false,

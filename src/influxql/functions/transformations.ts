@@ -1,16 +1,17 @@
 /**
- * derivative, difference, cumulative_sum, moving_average, elapsed and their non-negative forms.
+ * Implements derivative, difference, their non-negative variants, cumulative_sum, moving_average
+ * and elapsed.
  *
- * Rules of 1.x kept here: derivative and difference pass over a point at the time of the one
- * before; integers stay integers in difference and cumulative_sum, wrapping as int64; read newest
- * first, derivative turns the sign of the elapsed time, elapsed does not.
+ * These rules come from InfluxDB 1.x. derivative and difference skip a point with the same time as
+ * the previous one. difference and cumulative_sum preserve integers, which wrap as int64. In
+ * descending order, derivative negates the elapsed time, but elapsed does not.
  */
 import { addInt, narrowed, subtractInt, toUnsigned } from "./int64.ts";
 import type { FieldValue, PointFunction } from "./point-function.ts";
 import { floatOf, intOf } from "./point-function.ts";
 
 export interface DerivativeOptions extends DifferenceOptions {
-  /** Change per this many ns. */
+  /** The result is the change per this many nanoseconds. */
   readonly unitNs: bigint;
   readonly isAscending: boolean;
 }
@@ -55,7 +56,7 @@ export function makeDifference(options: DifferenceOptions): PointFunction {
   };
 }
 
-/** Between unsigned integers the change is exact, and may be negative. */
+/** Returns `to` minus `from`. For unsigned integers, the result is exact and may be negative. */
 function changeOf(to: FieldValue, from: FieldValue, options: DifferenceOptions): number | bigint {
   if (options.isUnsigned === true) return narrowed(BigInt(to) - BigInt(from));
   return options.isInteger ? subtractInt(intOf(to), intOf(from)) : floatOf(to) - floatOf(from);
@@ -72,7 +73,7 @@ export function makeCumulativeSum(isInteger: boolean, isUnsigned = false): Point
 }
 
 export interface MovingAverageOptions {
-  /** Points of the window, 2 or more. */
+  /** The number of points to average, which is at least 2. */
   readonly size: number;
   readonly isInteger: boolean;
   readonly isUnsigned?: boolean;
@@ -103,7 +104,7 @@ export function makeMovingAverage(options: MovingAverageOptions): PointFunction 
   };
 }
 
-/** Whole units of `unitNs` since the point before. */
+/** Creates elapsed(), which emits the time since the previous point in whole units of `unitNs`. */
 export function makeElapsed(unitNs: bigint): PointFunction {
   let before: bigint | undefined;
   return {

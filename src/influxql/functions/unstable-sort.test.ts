@@ -7,8 +7,8 @@ const sorted = (values: readonly number[]): number[] => [
   ...finishWork(sortedPlaces(values.length, (a, b) => Number(values[a]) < Number(values[b]))),
 ];
 
-test("sortedPlaces() leaves equal values where InfluxDB leaves them", () => {
-  // The times of percentile() for all percentiles, as influxd 1.6.7 answers them.
+test("sortedPlaces() orders equal values as InfluxDB does", () => {
+  // The timestamps that influxd 1.6.7 returns from percentile() for each percentile.
   const cases = [
     [
       "001000200120210111212211102122",
@@ -25,7 +25,7 @@ test("sortedPlaces() leaves equal values where InfluxDB leaves them", () => {
   }
 });
 
-test("sortedPlaces() sorts whatever order values come in", () => {
+test("sortedPlaces() sorts values in any input order", () => {
   const shapes: Readonly<Record<string, (place: number) => number>> = {
     ascending: (place) => place,
     descending: (place) => -place,

@@ -1,27 +1,29 @@
 /**
- * Sorts as InfluxDB 1.x does, with the pattern-defeating quicksort of Go's package sort: equal
- * elements change places, and which of them a function then finds first shows in its answer (the
- * time of percentile(), the value of mode()). So every step is that of the model: few elements are
- * inserted, else the median of some is the pivot, and bad pivots lead to a heap. There are pauses
- * between the steps with many elements.
+ * Sorts exactly as InfluxDB 1.x does, with the pattern-defeating quicksort of Go's sort package.
+ * The sort is unstable, and the resulting order of equal elements is visible in results (the time
+ * of percentile() and the value of mode()). Every step therefore follows Go: insertion sort for
+ * short ranges, a median of samples as the pivot, and heapsort after too many bad pivots. The sort
+ * yields between large steps.
  */
 import type { PausedWork } from "../select/plan/pacer.ts";
 
-/** Whether the element at place `a` comes before that at place `b`. */
+/** Returns whether the element at index `a` sorts before the element at index `b`. */
 type IsLess = (a: number, b: number) => boolean;
 
-/** Up to so many elements are sorted by insertion. */
+/** Ranges of up to this many elements use insertion sort. */
 const INSERTED_MAX = 12;
-/** From so many elements on, a pivot is the median of three medians. */
+/** For ranges of at least this many elements, the pivot is the median of three medians. */
 const NINTHER_MIN = 50;
-/** Comparisons of a ninther: if all of them swap, the elements are in the opposite order. */
+/**
+ * The number of comparisons for a median of medians. If all of them swap, the range looks reversed.
+ */
 const SWAPS_MAX = 12;
-/** So many pairs out of order are swapped before the range no longer counts as nearly sorted. */
+/** The number of out-of-order pairs to fix before a range no longer counts as nearly sorted. */
 const REPAIRS_MAX = 5;
-/** From so many elements on, a step is followed by a pause. */
+/** The sort yields before each step on a range of at least this many elements. */
 const PAUSE_MIN = 4096;
 
-/** Places of `count` elements in their order; `isLess` compares elements by their first places. */
+/** Returns the indexes of `count` elements in sorted order. `isLess` takes the original indexes. */
 export function* sortedPlaces(count: number, isLess: IsLess): PausedWork<Uint32Array> {
   const places = Uint32Array.from({ length: count }, (_, place) => place);
   const sorter = new Sorter(places, isLess);
@@ -39,7 +41,7 @@ class Sorter {
     this.#isLessOf = isLess;
   }
 
-  /** Sorts from `a` to `b`, which is not included; `badMax`: how many bad pivots are allowed. */
+  /** Sorts the range from `a` to `b` (exclusive). After `badMax` bad pivots, it uses heapsort. */
   *sort(a: number, b: number, badMax: number): PausedWork<void> {
     let isBalanced = true;
     let isPartitioned = true;
@@ -94,7 +96,7 @@ class Sorter {
     for (let i = a + 1; i < b; i++) this.#sink(i, a);
   }
 
-  /** Moves the element at `from` down to where it belongs, not below `least`. */
+  /** Moves the element at `from` left to its sorted position, but not past `least`. */
   #sink(from: number, least: number): void {
     for (let i = from; i > least && this.#isLess(i, i - 1); i--) this.#swap(i, i - 1);
   }
@@ -124,7 +126,7 @@ class Sorter {
     }
   }
 
-  /** Exchanges three elements in the middle for others, always the same ones. */
+  /** Swaps three middle elements with pseudo-random others. The choice is deterministic. */
   #breakPatterns(a: number, b: number): void {
     const length = b - a;
     const mask = (1n << BigInt(32 - Math.clz32(length))) - 1n;
@@ -139,7 +141,7 @@ class Sorter {
     }
   }
 
-  /** Leaves in #swaps how many of the elements compared were in the wrong order. */
+  /** Returns a pivot, and sets `#swaps` to the number of compared pairs that were out of order. */
   #choosePivot(a: number, b: number): number {
     const quarter = (b - a) >> 2;
     this.#swaps = 0;
@@ -164,7 +166,7 @@ class Sorter {
     return isSwapped;
   }
 
-  /** Puts a few elements right; true: all are in order now. */
+  /** Fixes a few misplaced elements, and returns whether the range is now sorted. */
   #repair(a: number, b: number): boolean {
     let i = a + 1;
     for (let repairs = 0; repairs < REPAIRS_MAX; repairs++) {
@@ -180,7 +182,9 @@ class Sorter {
     return false;
   }
 
-  /** Puts what equals the pivot, which is the least, in front; returns where the others begin. */
+  /**
+   * Moves the elements equal to the pivot (the minimum) to the front, and returns their end index.
+   */
   #passEqual(a: number, b: number, pivot: number): number {
     this.#swap(a, pivot);
     let i = a + 1;
@@ -193,7 +197,7 @@ class Sorter {
     }
   }
 
-  /** Puts what is less than the pivot before it, the others after; `middle` is its place then. */
+  /** Partitions the range around the pivot. `middle` is the pivot's final index. */
   #partition(a: number, b: number, pivot: number): { middle: number; wasPartitioned: boolean } {
     this.#swap(a, pivot);
     let i = a + 1;

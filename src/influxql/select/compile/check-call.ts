@@ -1,4 +1,4 @@
-/** Checks the arguments of functions, in 1.x's words and in 1.x's order. */
+/** Validates function arguments, with the messages and the order of checks of InfluxDB 1.x. */
 import type { Call, Expression } from "../../ast.ts";
 import { formatDuration } from "../../duration.ts";
 import { factsOf, functionNames } from "../../functions/function-facts.ts";
@@ -7,14 +7,14 @@ import { printExpression } from "../../print-expression.ts";
 import { QueryError } from "./query-error.ts";
 import { goTypeOf } from "./time-condition.ts";
 
-/** What is known of a statement's columns while they are checked. */
+/** The information that is collected about a statement's columns while they are checked. */
 export interface CallState {
-  /** Every call but nested and mathematical ones. */
+  /** All calls, except nested calls and math functions. */
   calls: Call[];
   isOnlySelectors: boolean;
-  /** Name of a function that gives rows of its own, and takes no other column beside it. */
+  /** The name of a called function that cannot be combined with any other column, or "". */
   standsAlone: string;
-  /** "top" or "bottom" if one is there. */
+  /** "top" or "bottom" if the statement calls that function, and "" otherwise. */
   topOrBottom: string;
   readonly hasInterval: boolean;
   readonly isInheritedInterval: boolean;
@@ -22,7 +22,7 @@ export interface CallState {
   readonly hasTarget: boolean;
 }
 
-/** Checks one call (not of a mathematical function) and notes it. */
+/** Validates a call other than a math function, and records it in `state`. */
 export function checkCall(call: Call, state: CallState, allowsWildcard: boolean): void {
   state.calls.push(call);
   const { name } = call;
@@ -72,7 +72,7 @@ function expectCounts(call: Call, least: number, most: number): void {
   fail(`invalid number of arguments for ${call.name}, expected ${range}, got ${got}`);
 }
 
-/** The argument must be a field, or stand for several. */
+/** Checks that the first argument is a field, a wildcard or a regex. */
 function checkSymbol(call: Call, state: CallState, allowsWildcard: boolean): void {
   const symbol = call.args[0];
   switch (symbol?.kind) {
@@ -158,7 +158,7 @@ function textOf(expression: Expression | undefined): string {
   return expression === undefined ? "" : printExpression(expression);
 }
 
-/** The argument is a field, or a call when there are windows of time. */
+/** Checks a transformation's argument: a field, or a nested call if there is a GROUP BY time. */
 function checkStream(call: Call, state: CallState, allowsWildcard: boolean): void {
   state.isOnlySelectors = false;
   const arg = call.args[0];
@@ -258,7 +258,7 @@ function checkHoltWinters(call: Call, state: CallState, allowsWildcard: boolean)
   checkNested(inner, state, allowsWildcard);
 }
 
-/** histogram(field, step [, start [, stop]]). */
+/** Checks the arguments of histogram(field, step [, start [, stop]]). */
 function checkHistogram(call: Call, state: CallState): void {
   expectCounts(call, 2, 4);
   for (const [i, arg] of call.args.slice(1).entries()) {

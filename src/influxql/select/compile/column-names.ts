@@ -1,8 +1,8 @@
-/** Names of the columns of a result, made unique by `_1`, `_2` where they repeat. */
+/** Names the columns of a result. Duplicate names get the suffixes `_1`, `_2` and so on. */
 import type { Expression, Field } from "../../ast.ts";
 import { partsOf } from "../../walk.ts";
 
-/** The name of one selected column. */
+/** Returns the name of a selected column: its alias, or a name derived from its expression. */
 export function fieldName(field: Field): string {
   return field.alias === "" ? expressionName(field.expression) : field.alias;
 }
@@ -27,7 +27,9 @@ function namesInside(expression: Expression): string[] {
   return partsOf(expression).flatMap(namesInside);
 }
 
-/** Names for all columns: aliases stand first, then every other name finds a free form. */
+/**
+ * Returns the names of all columns. Aliases are kept as they are, and other names are made unique.
+ */
 export function columnNames(fields: readonly Field[]): string[] {
   const used = new Map<string, number>();
   for (const { alias } of fields) if (alias !== "") used.set(alias, 1);

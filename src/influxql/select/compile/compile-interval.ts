@@ -1,4 +1,4 @@
-/** Reads the windows of time from GROUP BY, and checks its other parts. */
+/** Extracts the time interval from GROUP BY, and validates the other dimensions. */
 import { floorRemainder } from "../../../base/bigints.ts";
 import { DAY_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Call, Expression, SelectStatement } from "../../ast.ts";
@@ -7,10 +7,10 @@ import { reduceConstants } from "./reduce.ts";
 import { parseTime } from "./time-condition.ts";
 import type { TimeInterval } from "./windows.ts";
 
-/** In the order in which weeks can start: the first one of all, in 1970, is a Thursday. */
+/** The weekdays by their offset from 1970-01-01, which was a Thursday. */
 const weekdays = ["thursday", "friday", "saturday", "sunday", "monday", "tuesday", "wednesday"];
 
-/** The interval of GROUP BY time(); undefined: there is none. */
+/** Returns the interval of GROUP BY time(), or undefined if there is none. */
 export function compileInterval(statement: SelectStatement, now: bigint): TimeInterval | undefined {
   let interval: TimeInterval | undefined;
   for (const dimension of statement.dimensions) {
@@ -44,7 +44,7 @@ function intervalOf(call: Call, statement: SelectStatement, now: bigint): TimeIn
   if (length.kind !== "duration") {
     throw new QueryError("time dimension must have duration argument");
   }
-  // time(0s) groups by no time, as in 1.x.
+  // As in InfluxDB 1.x, time(0s) disables grouping by time.
   if (length.ns === 0n && length.months === 0) return undefined;
   const zone = statement.timeZone === "UTC" ? undefined : statement.timeZone;
   const offsetNs = offset === undefined ? 0n : offsetOf(offset, { length, zone, now });

@@ -19,24 +19,27 @@ import type { TimeInterval } from "./windows.ts";
 
 export interface CompiledSelect {
   readonly statement: SelectStatement;
-  /** Columns without time. */
+  /** The selected columns, except time. */
   readonly fields: readonly Field[];
   readonly timeName: string;
   readonly condition: Expression | undefined;
   readonly range: TimeRange;
-  /** That of the outermost query: fields have their types of that time, as in 1.x. */
+  /** The outermost query's time range, which determines field types as in InfluxDB 1.x. */
   readonly typeRange: TimeRange;
   readonly interval: TimeInterval | undefined;
   readonly isAscending: boolean;
-  /** Whether there is no call but of mathematical functions. */
+  /** Whether the query calls no functions other than scalar math functions. */
   readonly isRaw: boolean;
   /** Whether there is a column that is not inside a call. */
   readonly hasPlainColumns: boolean;
-  /** By its statement. */
+  /** The compiled subqueries, keyed by their statements. */
   readonly subqueries: ReadonlyMap<SelectStatement, CompiledSelect>;
 }
 
-/** A seamless SELECT may read from any time: its fields have their types of the last gap on. */
+/**
+ * Compiles a SELECT for a context. A seamless SELECT can read from any time, so its field types are
+ * taken from the range that starts one maximum gap before its span.
+ */
 export function compileFor(
   statement: SelectStatement,
   { now, seamless }: Pick<SelectContext, "now" | "seamless">,
@@ -106,7 +109,7 @@ export function compileSelect(
   return compiled;
 }
 
-/** Subqueries give no row for a window without points, unless fill() says what to put there. */
+/** Makes a subquery omit empty windows, unless its fill() supplies values for them. */
 function withoutEmptyWindows(statement: SelectStatement): SelectStatement {
   const mode = statement.fill?.mode ?? "null";
   return mode === "null" ? { ...statement, fill: { mode: "none" } } : statement;
@@ -126,7 +129,7 @@ function isTimeReference(expression: Expression): boolean {
   return expression.kind === "reference" && expression.name === "time";
 }
 
-/** The statements of subqueries among the sources; those inside joins are compiled with them. */
+/** Returns the direct subqueries. Subqueries inside a join are compiled with the join. */
 function innerStatements({ sources }: SelectStatement): SelectStatement[] {
   return sources.flatMap((source) => (source.kind === "subquery" ? [source.statement] : []));
 }
@@ -248,7 +251,7 @@ function checkExpression(expression: Expression, state: FieldState, allowsWildca
   }
 }
 
-/** Whether it is top() or bottom() with tags, which are columns of their own. */
+/** Returns whether the call is top() or bottom() with tags, which become extra columns. */
 function usesTags(call: Call): boolean {
   return isTop(call) && call.args.length > 2;
 }
@@ -287,7 +290,7 @@ function checkMath(call: Call, state: FieldState, allowsWildcard: boolean): void
   }
 }
 
-/** Only mathematical functions may stand in a condition. */
+/** Checks that a condition calls only math functions. */
 function checkCondition(condition: Expression): void {
   if (condition.kind === "call") {
     if (!isMathFunction(condition.name)) {

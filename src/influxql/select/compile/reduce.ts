@@ -1,7 +1,7 @@
 /** Arithmetic on constants is done before a query runs: `2 * 3 * x` becomes `6 * x`. */
 import type { BinaryOperator, Expression } from "../../ast.ts";
 
-/** The expression with its constant parts computed. */
+/** Returns the expression with its constant subexpressions evaluated. */
 export function reduceConstants(expression: Expression): Expression {
   switch (expression.kind) {
     case "parens": {

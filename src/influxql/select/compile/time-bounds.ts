@@ -1,11 +1,11 @@
-/** The times a scan reads. */
+/** The time range and direction of a scan. */
 export interface TimeBounds {
-  /** ns, both included. */
+  /** The inclusive bounds, in nanoseconds since 1970. */
   readonly from: bigint;
   readonly to: bigint;
   readonly isAscending: boolean;
-  /** Whether it is likely that only the first points, in that order, are taken. */
+  /** A hint that the caller probably needs only the first few points in scan order. */
   readonly takesFew?: boolean;
-  /** Whether the points up to here were read before: the first batch does not count again. */
+  /** Whether this scan resumes an earlier one, so that its first batch is not counted twice. */
   readonly isAgain?: boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * Takes the bounds of time out of a WHERE condition. As in 1.x bounds are joined by intersection
- * wherever they stand, under OR too; what remains is the condition on tags and fields.
+ * Splits a WHERE condition into a time range and a condition on tags and fields. As in InfluxDB
+ * 1.x, all time bounds are intersected, even if they are joined by OR.
  */
 import { floorDivide } from "../../../base/bigints.ts";
 import { daysInMonth, daysOf } from "../../../base/calendar.ts";
@@ -10,7 +10,7 @@ import { unreachable } from "../../../base/assert.ts";
 import { QueryError } from "./query-error.ts";
 import { instantOf, zoneOffset } from "./zone-time.ts";
 
-/** Both included; undefined: not bounded. */
+/** An inclusive time range. An undefined end is unbounded. */
 export interface TimeRange {
   readonly from: bigint | undefined;
   readonly to: bigint | undefined;
@@ -18,13 +18,13 @@ export interface TimeRange {
 
 export interface SplitCondition {
   readonly range: TimeRange;
-  /** Without parentheses and without bounds of time; undefined: nothing remains. */
+  /** The condition without parentheses and time bounds, or undefined if nothing remains. */
   readonly rest: Expression | undefined;
 }
 
 export interface TimeSettings {
   readonly now: bigint;
-  /** Zone of times without one; undefined: UTC. */
+  /** The zone for time literals that do not specify one, or undefined for UTC. */
   readonly zone: string | undefined;
 }
 
@@ -87,7 +87,7 @@ function splitBinary(
   return { range: unbounded, rest: withNow(condition, settings) };
 }
 
-/** now() is a constant: no field is ever compared with a time, so it never holds. */
+/** Replaces now() with a time literal. Comparing a field with a time is always false. */
 function withNow(expression: Expression, settings: TimeSettings): Expression {
   switch (expression.kind) {
     case "call":
@@ -125,7 +125,7 @@ function boundOf(operator: BinaryOperator, operand: Expression, settings: TimeSe
     if (isDate) throw new QueryError("invalid timestamp string");
     throw new QueryError(`invalid operation: time and ${goTypeOf(operand)} are not compatible`);
   }
-  // TIME_MIN means "no bound"; plain numbers may be outside the range of times.
+  // TIME_MIN is reserved for "no bound". Plain numbers outside the range are clamped instead.
   if (!value.isSpan && value.ns <= TIME_MIN) {
     throw new QueryError(`time ${formatTime(value.ns)} underflows time literal`);
   }
@@ -151,7 +151,9 @@ function boundOf(operator: BinaryOperator, operand: Expression, settings: TimeSe
 
 interface TimeValue {
   readonly ns: bigint;
-  /** Whether it is a span, not an instant: both compare alike. */
+  /**
+   * Whether the value is a duration or a number rather than a timestamp. Both compare the same way.
+   */
   readonly isSpan: boolean;
 }
 
@@ -199,7 +201,7 @@ function combineTimes(
   return { ns: right.ns === 0n ? 0n : left.ns / right.ns, isSpan };
 }
 
-/** Whether a text is meant as a time; else it is just text. */
+/** Returns whether a string starts with a date, and so was probably meant as a timestamp. */
 function looksLikeTime(text: string): boolean {
   return /^\d{4}-\d{2}-\d{2}/.test(text);
 }
@@ -209,7 +211,7 @@ const clock = /(\d{1,2}):(\d{2}):(\d{2})(?:[.,](\d{1,9}))?/.source;
 const localPattern = new RegExp(`${date}(?: +${clock})?$`);
 const rfc3339Pattern = new RegExp(`${date}T${clock}(Z|[+-]\\d\\d:\\d\\d)$`);
 
-/** Reads a time: date, date and time, or RFC 3339; undefined: it is none. */
+/** Parses a date, a date and time, or an RFC 3339 timestamp. Returns undefined if it is invalid. */
 export function parseTime(text: string, zone: string | undefined): bigint | undefined {
   const found = rfc3339Pattern.exec(text) ?? localPattern.exec(text);
   if (found === null) return undefined;
@@ -235,7 +237,7 @@ function offsetNs(offset: string): bigint {
   return BigInt(offset.startsWith("-") ? -seconds : seconds) * 1_000_000_000n;
 }
 
-/** As RFC 3339, in whole seconds. */
+/** Formats a time as RFC 3339, rounded down to whole seconds. */
 function formatTime(ns: bigint): string {
   const ms = Number(floorDivide(ns, 1_000_000_000n)) * 1000;
   return new Date(ms).toISOString().replace(".000Z", "Z");
@@ -256,7 +258,7 @@ function describe(expression: Expression): string {
   }
 }
 
-/** The name 1.x has for a kind of expression in its messages. */
+/** Returns the Go type name that InfluxDB 1.x prints for an expression in error messages. */
 export function goTypeOf(expression: Expression): string {
   switch (expression.kind) {
     case "integer":

@@ -1,4 +1,4 @@
-/** Types of expressions, and the errors of 1.x for those that do not fit together. */
+/** Infers the types of expressions, and reports type errors with the messages of InfluxDB 1.x. */
 import type { Binary, Call, Expression, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { factsOf } from "../../functions/function-facts.ts";
@@ -7,10 +7,10 @@ import { printExpression } from "../../print-expression.ts";
 import { QueryError } from "./query-error.ts";
 import { isWholeType } from "../../column-type.ts";
 
-/** The type a name has in the sources. */
+/** Returns the type that a referenced column has in the sources. */
 export type TypeOfReference = (reference: Reference) => ColumnType;
 
-/** The type of a cast; undefined: it has none. */
+/** Returns the type that a reference is cast to, or undefined if it has no such cast. */
 export function castType(reference: Reference): ColumnType | undefined {
   switch (reference.cast) {
     case "float":
@@ -25,7 +25,7 @@ export function castType(reference: Reference): ColumnType | undefined {
   }
 }
 
-/** Order in which types win when sources differ. */
+/** The types from highest to lowest precedence, which applies when sources disagree. */
 const ranks: readonly ColumnType[] = [
   "float",
   "integer",
@@ -40,7 +40,7 @@ export function strongerType(a: ColumnType, b: ColumnType): ColumnType {
   return ranks.indexOf(a) <= ranks.indexOf(b) ? a : b;
 }
 
-/** Type of an expression; checks operands on the way. */
+/** Returns the type of an expression. Throws if its operands have incompatible types. */
 export function typeOf(expression: Expression, typeOfReference: TypeOfReference): ColumnType {
   switch (expression.kind) {
     case "reference":
@@ -98,7 +98,7 @@ function binaryType(binary: Binary, typeOfReference: TypeOfReference): ColumnTyp
   );
 }
 
-/** A signed and an unsigned operand go together only if the signed one is a literal. */
+/** Throws if a signed operand that is not a literal is combined with an unsigned operand. */
 function checkMixedSigns(binary: Binary, left: ColumnType, typeOfReference: TypeOfReference): void {
   const { operator } = binary;
   const [signed, unsigned] =

@@ -1,7 +1,7 @@
 /**
- * Windows of GROUP BY time(): which window an instant lies in. Windows lie on a grid from 1970 in
- * UTC, shifted by an offset; with a zone on a grid of local time, so that a day may have 23 hours;
- * or they are months of the calendar.
+ * Maps times to the windows of GROUP BY time(). Windows are aligned to 1970 in UTC, plus an offset.
+ * With a time zone, they are aligned to local time, so that a day may have 23 hours. Windows can
+ * also be calendar months.
  */
 import { floorDivide, floorRemainder } from "../../../base/bigints.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
@@ -9,45 +9,46 @@ import type { ZoneOffset } from "./zone-time.ts";
 import { instantOf, monthOf, monthStart, zoneOffset } from "./zone-time.ts";
 
 export interface TimeInterval {
-  /** Length, ns; 0: no GROUP BY time, or months. */
+  /** The window length in nanoseconds. It is 0 for calendar months or without GROUP BY time. */
   readonly ns: bigint;
   readonly months: number;
   readonly offsetNs: bigint;
-  /** Undefined: UTC. */
+  /** The time zone, or undefined for UTC. */
   readonly zone: string | undefined;
 }
 
 export interface TimeWindow {
   readonly start: bigint;
-  /** Not included. */
+  /** The exclusive end of the window. */
   readonly end: bigint;
 }
 
-/** No clock was ever put forward or back by more. */
+/** An upper bound on a daylight saving time change: three hours. */
 const CHANGE_NS_MAX = 10_800_000_000_000n;
 const LONGEST_MONTH_NS = 2_678_400_000_000_000n;
-/** In the mean of 400 years. */
+/** The average length of a month over the 400-year Gregorian cycle. */
 const MEAN_MONTH_NS = 2_629_746_000_000_000n;
 
-/** Whether windows are all of one length: no zone, no months. */
+/** Returns whether all windows have the same length, which excludes time zones and months. */
 export function isUniform(interval: TimeInterval): boolean {
   return interval.months === 0 && interval.zone === undefined;
 }
 
-/** The length of a window, with months of 31 days. */
+/** Returns the nominal length of a window, counting each month as 31 days. */
 export function longestNs({ months, ns }: TimeInterval): bigint {
   return months > 0 ? BigInt(months) * LONGEST_MONTH_NS : ns;
 }
 
-/** How many windows after the one that starts at `from` the one at `to` is. */
+/** Returns the distance, in windows, between the windows that start at `from` and at `to`. */
 export function windowsBetween(interval: TimeInterval, from: bigint, to: bigint): number {
   if (isUniform(interval)) return Number((to - from) / interval.ns);
-  // Months, and windows of a zone, are less than half a window off an even grid.
+  // Rounding works because month and zoned windows deviate from an even grid by under half a
+  // window.
   const meanNs = interval.months > 0 ? BigInt(interval.months) * MEAN_MONTH_NS : interval.ns;
   return Math.round(Number(to - from) / Number(meanNs));
 }
 
-/** The window of `interval` (which is one) that `time` lies in. */
+/** Returns the window that contains `time`. The interval must not be empty. */
 export function windowOf(interval: TimeInterval, time: bigint): TimeWindow {
   const zone = interval.zone === undefined ? undefined : zoneOffset(interval.zone);
   if (interval.months > 0) return monthWindow(interval, time, zone);
@@ -63,8 +64,8 @@ export function windowOf(interval: TimeInterval, time: bigint): TimeWindow {
 }
 
 /**
- * A grid of local time. Where the clock changes inside a window the border moves along, unless the
- * change is as long as the window itself.
+ * Returns a window aligned to local time. A clock change inside the window moves its boundary,
+ * unless the change is at least as long as the window.
  */
 function zonedWindow(interval: TimeInterval, time: bigint, zone: ZoneOffset): TimeWindow {
   const { ns, offsetNs: shift } = interval;
@@ -78,12 +79,14 @@ function zonedWindow(interval: TimeInterval, time: bigint, zone: ZoneOffset): Ti
     return size < ns ? change : 0n;
   };
   const change = changeAt(end);
-  // If the clock skips over the border, the skipped time belongs to the next window.
+  // If the clock skips over the boundary, the skipped time belongs to the next window.
   const isInside = change > 0n || zone(end + change) === zone(end);
   return { start: start + changeAt(start), end: isInside ? end + change : end };
 }
 
-/** A grid that does not start at midnight: its borders are times of the local clock. */
+/**
+ * Returns a window that has both a zone and an offset. Its boundaries are local wall-clock times.
+ */
 function shiftedWindow(
   { ns, shift }: { readonly ns: bigint; readonly shift: bigint },
   time: bigint,
@@ -108,7 +111,7 @@ function monthWindow(
   };
 }
 
-/** How many windows of the interval there are from one instant to another, both included. */
+/** Returns the number of windows that cover an inclusive time range. */
 export function windowCount(interval: TimeInterval, from: bigint, to: bigint): number {
   if (to < from) return 0;
   const length = interval.months > 0 ? BigInt(interval.months) * MEAN_MONTH_NS : interval.ns;

@@ -1,17 +1,17 @@
-/** Time zones and months for times in nanoseconds. */
+/** Time zone and calendar month calculations for times in nanoseconds. */
 import { must } from "../../../base/assert.ts";
 import { floorDivide } from "../../../base/bigints.ts";
 import { dayOf, daysOf } from "../../../base/calendar.ts";
 import { namedZone } from "../../../base/time-zone.ts";
 import { DAY_NS, MS_NS } from "../../../models/series/catalog/series-time.ts";
 
-/** Returns the offset of local time from UTC, ns, at an instant. */
+/** Returns a zone's offset from UTC at the given time, in nanoseconds. */
 export type ZoneOffset = (time: bigint) => bigint;
 
-/** The most recent result: a query needs its zone again for each window. */
+/** The most recently used zone, which is cached because a query needs it for every window. */
 let last: { readonly name: string; readonly offsetAt: ZoneOffset } | undefined;
 
-/** The parser has checked the name. */
+/** Returns the offset function of a zone, whose name the parser has already validated. */
 export function zoneOffset(name: string): ZoneOffset {
   if (last?.name === name) return last.offsetAt;
   const zone = must(namedZone(name));
@@ -19,7 +19,7 @@ export function zoneOffset(name: string): ZoneOffset {
   let offsetNs = 0n;
   const offsetAt: ZoneOffset = (time) => {
     const found = zone.offsetAt(Number(floorDivide(time, MS_NS)));
-    // Making a bigint takes longer than the lookup.
+    // Reuse the previous bigint, because creating one is slower than the lookup itself.
     if (found !== offsetMs) {
       offsetNs = BigInt(found) * MS_NS;
       offsetMs = found;
@@ -30,18 +30,18 @@ export function zoneOffset(name: string): ZoneOffset {
   return offsetAt;
 }
 
-/** The instant of a local time. Repeated and skipped times are resolved as in InfluxDB. */
+/** Converts a local time to UTC. Ambiguous and skipped times are resolved as in InfluxDB. */
 export function instantOf(local: bigint, zone: ZoneOffset | undefined): bigint {
   return zone === undefined ? local : local - zone(local - zone(local));
 }
 
-/** Months since 1970-01 of the month that a local time lies in. */
+/** Returns the month that contains a local time, counted from January 1970. */
 export function monthOf(localTime: bigint): number {
   const { year, month } = dayOf(Number(floorDivide(localTime, DAY_NS)));
   return (year - 1970) * 12 + month - 1;
 }
 
-/** Local time at which a month since 1970-01 begins. */
+/** Returns the local time at which a month, counted from January 1970, begins. */
 export function monthStart(month: number): bigint {
   return BigInt(daysOf({ year: 1970, month: month + 1, day: 1 })) * DAY_NS;
 }

@@ -33,7 +33,7 @@ function mixed(type: MixedColumn["type"], ...places: readonly number[]): MixedCo
   return { type, forms, setType: undefined };
 }
 
-test("castColumn() turns numbers into each other, and nothing into texts", () => {
+test("castColumn() converts between numeric types, but never to strings", () => {
   const all = { present: undefined };
   assert.deepEqual(castColumn({ ...floats, ...all }, "integer")?.values, Float64Array.of(1, 0, -2));
   assert.equal(castColumn({ ...integers, ...all }, "float")?.type, fieldType.float);
@@ -41,7 +41,7 @@ test("castColumn() turns numbers into each other, and nothing into texts", () =>
   assert.equal(castColumn({ ...texts, ...all }, "float"), undefined);
 });
 
-test("joinedColumn() gives the forms of a field as one, the first before the others", () => {
+test("joinedColumn() combines the type variants of a field, preferring the first", () => {
   const numbers = (...places: number[]): unknown => joinedColumn(batch, mixed("float", ...places));
   const all = { type: fieldType.float, present: undefined };
   assert.deepEqual(numbers(0, 1, 2), { ...all, values: Float64Array.of(1.5, 7, -2.5) });
@@ -54,7 +54,7 @@ test("joinedColumn() gives the forms of a field as one, the first before the oth
   assert.equal(joinedColumn(batch, mixed("boolean", 0, 1, 2, 3)), undefined);
 });
 
-test("joinedColumn() converts to the type that was set, but for casts to the written one", () => {
+test("joinedColumn() converts to the explicitly set type, except in casts to the written type", () => {
   const set = (type: MixedColumn["type"], setType: FieldType, ...places: number[]): unknown => {
     return joinedColumn(batch, { ...mixed(type, ...places), setType })?.values;
   };
@@ -64,7 +64,7 @@ test("joinedColumn() converts to the type that was set, but for casts to the wri
   assert.equal(set("float", fieldType.float, 2), undefined);
 });
 
-test("joinedSummary() is that of the only form that is there, if a cast keeps its values", () => {
+test("joinedSummary() uses the summary of the only variant present if the cast preserves its values", () => {
   assert.equal(joinedSummary(batch, mixed("float", 3, 1)), summary);
   assert.equal(joinedSummary(batch, mixed("integer", 0, 3)), undefined);
   assert.equal(joinedSummary(batch, mixed("float", 2)), undefined);

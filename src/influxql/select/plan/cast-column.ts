@@ -1,4 +1,4 @@
-/** Columns as those of another type, and the forms of a field as one column. */
+/** Casts columns to other types, and combines the type variants of a field into one column. */
 import type { Column } from "../../../models/series/columns/column.ts";
 import { convertColumn } from "../../../models/series/columns/convert-column.ts";
 import { fieldType, fieldTypeName } from "../../../models/series/columns/field-type.ts";
@@ -9,17 +9,17 @@ import type { ColumnType } from "../../column-type.ts";
 import { fitInto, truncateToInt } from "../../functions/int64.ts";
 import { isWholeType } from "../../column-type.ts";
 
-/** A field that is stored as several, each of another type. */
+/** A field that is stored as several variants with different types. */
 export interface MixedColumn {
-  /** The type in which the query wants it. */
+  /** The type that the query requests. */
   readonly type: ColumnType;
-  /** The type that was set for the field: all is converted to it before it is cast. */
+  /** The field's explicitly set type, to which all values are converted before the cast. */
   readonly setType: FieldType | undefined;
-  /** Places in a batch; of several that a point has, the first one counts. */
+  /** The column index and type of each variant. If a point has several variants, the first wins. */
   readonly forms: readonly { readonly place: number; readonly type: FieldType }[];
 }
 
-/** A column as one of another type; undefined: none of its values has that type. */
+/** Casts a column to `type`. Returns undefined if none of its values can be cast. */
 export function castColumn(column: Column, type: ColumnType): Column | undefined {
   const own = fieldTypeName(column.type);
   if (own === type || type === "unknown") return column;
@@ -36,7 +36,7 @@ export function castColumn(column: Column, type: ColumnType): Column | undefined
   return isWholeType(type) ? fitted(column, type) : undefined;
 }
 
-/** Numbers outside of the type's range are left out. */
+/** Casts a column to an integer type, omitting values that are out of range. */
 function fitted({ values, present }: Column, type: "integer" | "unsigned"): Column | undefined {
   const column = new MutableColumn(fieldType[type], values.length);
   for (let row = 0; row < values.length; row++) {
@@ -53,12 +53,12 @@ function truncated(values: Float64Array): Float64Array | BigInt64Array {
   return BigInt64Array.from(values, (value) => BigInt(truncateToInt(value)));
 }
 
-/** Whether a cast leaves all numbers of a column as they are. */
+/** Returns whether a cast from `own` to `type` leaves all values unchanged. */
 export function keepsValues(own: ColumnType, type: ColumnType): boolean {
   return own === type || type === "unknown" || (isWholeType(own) && type === "float");
 }
 
-/** The forms of a field as one column; undefined: no point has a value of that type. */
+/** Combines a field's variants into one column, or returns undefined if no value can be cast. */
 export function joinedColumn(batch: PointBatch, mixed: MixedColumn): Column | undefined {
   const forms = mixed.forms.flatMap(({ place }) => {
     const own = batch.column(place);
@@ -68,21 +68,21 @@ export function joinedColumn(batch: PointBatch, mixed: MixedColumn): Column | un
   if (type === undefined || forms.length === 1) return forms[0]?.shown;
   const joined = new MutableColumn(type, batch.count);
   for (let row = 0; row < batch.count; row++) {
-    // The value that came last counts, even if it cannot be shown in this type.
+    // The most recently written value wins, even if it cannot be cast to this type.
     const shown = forms.find(({ own }) => own.present?.[row] !== 0)?.shown;
     if (shown !== undefined && shown.present?.[row] !== 0) joined.copy(row, shown, row);
   }
   return joined.finish();
 }
 
-/** A cast to the type that a value was written in shows it as it was. */
+/** Converts one variant. A cast to the type in which it was written returns the original values. */
 function columnAs(own: Column, { type, setType }: MixedColumn): Column | undefined {
   if (setType === undefined || fieldTypeName(own.type) === type) return castColumn(own, type);
   const converted = convertColumn(own, setType);
   return converted && castColumn(converted, type);
 }
 
-/** As PointBatch.summary, of the forms as one column. */
+/** Works like PointBatch.summary() for the combined variants of a field. */
 export function joinedSummary(
   batch: PointBatch,
   { forms, type, setType }: MixedColumn,

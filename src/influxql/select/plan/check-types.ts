@@ -1,5 +1,6 @@
 /**
- * Rejects strings and booleans for functions of numbers, in 1.x's words, where there are points.
+ * Rejects string and boolean arguments of numeric functions, with the messages of InfluxDB 1.x. The
+ * check applies only if the query has points to read.
  */
 import type { Call, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
@@ -21,7 +22,7 @@ function checkArgument(call: Call, plan: SelectPlan): void {
   const type = typeOf(arg, plan.typeOfReference);
   if (type !== "string" && type !== "boolean") return;
   if (type === "boolean" && accepts === "numbers, booleans") return;
-  // A cast to another type has no values, so it needs no error.
+  // A field of another type that is cast to string or boolean has no values, so it is not an error.
   const isCast = arg.kind === "reference" && !isNative(arg, type, plan);
   if (!isCast) throw new QueryError(refusal(call, type));
 }

@@ -1,4 +1,7 @@
-/** Collects the names and types that a planned SELECT reads from points. */
+/**
+ * Collects the *slots* of a planned SELECT: the name and type of each value that it reads from
+ * points.
+ */
 import { compareKeys } from "../../../base/key.ts";
 import type { Expression } from "../../ast.ts";
 import { isMathFunction } from "../../functions/math.ts";
@@ -6,7 +9,7 @@ import { anyExpression, partsOf } from "../../walk.ts";
 import type { SelectPlan, Slot } from "./plan.ts";
 import { castType } from "../compile/types.ts";
 
-/** Slots of columns and arguments. */
+/** Returns the slots that the selected columns and their function arguments read. */
 export function selectedSlots(plan: SelectPlan): Slot[] {
   const slots: Slot[] = [];
   const visit = (expression: Expression): void => {
@@ -25,7 +28,7 @@ function add(slots: Slot[], slot: Slot): void {
   if (!slots.some(({ name, type }) => name === slot.name && type === slot.type)) slots.push(slot);
 }
 
-/** The slots selected, and after them those of the condition. */
+/** Returns the slots of the selected columns, followed by those of the condition. */
 export function collectSlots(plan: SelectPlan): Slot[] {
   const slots = selectedSlots(plan);
   const { condition } = plan.compiled;
@@ -33,7 +36,9 @@ export function collectSlots(plan: SelectPlan): Slot[] {
   return slots;
 }
 
-/** Adds what a condition reads of points; its slots have a type only where it casts. */
+/**
+ * Adds the slots that a condition reads. Their type is "unknown" unless the condition casts them.
+ */
 export function addConditionSlots(slots: Slot[], condition: Expression): void {
   anyExpression(condition, (part) => {
     if (part.kind === "reference" && part.cast !== "tag") {
@@ -44,8 +49,8 @@ export function addConditionSlots(slots: Slot[], condition: Expression): void {
 }
 
 /**
- * Places of the slots by which 1.x orders points of equal time: text among the plain columns that
- * comes before all others by name.
+ * Returns the indexes of the slots that InfluxDB 1.x uses to order points with equal times. With
+ * the plain columns sorted by name, these are the leading string and tag columns.
  */
 export function tieSlots(plan: SelectPlan, slots: readonly Slot[]): number[] {
   const plain: Slot[] = [];

@@ -1,11 +1,11 @@
 /**
- * Expressions over values of a row: arithmetic, comparison, functions of one value. Compiled once
- * into closures, then called per row. `null` stands for "no value": arithmetic with it is null,
- * comparison with it false.
+ * Evaluates arithmetic, comparisons and scalar functions over the values of a row. An expression is
+ * compiled to closures once and then called for each row. `null` means a missing value: arithmetic
+ * with it is null, and comparisons with it are false.
  *
- * Rules of 1.x: integers stay integers except when divided, in a condition even then; x / 0 is 0;
- * values of types that do not compare are never equal, nor different. Beside a boolean "no value"
- * is false, and times are no numbers.
+ * These rules come from InfluxDB 1.x. Integer arithmetic yields integers, except for division
+ * outside a condition. x / 0 is 0. Values of incompatible types are neither equal nor unequal. A
+ * null that is combined with a boolean counts as false, and times are not numbers.
  */
 import { RE2JS } from "re2js";
 import { memoize } from "../../../base/maps.ts";
@@ -37,7 +37,7 @@ export interface Compiled<R> {
 /** Defines how references and calls (other than mathematical ones) get their value from a row. */
 export type Resolve<R> = (leaf: Reference | Call) => Compiled<R>;
 
-/** What integers divided by integers are: "whole" in conditions, "exact" in columns. */
+/** Whether integer division truncates ("whole", in conditions) or not ("exact", in columns). */
 export type Division = "whole" | "exact";
 
 export function compileExpression<R>(
@@ -96,7 +96,9 @@ export function compileExpression<R>(
   }
 }
 
-/** The value of a literal as rows have values; undefined: it is no literal of a value. */
+/**
+ * Returns the value of a number, string or boolean literal, and undefined for other expressions.
+ */
 export function literalValue(expression: Expression): Value | undefined {
   switch (expression.kind) {
     case "integer":
@@ -208,7 +210,9 @@ function compileBinary<R>(
   };
 }
 
-/** Compiled regular expressions by source; few, since queries name them. */
+/**
+ * The maximum number of cached regular expressions. They come from query text, so few are needed.
+ */
 const PATTERNS_MAX = 1000;
 
 export const compilePattern = memoize(PATTERNS_MAX, (source) => RE2JS.compile(source));
@@ -224,7 +228,10 @@ function isComparison(operator: BinaryOperator): operator is Comparison {
   return ["=", "!=", "<", "<=", ">", ">="].includes(operator);
 }
 
-/** Compares; false when one is missing or the types do not fit. Only numbers have an order. */
+/**
+ * Compares two values. The result is false for nulls, for mismatched types, and for ordering
+ * comparisons of anything but numbers.
+ */
 export function compare(operator: Comparison, a: Value, b: Value): boolean {
   if (a === null || b === null) return false;
   const isNumeric = isNumber(a) && isNumber(b);
@@ -245,7 +252,9 @@ export function compare(operator: Comparison, a: Value, b: Value): boolean {
   }
 }
 
-/** A bigint is no safe integer, so a double equals it at most as a float does. */
+/**
+ * A bigint here is never a safe integer, so it can equal a double only when compared as a float.
+ */
 function areEqual(a: Value, b: Value): boolean {
   return typeof a === typeof b ? a === b : Number(a) === Number(b);
 }
@@ -279,7 +288,7 @@ function compute(
   return typeof a === "string" && typeof b === "string" && operator === "+" ? a + b : null;
 }
 
-/** Bits of a boolean with anything but another boolean are false. */
+/** Applies a bitwise operator to a boolean. The result is false if `b` is not a boolean. */
 function booleanBits(operator: BinaryOperator, a: boolean, b: Value): Value {
   if (typeof b !== "boolean") return ["&", "|", "^"].includes(operator) ? false : null;
   if (operator === "&") return a && b;
@@ -308,7 +317,7 @@ function computeInts(operator: BinaryOperator, a: number | bigint, b: number | b
   }
 }
 
-/** Unlike that of signed integers, the quotient is an integer, as in InfluxDB. */
+/** Computes unsigned arithmetic. As in InfluxDB, unsigned division truncates, unlike signed. */
 function computeUnsigned(operator: BinaryOperator, a: Value, b: Value): Value {
   if (!isNumber(a) || !isNumber(b)) return null;
   if (operator === "/" || operator === "%") {
@@ -320,7 +329,7 @@ function computeUnsigned(operator: BinaryOperator, a: Value, b: Value): Value {
   return isNumber(result) ? toUnsigned(result) : null;
 }
 
-/** A value cast to a type; null when it cannot be. */
+/** Casts a value to `type`, or returns null if that is impossible. */
 export function castValue(value: Value, type: ColumnType): Value {
   if (value === null) return null;
   switch (type) {

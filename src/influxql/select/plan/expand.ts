@@ -1,6 +1,6 @@
 /**
- * Replaces wildcards and regular expressions among columns and GROUP BY by the matching names of
- * the sources: fields and tags in the order of their names, without the tags of GROUP BY.
+ * Expands wildcards and regular expressions in the columns and in GROUP BY to the matching fields
+ * and tags of the sources, sorted by name. Expanded columns exclude the GROUP BY tags.
  */
 import { anyExpression } from "../../walk.ts";
 import { compareKeys } from "../../../base/key.ts";
@@ -10,7 +10,7 @@ import { compilePattern } from "./evaluate.ts";
 import { fieldName } from "../compile/column-names.ts";
 import { QueryError } from "../compile/query-error.ts";
 
-/** What the sources have, all taken together. */
+/** The union of the fields and tags of all sources. */
 export interface SourceColumns {
   /** Types of fields by name. */
   readonly fields: ReadonlyMap<string, ColumnType>;
@@ -23,7 +23,7 @@ interface NamedColumn {
   readonly type: ColumnType;
 }
 
-/** Names of the tags grouped by, sorted; time() is not among them. */
+/** Returns the sorted names of the GROUP BY tags, without time(). */
 export function expandDimensions(
   dimensions: readonly Expression[],
   columns: SourceColumns,
@@ -93,7 +93,7 @@ function asField({ name, type }: NamedColumn): Field {
   return { expression: { kind: "reference", name, cast }, alias: "" };
 }
 
-/** Types every function takes that takes a wildcard, and those that some take besides. */
+/** The field types that a wildcard argument matches. Some functions also match `moreTypes`. */
 const numeric: readonly ColumnType[] = ["float", "integer", "unsigned"];
 const moreTypes: Readonly<Record<string, readonly ColumnType[]>> = {
   count: ["string", "boolean"],
