@@ -5,7 +5,7 @@ import { contextOf } from "../../test/support/influxql/select-testing.ts";
 import { parseQuery } from "./parse.ts";
 import { listGroups, reachOf } from "./survey-select.ts";
 
-test("reachOf() goes as far as the values that functions compare, and no further", async () => {
+test("reachOf() extends exactly to the neighboring values that functions compare", async () => {
   const data = new MemoryData();
   data.addPolicy("db", "rp");
   for (const time of [1, 31, 61, 91, 121]) data.write("db", "rp", `m,host=a v=1 ${time}`);

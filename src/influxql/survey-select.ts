@@ -1,4 +1,7 @@
-/** What standing queries ask about a SELECT beside its rows: its groups, and what points reach. */
+/**
+ * Analyzes a SELECT for standing queries: it lists the result groups, and finds the windows that a
+ * change of points affects.
+ */
 import type { SelectStatement } from "./ast.ts";
 import { HeldPart } from "./held-memory.ts";
 import type { NamedGroup, SelectContext } from "./result.ts";
@@ -11,14 +14,16 @@ import { prepareSelect } from "./select/run/prepare-select.ts";
 import type { SelectRun } from "./select/run/run-select.ts";
 import { spanOfBoth } from "./select/run/timeline.ts";
 
-/** The windows whose results depend on some points, for each group of a SELECT. */
+/** The windows that a change of points affects in each group of a SELECT. */
 export interface Reach {
   readonly spans: readonly TimeWindow[];
-  /** Tags that the SELECT does not group by are ignored; undefined: it has none of the points. */
+  /**
+   * Returns the affected span of the group with these tags, if any. Only GROUP BY tags are used.
+   */
   readonly of: (tags: Tags) => TimeWindow | undefined;
 }
 
-/** The groups that the series of the sources make, whether they have points or not. */
+/** Returns the groups that the sources' series form, whether or not they have points. */
 export function listGroups(
   statement: SelectStatement,
   context: SelectContext,
@@ -29,7 +34,7 @@ export function listGroups(
   });
 }
 
-/** What depends on the points that these groups have, or had, in a span. For seamless SELECTs. */
+/** Returns the windows of a seamless SELECT that depend on the given groups' points in a span. */
 export function reachOf(
   statement: SelectStatement,
   context: SelectContext,
@@ -41,7 +46,7 @@ export function reachOf(
       return JSON.stringify(dimensions.map((name) => tagValue(tags, name) ?? ""));
     };
     let spans = new Map(changed.groups.map(({ tags }) => [keyOf(tags), changed.span]));
-    // What changes in a subquery is a change of points for the query around it.
+    // Rows that change in a subquery count as changed points for the enclosing query.
     for (const run of runs) {
       const wider = new Map(spans);
       for (const group of await pacer.run(run.planGroups())) {
@@ -59,7 +64,7 @@ export function reachOf(
 
 interface Prepared {
   readonly outermost: SelectRun;
-  /** All of them; each after its subqueries. */
+  /** The runs of the query and all its subqueries, innermost first. */
   readonly runs: readonly SelectRun[];
   readonly pacer: Pacer;
 }

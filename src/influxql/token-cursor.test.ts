@@ -1,4 +1,4 @@
-/** Steps forward and back over tokens, and the places in errors. */
+/** Tests moving forward and back over tokens, and the positions in errors. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ParseError } from "./parse-error.ts";
@@ -21,7 +21,7 @@ test("back() gives the same tokens again", () => {
   assert.equal(cursor.scan(), second);
 });
 
-test("expect() tells what was found, what was expected and where", () => {
+test("expect() reports what was found, what was expected and where", () => {
   const cursor = new TokenCursor("a\n  b");
   cursor.next();
   assert.throws(() => cursor.expect("FROM"), {
@@ -30,7 +30,7 @@ test("expect() tells what was found, what was expected and where", () => {
   });
 });
 
-test("scan() puts bound parameters in place", () => {
+test("scan() substitutes bound parameters", () => {
   const parameters = { a: "text", b: 5, c: { regex: "x+" }, d: { duration: "5m" } };
   const cursor = new TokenCursor("$a $b $c $d $e", parameters);
   const found = [1, 2, 3, 4, 5].map(() => cursor.next());
@@ -46,7 +46,7 @@ test("scan() puts bound parameters in place", () => {
   );
 });
 
-test("nested() refuses what is nested too deep, and forgets levels that ended", () => {
+test("nested() rejects deep nesting, and does not count levels that have ended", () => {
   const cursor = new TokenCursor("");
   const descend = (levels: number): number =>
     levels === 0 ? 0 : cursor.nested(() => descend(levels - 1));

@@ -1,6 +1,6 @@
 /**
- * Reads the tokens of a query for the parser: one by one, with up to three taken back. It inserts
- * the values of bound parameters and creates the error that names what was found.
+ * Supplies the tokens of a query to the parser, which can push back up to three of them. It also
+ * substitutes bound parameters and creates the errors for unexpected tokens.
  */
 import { maskedUrl } from "../base/masked-url.ts";
 import { nearestName } from "../base/nearest-name.ts";
@@ -11,15 +11,17 @@ import { Scanner } from "./scanner.ts";
 import { tokenName } from "./token.ts";
 import type { Token, TokenKind } from "./token.ts";
 
-/** Most tokens that can be taken back in a row. */
+/** The maximum number of consecutive tokens that can be pushed back. */
 const REWIND_MAX = 3;
-/** Deepest nesting of parentheses, calls and subqueries: each level costs stack. */
+/** The maximum nesting of parentheses, calls and subqueries, which bounds the stack depth. */
 const DEPTH_MAX = 200;
 
 export class TokenCursor {
   readonly #scanner: Scanner;
   readonly #parameters: ReadonlyMap<string, BoundValue>;
-  /** A ring of the last tokens; the last #rewound of them are read again. */
+  /**
+   * A ring buffer of the most recent tokens. The last `#rewound` of them will be returned again.
+   */
   readonly #recent: Token[] = [];
   #scanned = 0;
   #rewound = 0;
@@ -30,12 +32,12 @@ export class TokenCursor {
     this.#parameters = bindParameters(parameters);
   }
 
-  /** The next token, white space and comments too. */
+  /** Returns the next token, including whitespace and comments. */
   scan(): Token {
     return this.#bound(this.#again() ?? this.#keep(this.#scanner.scan()));
   }
 
-  /** The next token but white space and comments. */
+  /** Returns the next token, skipping whitespace and comments. */
   next(): Token {
     for (;;) {
       const token = this.scan();
@@ -43,24 +45,24 @@ export class TokenCursor {
     }
   }
 
-  /** The next token read as a regular expression, unless it was taken back. */
+  /** Scans the next token as a regular expression. A pushed-back token is returned unchanged. */
   scanRegex(): Token {
     return this.#bound(this.#again() ?? this.#keep(this.#scanner.scanRegex()));
   }
 
-  /** Undoes the last next(). */
+  /** Pushes back the most recently read token. */
   back(): void {
     this.#rewound++;
   }
 
-  /** The next token of next(), left where it is; what white space was before it is gone. */
+  /** Returns the next token without consuming it. Whitespace before it is consumed. */
   peek(): Token {
     const token = this.next();
     this.back();
     return token;
   }
 
-  /** The character after all tokens read so far, those taken back included. */
+  /** Returns the next unscanned character, which comes after any pushed-back tokens. */
   peekChar(): string {
     return this.#scanner.peek();
   }
@@ -81,22 +83,22 @@ export class TokenCursor {
     }
   }
 
-  /** A parameter without a value, or one whose token says what is wrong with its value. */
+  /** Creates the error for a bound parameter that is missing or has an invalid value. */
   parameterFault(token: Token): ParseError {
     const name = token.text.startsWith("$") ? token.text.slice(1) : token.text;
     return new ParseError(name === "" ? "empty bound parameter" : `missing parameter: ${name}`);
   }
 
-  /** found X, expected A, B at line 1, char N. */
+  /** Creates an error of the form "found X, expected A, B at line 1, char N". */
   unexpected(found: Token, ...expected: readonly string[]): ParseError {
     const list = expected.join(", ");
-    // It may be the URL of a subscription.
+    // Mask credentials, because the token may be the URL of a subscription.
     return this.error(`found ${maskedUrl(tokenName(found))}, expected ${list}`, found);
   }
 
   /**
-   * The same for a word that begins something: clients know the list of 1.x, so words of our own
-   * are in it only if one of them may be meant.
+   * Works like unexpected() for a statement's keyword. Clients expect the list of InfluxDB 1.x, so
+   * our additional keywords are listed only if the token resembles one of them.
    */
   unexpectedWord(
     found: Token,
@@ -106,7 +108,7 @@ export class TokenCursor {
     return this.unexpected(found, ...words, ...(isOurs ? ours : []));
   }
 
-  /** A message with the place of a token. */
+  /** Creates an error whose message ends with the position of a token. */
   error(message: string, at: Token): ParseError {
     return new ParseError(`${message} at ${this.placeOf(at)}`);
   }
@@ -115,7 +117,7 @@ export class TokenCursor {
     return placeOf(this.#scanner.text, token.at);
   }
 
-  /** Runs `parse` one level deeper; rejects what is nested too deep. */
+  /** Runs `parse` one nesting level deeper. Throws if the depth limit is exceeded. */
   nested<T>(parse: () => T): T {
     if (this.#depth >= DEPTH_MAX) {
       throw new ParseError(`nested too deeply: at most ${DEPTH_MAX} levels are supported`);

@@ -1,4 +1,4 @@
-/** Words and signs. */
+/** Tests the helpers for keywords and operators. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isWord, keywordOf, precedenceOf, tokenName } from "./token.ts";
@@ -6,18 +6,18 @@ import type { Token } from "./token.ts";
 
 const name: Token = { kind: "IDENT", text: "Having", at: 0, isQuoted: false };
 
-test("keywordOf() knows keywords in any letter case", () => {
+test("keywordOf() recognizes keywords in any letter case", () => {
   assert.equal(keywordOf("sElEcT"), "SELECT");
   assert.equal(keywordOf("selects"), undefined);
 });
 
-test("isWord() takes names that are not quoted", () => {
+test("isWord() matches only unquoted names", () => {
   assert.ok(isWord(name, "having"));
   assert.ok(!isWord({ ...name, isQuoted: true }, "having"));
   assert.ok(!isWord({ ...name, kind: "STRING" }, "having"));
 });
 
-test("tokenName() tells the value, else the kind", () => {
+test("tokenName() returns the token's text, or its kind if it has none", () => {
   assert.equal(tokenName(name), "Having");
   assert.equal(tokenName({ ...name, kind: "EOF", text: "" }), "EOF");
   assert.equal(tokenName({ ...name, kind: "BADREGEX", text: "" }), "");

@@ -1,6 +1,6 @@
-/** The words and signs of InfluxQL. */
+/** The keywords, operators and token types of InfluxQL. */
 
-/** Reserved words: as names they must be quoted. */
+/** The reserved words, which must be quoted to be used as names. */
 // prettier-ignore
 const keywordList = [
   "ALL", "ALTER", "ANALYZE", "ANY", "AS", "ASC", "BEGIN", "BY", "CARDINALITY", "CREATE",
@@ -24,8 +24,8 @@ export type Sign =
   | ("=" | "!=" | "=~" | "!~" | "<" | "<=" | ">" | ">=");
 
 /**
- * What a token is: one of these words, or for keywords and signs the text itself. As in 1.x, what
- * cannot be read (BAD…, ILLEGAL) is a token too: the parser says what it expected instead.
+ * The type of a token. For keywords and operators, it is the text itself. As in InfluxDB 1.x,
+ * invalid input (BAD…, ILLEGAL) is also a token, so that the parser can report what it expected.
  */
 export type TokenKind =
   | "EOF"
@@ -47,34 +47,34 @@ export type TokenKind =
 
 export interface Token {
   readonly kind: TokenKind;
-  /** Value of literals and names; "" for keywords and signs. */
+  /** The value of a literal or name, or "" for keywords and operators. */
   readonly text: string;
-  /** Offset in the text that messages name; past its end by one for an end met twice. */
+  /** The offset that error messages report. For an EOF that was read before, it is one higher. */
   readonly at: number;
-  /** A name that was in double quotes: never one of the words that are reserved in a place only. */
+  /** Whether the name was in double quotes, in which case it is never a contextual keyword. */
   readonly isQuoted: boolean;
 }
 
-/** The keyword that `word` is, in any letter case; undefined: it is a name. */
+/** Returns the keyword that matches `word` in any letter case, or undefined if there is none. */
 export function keywordOf(word: string): Keyword | undefined {
   return keywords.get(word.toUpperCase());
 }
 
-/** Kinds that have no text of their own when they are named in a message. */
+/** The token kinds that error messages show as an empty string if the token has no text. */
 const nameless: ReadonlySet<TokenKind> = new Set(["COMMENT", "INTEGER", "BOUNDPARAM", "BADREGEX"]);
 
-/** The token as messages name it. */
+/** Returns the token as error messages show it. */
 export function tokenName(token: Token): string {
   if (token.text !== "") return token.text;
   return nameless.has(token.kind) ? "" : token.kind;
 }
 
-/** Whether the token is `word`, unquoted: one of the words that are reserved in a place only. */
+/** Returns whether the token is the contextual keyword `word`, which must not be quoted. */
 export function isWord(token: Token, word: string): boolean {
   return token.kind === "IDENT" && !token.isQuoted && token.text.toLowerCase() === word;
 }
 
-/** How tightly a binary operator binds; 0: it is none. */
+/** Returns the precedence of a binary operator, or 0 for any other token. */
 export function precedenceOf(kind: TokenKind): number {
   return precedences.get(kind) ?? 0;
 }
@@ -103,7 +103,7 @@ export function isLetter(char: string): boolean {
   return lower >= 0x61 && lower <= 0x7a;
 }
 
-/** Letters, digits and the underscore: what names without quotes are made of. */
+/** Returns whether a character is allowed in an unquoted name: a letter, digit or underscore. */
 export function isNameChar(char: string): boolean {
   return isLetter(char) || isDigit(char) || char === "_";
 }

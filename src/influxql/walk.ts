@@ -2,7 +2,7 @@
 import type { Expression } from "./ast.ts";
 import { unreachable } from "../base/assert.ts";
 
-/** The expressions directly inside. */
+/** Returns the direct children of an expression. */
 export function partsOf(expression: Expression): readonly Expression[] {
   switch (expression.kind) {
     case "call":
@@ -34,7 +34,7 @@ export function partsOf(expression: Expression): readonly Expression[] {
   }
 }
 
-/** Whether `test` holds for the expression or one inside it; left to right, parents first. */
+/** Returns whether `test` holds for an expression or any descendant. The traversal is pre-order. */
 export function anyExpression(
   expression: Expression,
   test: (part: Expression) => boolean,

@@ -1,6 +1,6 @@
 /**
- * What is probably a mistake in a SELECT, in the words of its own warnings and errors: for queries
- * that are defined now and run later, when nobody reads their answer.
+ * Reports likely mistakes in a SELECT, using the warnings and errors that running it would give.
+ * This serves queries that are defined now but run later, when nobody sees their messages.
  */
 import { toCronosError } from "../base/errors.ts";
 import type { SelectStatement } from "./ast.ts";
@@ -11,7 +11,9 @@ import type { SelectPlan } from "./select/plan/plan.ts";
 import { unknownName } from "./select/plan/warn-of-plan.ts";
 import { havingTest } from "./select/run/row-filter.ts";
 
-/** Nothing is said of measurements without data: it may come later. */
+/**
+ * Returns the warnings. A measurement without data gets none, because its data may arrive later.
+ */
 export function warnOfMistakes(
   statement: SelectStatement,
   given: Omit<SelectContext, "warn">,
@@ -32,7 +34,7 @@ export function warnOfMistakes(
   return [...found];
 }
 
-/** Of GROUP BY: all series would be one group. */
+/** Returns the GROUP BY tags that no source has. Such a tag would put all series in one group. */
 function unknownTags({ inputs, dimensions }: SelectPlan): readonly string[] {
   if (inputs.length === 0) return [];
   return dimensions.filter((name) => {

@@ -1,7 +1,7 @@
 /**
- * The groups of a planned SELECT: a name, values of the tags grouped by, and the streams of points
- * that belong to it. Groups come in the order of names and tags, streams in the order of series
- * keys. No point is read here.
+ * Builds the groups of a planned SELECT without reading any points. A group has a name, values for
+ * the GROUP BY tags, and streams of points (one per series or subquery group). Groups are sorted by
+ * name and tags, and streams by series key.
  */
 import { must } from "../../../base/assert.ts";
 import { compareKeys } from "../../../base/key.ts";
@@ -31,20 +31,22 @@ import { TagTable } from "./tag-table.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { windowOf } from "../compile/windows.ts";
 
-/** Series that are looked at between two pauses. */
+/** The number of series processed between two pauses. */
 const SERIES_UNPAUSED = 64;
-/** Streams that are all objects at once, unless the context says otherwise. */
+/** The default number of series above which stream objects are created lazily. */
 const FEW_SERIES = 10_000;
-/** About what such a stream takes, its tags included. */
+/** The estimated memory usage of a stream object, including its tags. */
 const STREAM_BYTES = 700;
 
 export interface Stream {
   readonly tags: Tags;
-  /** Of RowGroup: such streams come one after the other, as in 1.x, and not in order of time. */
+  /** Whether the stream is concatenated with others instead of merged by time (see RowGroup). */
   readonly isUnordered: boolean;
-  /** If its points are rows of another query: what orders those of equal time, as in RowGroup. */
+  /**
+   * For the rows of a subquery, the slots that break time ties, or "streams" to use stream order.
+   */
   readonly rowTies: readonly number[] | "streams" | undefined;
-  /** If its points are those of a stored series. */
+  /** The stored series that the stream reads. It is absent for the rows of a subquery. */
   readonly series?: StoredSeries;
   read(bounds: TimeBounds): Iterable<Points> | AsyncIterable<Points>;
 }
@@ -53,34 +55,34 @@ export interface StoredSeries {
   readonly source: SeriesSource;
   readonly binding: Binding;
   readonly id: number;
-  /** "all": the condition holds for each point. */
+  /** The filter for the series' points, or "all" if every point matches. */
   readonly filter: Filter | "all";
 }
 
 export interface Group {
   readonly name: string;
-  /** Of the tags grouped by, in their order. */
+  /** The values of the GROUP BY tags, sorted by tag name. */
   readonly tags: Tags;
   readonly streams: List<Stream>;
-  /** Among the groups of its SELECT, where shards have the points. */
+  /** The group's index within its SELECT. It is set only if the points are sharded. */
   readonly place?: number;
 }
 
 export interface GroupSettings {
   readonly context: SelectContext;
   readonly slots: readonly Slot[];
-  /** Whether the order of streams shows in the result. */
+  /** Whether the order of the streams affects the result. */
   readonly isOrdered: boolean;
   /** Counts points read; throws when there are too many. */
   readonly countPoints: (count: number) => void;
 }
 
-/** What an input has: series, or groups of rows. */
+/** The members of an input: the series of a measurement, or the row groups of a subquery. */
 interface Members {
   readonly count: number;
   nameOf(member: number): string;
   tagsOf(member: number): Tags;
-  /** Undefined: the condition never holds for it. */
+  /** Returns a member's stream, or undefined if the condition excludes all of its points. */
   streamOf(member: number, tags: Tags): Stream | undefined;
 }
 
@@ -98,7 +100,7 @@ export function* planGroups(plan: SelectPlan, settings: GroupSettings): PausedWo
   return yield* (isMany ? groupMany : groupFew)(inputs, plan, settings);
 }
 
-/** Every stream is an object from the start. */
+/** Groups a small number of streams, and creates all stream objects up front. */
 function* groupFew(
   inputs: readonly Members[],
   { dimensions }: SelectPlan,
@@ -127,7 +129,9 @@ function* groupFew(
   return sorted;
 }
 
-/** Holds a few numbers for each stream, which is made when it is read. */
+/**
+ * Groups many streams. It stores a few numbers for each, and creates a stream only when it is read.
+ */
 function* groupMany(
   inputs: readonly Members[],
   { dimensions }: SelectPlan,
@@ -136,7 +140,9 @@ function* groupMany(
   const total = inputs.reduce((sum, { count }) => sum + count, 0);
   context.memory.hold(total * 8);
   const table = new TagTable(total, context.memory);
-  /** By member of the table: the input it is of, and its number there. */
+  /**
+   * For each row of the table, these hold the index of its input and its index within that input.
+   */
   const inputOf = new Uint32Array(total);
   const memberOf = new Uint32Array(total);
   let count = 0;
@@ -231,7 +237,10 @@ interface Names {
   readonly isField: IsField;
 }
 
-/** Conditions by what remains of them for a series; most series share one. */
+/**
+ * Compiles the part of a condition that remains once a series' tags are known. If the condition
+ * uses no tags, all series share one filter.
+ */
 class Filters {
   readonly needsTags: boolean;
   readonly isField: IsField;
@@ -251,8 +260,7 @@ class Filters {
   }
 
   /**
-   * The condition on every point of a series; "all": none; undefined: no point of the series
-   * matches.
+   * Returns the point filter for a series, "all" if every point matches, or undefined if none can.
    */
   forTags(tags: Tags): Filter | "all" | undefined {
     const condition = this.#condition;
@@ -270,7 +278,7 @@ class Filters {
   }
 }
 
-/** Finds the slots of a condition's names. */
+/** Returns a function that finds the slot and type of a field that a condition references. */
 export function fieldFinder(
   slots: readonly Slot[],
   columns: SourceColumns,
@@ -286,11 +294,11 @@ export function fieldFinder(
 }
 
 interface FieldBinding extends Binding {
-  /** What is read, by place. */
+  /** The ids of the fields to scan, in the order of the batch's columns. */
   readonly fieldIds: readonly number[];
 }
 
-/** Reads slots from the points of a measurement. */
+/** Maps a query's slots to the fields and tags of a measurement. */
 export function bindMeasurement(
   { fields, columns }: { fields: readonly FieldInfo[]; columns: SourceColumns },
   slots: readonly Slot[],
@@ -339,7 +347,10 @@ export class SeriesStreams {
     this.filters = new Filters(condition, this.binding, { columns, isField });
   }
 
-  /** Undefined: the condition never holds for it. Without tags it is taken to hold always. */
+  /**
+   * Returns the stream of a series, or undefined if the condition excludes it. If `tags` is
+   * undefined, the condition is assumed to hold.
+   */
   of(id: number, tags: Tags | undefined): SeriesStream | undefined {
     const filter = tags === undefined ? "all" : this.filters.forTags(tags);
     return filter && new SeriesStream(this, id, { filter, tags: tags ?? [] });
@@ -408,7 +419,7 @@ function filtered(batch: PointBatch, { binding, filter, tags }: Filtered): Point
 function* rowsOf(input: RowInput, { plan, settings }: Scope): PausedWork<Members> {
   const { source } = input;
   const binding = bindRows(input, settings.slots);
-  // Rows have columns that are fields to a condition even if no type is known.
+  // A condition treats every column of a subquery as a field, even if its type is unknown.
   const isField = (name: string): boolean => source.columnNames.includes(name);
   const { columns } = input;
   const filters = new Filters(plan.compiled.condition, binding, { columns, isField });
@@ -439,7 +450,9 @@ function* rowsOf(input: RowInput, { plan, settings }: Scope): PausedWork<Members
   };
 }
 
-/** Rows of windows have the window's start as their time, which may be before the range. */
+/**
+ * Widens the bounds, because an aggregated row has its window's start time, which may precede them.
+ */
 function boundsOfRows(bounds: TimeBounds, { compiled }: SelectPlan): TimeBounds {
   const { interval } = compiled;
   const from = interval === undefined ? TIME_MIN : windowOf(interval, bounds.from).start;

@@ -10,12 +10,12 @@ import { pickFrom } from "./list.ts";
 import type { PausedWork } from "./pacer.ts";
 
 const GROUPS_UNPAUSED = 256;
-/** What a key takes besides its characters. */
+/** The estimated memory overhead of a sort key, excluding its characters. */
 const KEY_BYTES = 40;
 
 /**
- * Series are counted per measurement, whether they have rows or not, and those left stay in their
- * order. SOFFSET alone leaves none, as in 1.x.
+ * Series are counted per measurement, whether or not they have rows, and the remaining series keep
+ * their order. As in InfluxDB 1.x, SOFFSET without SLIMIT returns no series.
  */
 export function* limitSeries(
   groups: List<Group>,
@@ -49,7 +49,9 @@ export function* limitSeries(
   return pickFrom(groups, Uint32Array.from(kept).sort());
 }
 
-/** 1.x counts series by the names of the tags that they have, and then by the values. */
+/**
+ * Returns the key by which InfluxDB 1.x orders series for SLIMIT: the tag names, then the values.
+ */
 function countingKey({ tags }: Group): string {
   const present = tags
     .filter(([, value]) => value !== "")

@@ -15,7 +15,7 @@ test("lists create their items on request, in any order", () => {
   assert.deepEqual([...reversedList(["x", "y"])], ["y", "x"]);
 });
 
-test("storedOrder() has the places in the order of storage, of a reversed list too", () => {
+test("storedOrder() returns the indexes in storage order, also for a reversed list", () => {
   assert.deepEqual([...finishWork(storedOrder(letters))], [1, 2, 0]);
   assert.deepEqual([...finishWork(storedOrder(reversedList(letters)))], [1, 0, 2]);
   assert.deepEqual([...finishWork(storedOrder(["x", "y"]))], [0, 1]);

@@ -8,7 +8,7 @@ import type { PausedWork } from "./pacer.ts";
 export interface List<T> extends Iterable<T> {
   readonly length: number;
   at(place: number): T | undefined;
-  /** Where an item is stored: reading all of them is fastest in this order; undefined: in any. */
+  /** Returns an item's position in storage. Reading all items is fastest in that order. */
   readonly storedAt?: ((place: number) => number) | undefined;
 }
 
@@ -32,7 +32,7 @@ export class MadeList<T> implements List<T> {
   }
 }
 
-/** The items at these places; they are made anew each time, unless the list is an array. */
+/** Returns a lazy list of the items at the given indexes. The items are not cached. */
 export function pickFrom<T>(list: List<T>, places: Uint32Array): List<T> {
   return mapList(new MadeList(places.length, (at) => places[at] ?? 0), (place) => {
     return list.at(place) as T;
@@ -54,7 +54,7 @@ export function reversedList<T>(list: List<T>): List<T> {
   );
 }
 
-/** Places of all items in the order in which they are stored. */
+/** Returns the indexes of all items in storage order. */
 export function* storedOrder(list: List<unknown>): PausedWork<Uint32Array> {
   const places = new Uint32Array(list.length);
   for (let place = 0; place < places.length; place++) places[place] = place;

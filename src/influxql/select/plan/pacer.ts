@@ -2,13 +2,13 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { SelectContext } from "../../result.ts";
 
-/** How long a query keeps the thread. */
+/** The time for which a query may run before it yields to the event loop. */
 const SLICE_MS = 5;
 
-/** Work that may be long: it yields wherever it may be paused. */
+/** A potentially long computation, written as a generator that yields wherever it can be paused. */
 export type PausedWork<T> = Generator<undefined, T, undefined>;
 
-/** Does all of it at once. */
+/** Runs the work to completion without pausing. */
 export function finishWork<T>(work: PausedWork<T>): T {
   for (;;) {
     const step = work.next();
@@ -18,7 +18,7 @@ export function finishWork<T>(work: PausedWork<T>): T {
 
 export type Pace = Pick<SelectContext, "clock" | "pause" | "signal">;
 
-/** For work that no client waits for. */
+/** Creates the pacing context for background work, which has no client request. */
 export function paceOn(clock: Clock, signal: Pace["signal"] = new AbortController().signal): Pace {
   const pause = (): Promise<void> => new Promise((resolve) => clock.soon(resolve));
   return { signal, pause, clock: () => clock.monotonic() };
@@ -33,12 +33,12 @@ export class Pacer<Context extends Pace = SelectContext> {
     this.#since = context.clock();
   }
 
-  /** Whether it is time to pause. */
+  /** Returns whether the current time slice is used up. */
   isDue(): boolean {
     return this.context.clock() - this.#since >= SLICE_MS;
   }
 
-  /** Does work with the pauses that are due. */
+  /** Runs the work to completion, pausing whenever a time slice is used up. */
   async run<T>(work: PausedWork<T>): Promise<T> {
     for (;;) {
       const step = work.next();
@@ -47,7 +47,7 @@ export class Pacer<Context extends Pace = SelectContext> {
     }
   }
 
-  /** @throws the reason of the signal if the query was cancelled */
+  /** Yields to the event loop. Throws the signal's reason if the query was cancelled. */
   async pause(): Promise<void> {
     await this.context.pause();
     this.context.signal.throwIfAborted();

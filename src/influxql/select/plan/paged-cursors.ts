@@ -1,6 +1,6 @@
 /**
- * The positions of very many streams. A stream is closed as soon as some of its next points, a
- * *page*, are copied; when they are used up it is opened again after them.
+ * Cursors for merging very many streams in bounded memory. Each stream is closed as soon as a
+ * *page* of its next points has been copied, and is reopened after them when the page is used up.
  *
  *   page   hour, offset, value of each slot;  hour, offset, value …
  */
@@ -21,18 +21,20 @@ import type { StreamHeap } from "./stream-heap.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { isWholeType } from "../../column-type.ts";
 
-/** Values of all pages together, about: few streams have longer ones. */
+/**
+ * The approximate total number of values in all pages. The fewer the streams, the longer each page.
+ */
 const PAGED_VALUES = 4_000_000;
-/** What stands before the values of a point. */
+/** The number of header elements (hour and offset) before the values of each point. */
 const HEAD = 2;
 const PAGE_BYTES = 100;
-/** Of a value, but for the characters of text. */
+/** The estimated memory usage of a value, excluding the characters of a string. */
 const VALUE_BYTES = 24;
 
 interface Page {
   readonly binding: Binding;
   readonly values: Value[];
-  /** Whether the stream may have more after it. */
+  /** Whether the stream may have more points after this page. */
   readonly isCut: boolean;
 }
 
@@ -42,9 +44,9 @@ export class PagedCursors implements StreamCursors {
   readonly #streams: List<Stream>;
   readonly #memory: HeldMemory;
   readonly #pages: Page[] = [];
-  /** Values of a page. */
+  /** The target number of values per page. */
   readonly #length: number;
-  /** Where the point that a stream stands at begins in its page. */
+  /** The index of each stream's current point within its page. */
   readonly #starts: number[] = [];
 
   constructor(
@@ -119,7 +121,8 @@ export class PagedCursors implements StreamCursors {
 
   async #readLater(place: number, source: AsyncIterable<Points>, copy: PageCopy): Promise<boolean> {
     for await (const points of source) {
-      // Several rows may have the same time, so a stream cannot be reopened after some of them.
+      // Copy all rows of a subquery. They may share a time, so the stream cannot be resumed by
+      // time.
       if (points.isRows) copy.addAll(points);
       else if (copy.isFullWith(points)) break;
     }
@@ -153,7 +156,7 @@ function bytesOf({ values }: Page): number {
   return bytes;
 }
 
-/** The next points of a stream, as they become a page. */
+/** Collects the next points of a stream into a page. */
 class PageCopy {
   binding: Binding | undefined;
   readonly values: Value[] = [];
@@ -166,7 +169,7 @@ class PageCopy {
     this.#length = length;
   }
 
-  /** Copies points until the page is full; false: it takes more. */
+  /** Copies as many points as fit, and returns whether the page is now full. */
   isFullWith(points: Points): boolean {
     const width = points.binding.slots.length + HEAD;
     const most = Math.max(1, Math.floor(this.#length / width));
@@ -194,7 +197,7 @@ class PageCopy {
   }
 }
 
-/** A copied point, as a batch of its own. */
+/** Wraps a copied point in a single-row batch. */
 function pointOf(binding: Binding, values: readonly Value[]): Points {
   const tags: (readonly [string, string])[] = [];
   for (const [slot, name] of binding.tagSlots) {

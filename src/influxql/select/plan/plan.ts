@@ -28,7 +28,7 @@ export interface MeasurementInput {
   readonly columns: SourceColumns;
 }
 
-/** Rows of a subquery or a join, which are points to the outer query. */
+/** The rows of a subquery or a join, which the outer query reads as points. */
 export interface RowInput {
   readonly kind: "rows";
   readonly source: RowSource;
@@ -45,12 +45,12 @@ export interface Slot {
 export interface SelectPlan {
   readonly compiled: CompiledSelect;
   readonly inputs: readonly Input[];
-  /** Columns of the result without time. */
+  /** The result columns, except time. */
   readonly fields: readonly Field[];
   /** Names and types of all columns, time first. */
   readonly columns: readonly string[];
   readonly types: readonly ColumnType[];
-  /** Tags grouped by, sorted; those that an outer query groups by are among them. */
+  /** The sorted GROUP BY tags, including those of an enclosing query. */
   readonly dimensions: readonly string[];
   readonly calls: readonly Call[];
   readonly typeOfReference: (reference: Reference) => ColumnType;
@@ -60,7 +60,7 @@ export interface PlanSettings {
   readonly context: SelectContext;
   /** Tags that an outer query groups by. */
   readonly outerDimensions: readonly string[];
-  /** Creates the replacement of a source that is no measurement. */
+  /** Creates the row source for a subquery, a join or a merge. */
   readonly makeRowSource: (source: Source, dimensions: readonly string[]) => RowSource;
 }
 
@@ -95,7 +95,7 @@ export function planSelect(compiled: CompiledSelect, settings: PlanSettings): Se
   };
 }
 
-/** Type of a name without a cast to one: a field's before a tag's. */
+/** Returns the type of a name before any cast. A field takes precedence over a tag of that name. */
 export function nativeType({ name, cast }: Reference, columns: SourceColumns): ColumnType {
   const other = cast !== "field" && columns.tags.has(name) ? "tag" : "unknown";
   return columns.fields.get(name) ?? other;
@@ -147,7 +147,9 @@ function mergedColumns(inputs: readonly Input[]): SourceColumns {
   return { fields, tags };
 }
 
-/** top(v, host, 3) has a column for host too, histogram(v, 10) one for the bins. */
+/**
+ * Adds a call's implicit columns: `host` for top(v, host, 3), and the bins for histogram(v, 10).
+ */
 function withOwnColumns(field: Field): Field[] {
   const { expression } = field;
   const histogram = uniqueCalls([field]).find(({ name }) => name === "histogram");
@@ -164,7 +166,7 @@ function withOwnColumns(field: Field): Field[] {
   return [field, ...extra];
 }
 
-/** The calls of the columns, without repeats and mathematical functions. */
+/** Returns the distinct calls in the columns, excluding math functions. */
 function uniqueCalls(fields: readonly Field[]): Call[] {
   const found = new Map<string, Call>();
   const visit = (expression: Expression): void => {
@@ -180,10 +182,11 @@ function uniqueCalls(fields: readonly Field[]): Call[] {
   return [...found.values()];
 }
 
-/** Equal for equal calls. */
+/** Returns a string that identifies a call, so that equal calls have equal keys. */
 export function callKey(call: Call): string {
   const first = call.args[0];
-  // The usual call has one field. JSON with a replacer is slow, and never starts with a digit.
+  // Avoid slow JSON for the usual one-field call. This key starts with a digit, so it cannot
+  // collide.
   if (call.args.length === 1 && first?.kind === "reference") {
     return `${call.name.length} ${call.name} ${first.cast} ${first.name}`;
   }

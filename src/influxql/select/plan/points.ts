@@ -1,6 +1,7 @@
 /**
- * Points of one stream (a series, or a group of rows of a subquery) as the query sees them: columns
- * by *slot* instead of by field id, cast to the slot's type; tags; filtered by the condition.
+ * The query's view of a batch from one stream (a series, or a row group of a subquery). Values are
+ * addressed by *slot* (see plan.ts) instead of by field id, and are cast to the slot's type. They
+ * include tags, and the points are already filtered by the condition.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Column } from "../../../models/series/columns/column.ts";
@@ -15,30 +16,30 @@ import type { MixedColumn } from "./cast-column.ts";
 import { castColumn, joinedColumn, joinedSummary } from "./cast-column.ts";
 import type { Slot } from "./plan.ts";
 
-/** Where the slots' values are in the batches of one input. */
+/** Maps a query's slots to the columns and tags of one input. */
 export interface Binding {
   readonly slots: readonly Slot[];
-  /** By slot: place of the column in a batch, or -1. */
+  /** The index of each slot's column in a batch, or -1 if it has none. */
   readonly places: readonly number[];
-  /** Slots that are tags of the stream, with the tag's name. */
+  /** The tag name of each slot that reads a tag of the stream. */
   readonly tagSlots: ReadonlyMap<number, string>;
-  /** Whether the points are rows of a subquery: they count even if no slot has a value. */
+  /** Whether the points are rows of a subquery, which are kept even if no slot has a value. */
   readonly isRows: boolean;
-  /** Slots with a cast that leaves out or changes values: summaries of columns do not hold. */
+  /** The slots whose cast omits or changes values, which makes column summaries unusable. */
   readonly castSlots?: ReadonlySet<number>;
-  /** Slots whose fields have several types; their place is that of the first form. */
+  /** The slots whose field has several type variants. `places` refers to the first variant. */
   readonly mixedSlots?: ReadonlyMap<number, MixedColumn>;
 }
 
 const absent = Symbol("absent");
 
-/** Where a slot's values come from: a column, or the same for every point. */
+/** The source of a slot's values: a column, or a constant for all points. */
 interface SlotReader {
   readonly column: Column | undefined;
   readonly constant: Value;
 }
 
-/** A batch as a query reads it. Columns are looked up once. */
+/** A batch of points that is accessed by slot. Each column is looked up and cast only once. */
 export class Points {
   readonly startHour: number;
   readonly count: number;
@@ -69,7 +70,7 @@ export class Points {
     return this.binding.isRows;
   }
 
-  /** Column of a slot that is a field; undefined: no point has it. */
+  /** Returns the column of a field slot, or undefined if no point has the field. */
   column(slot: number): Column | undefined {
     const known = this.#columns[slot];
     if (known !== undefined) return known === absent ? undefined : known;
@@ -85,7 +86,7 @@ export class Points {
     return own && castColumn(own, this.binding.slots[slot]?.type ?? "unknown");
   }
 
-  /** Summary of a slot's column, if it is known and holds for the slot's type. */
+  /** Returns the summary of a slot's column if one is stored and remains valid after the cast. */
   summary(slot: number): ColumnSummary | "absent" | undefined {
     const place = this.binding.places[slot] ?? -1;
     if (place === -1) return "absent";
@@ -95,7 +96,7 @@ export class Points {
     return this.binding.castSlots?.has(slot) === true && summary !== "absent" ? undefined : summary;
   }
 
-  /** The value of a slot, a tag's too; null: the point has none. */
+  /** Returns a point's value for a field or tag slot, or null if it has none. */
   value(slot: number, row: number): Value {
     const { column, constant } = this.#readers[slot] ?? this.#makeReader(slot);
     if (column === undefined) return constant;
@@ -118,7 +119,7 @@ export class Points {
   }
 }
 
-/** Value of a tag; undefined: there is none, or an empty one. */
+/** Returns the value of a tag, or undefined if the tag is missing or empty. */
 export function tagValue(tags: Tags, key: string): string | undefined {
   for (const tag of tags) if (tag[0] === key) return tag[1] === "" ? undefined : tag[1];
   return undefined;
@@ -128,7 +129,7 @@ export function has(column: Column, row: number): boolean {
   return column.present === undefined || column.present[row] === 1;
 }
 
-/** The value of a point that has one. */
+/** Returns the value in a row of a column. The value must be present. */
 export function valueAt(column: Column, row: number): FieldValue {
   const value = column.values[row] ?? 0;
   if (typeof value === "number" && column.type !== fieldType.boolean) return value;
@@ -136,7 +137,7 @@ export function valueAt(column: Column, row: number): FieldValue {
   return typeof value === "bigint" ? narrowed(value) : value;
 }
 
-/** The points at `rows` of a batch, ascending. */
+/** A batch that contains only the given rows of another batch. `rows` must be ascending. */
 export class SelectedBatch implements PointBatch {
   readonly startHour: number;
   readonly count: number;
@@ -217,7 +218,7 @@ function pickFloats(values: Float64Array, rows: Uint32Array): Float64Array {
 
 const copyBindings = new WeakMap<Binding, Binding>();
 
-/** The same slots, read from a copy: columns are at the places of their slots. */
+/** Returns the binding for copied batches, in which each column's index equals its slot. */
 export function copyBinding(binding: Binding): Binding {
   return getOrCreate(copyBindings, binding, () => {
     const { slots, places, tagSlots, isRows } = binding;

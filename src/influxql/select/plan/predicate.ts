@@ -1,9 +1,9 @@
 /**
- * The condition of WHERE on tags and fields. The tags of a series are known, so comparisons of them
- * are evaluated once (`reduceForTags`). Only the rest is evaluated for every point, a batch at a
- * time (`compileFilter`).
+ * Evaluates the WHERE condition on tags and fields. Tag comparisons are evaluated once per series
+ * (`reduceForTags`). Only the rest is evaluated for every point, a batch at a time
+ * (`compileFilter`).
  *
- * A name that is neither a field nor a tag is a tag that no series has: its value is "".
+ * A name that is neither a field nor a tag is treated as a missing tag, whose value is "".
  */
 import type { Binary, BinaryOperator, Call, Expression, Reference } from "../../ast.ts";
 import { isNumberType } from "../../../models/series/columns/field-type.ts";
@@ -17,13 +17,13 @@ import { QueryError } from "../compile/query-error.ts";
 import { castType } from "../compile/types.ts";
 
 export interface TagNames {
-  /** Whether a name is that of a field. */
+  /** Returns whether a name refers to a field. */
   readonly isField: (name: string) => boolean;
-  /** The value of a tag of the series, "" if it has none. */
+  /** Returns the series' value for a tag, or "" if it lacks the tag. */
   readonly tag: (name: string) => string;
 }
 
-/** The condition with everything about tags decided: true and false, or what remains. */
+/** Evaluates the tag comparisons of a condition. Returns a boolean or the remaining expression. */
 export function reduceForTags(condition: Expression, names: TagNames): Expression | boolean {
   switch (condition.kind) {
     case "parens":
@@ -70,7 +70,7 @@ function reduceComparison(condition: Binary, names: TagNames): Expression | bool
   });
 }
 
-/** Two tags compared: as in 1.x it only counts whether the series has them. */
+/** Compares two tags. As in InfluxDB 1.x, `=` is true only if the series has both. */
 function bothTags(operator: BinaryOperator, left: string, right: string): boolean {
   return operator === "=" ? left !== "" && right !== "" && left === right : left !== right;
 }
@@ -81,12 +81,14 @@ function tagNamed(expression: Expression, names: TagNames): string | undefined {
   return isTag(expression, names.isField) ? expression.name : undefined;
 }
 
-/** Whether a name means a tag: without a cast it does when there is no such field. */
+/**
+ * Returns whether a reference is to a tag. Without a cast, any name that is not a field is a tag.
+ */
 export function isTag({ name, cast }: Reference, isField: (name: string) => boolean): boolean {
   return cast === undefined ? !isField(name) : cast === "tag";
 }
 
-/** The expression with tags replaced by their values. */
+/** Returns the expression with tags replaced by their values. */
 function withTags(expression: Expression, names: TagNames): Expression {
   switch (expression.kind) {
     case "reference": {
@@ -121,7 +123,7 @@ function withTags(expression: Expression, names: TagNames): Expression {
   }
 }
 
-/** True or false if no field is left inside. */
+/** Evaluates a condition that references no fields, and returns any other condition unchanged. */
 function decided(condition: Expression): Expression | boolean {
   if (anyExpression(condition, ({ kind }) => kind === "reference")) return condition;
   const compiled = compileExpression<undefined>(condition, () => {
@@ -130,7 +132,7 @@ function decided(condition: Expression): Expression | boolean {
   return compiled.evaluate(undefined) === true;
 }
 
-/** Returns which points of a batch fulfil a condition: 1 or 0 of each. */
+/** Returns one flag per point of a batch, which is 1 if the point satisfies the condition. */
 export type Filter = (points: Points) => Uint8Array;
 
 /** A field that a filter reads. */
@@ -139,7 +141,7 @@ export interface FilterField {
   readonly type: ColumnType;
 }
 
-/** Finds a field as it is, or as a cast wants it. */
+/** Returns the slot and type of a referenced field, taking its cast into account. */
 type FindField = (reference: Reference) => FilterField;
 
 export function compileFilter(condition: Expression, fieldOf: FindField): Filter {
@@ -210,7 +212,9 @@ interface Comparand {
   readonly limit: number;
 }
 
-/** `field > 90` over doubles, the usual case, without a value per point. */
+/**
+ * Compiles the common case `field > 90` to a tight loop. Returns undefined for other conditions.
+ */
 function compileNumberFilter(condition: Expression, fieldOf: FindField): Filter | undefined {
   if (condition.kind !== "binary" || condition.left.kind !== "reference") return undefined;
   if (condition.left.cast !== undefined) return undefined;
@@ -233,7 +237,9 @@ function compileNumberFilter(condition: Expression, fieldOf: FindField): Filter 
   };
 }
 
-/** Whether a name in a regular expression's condition fits; for the index. */
+/**
+ * Returns whether a tag value satisfies a comparison with a string or regex. Index lookups use it.
+ */
 export function matches(operator: BinaryOperator, value: string, operand: Expression): boolean {
   if (operand.kind === "regex") {
     return compilePattern(operand.source).test(value) === (operator === "=~");

@@ -1,4 +1,4 @@
-/** Rows of a query one at a time, with a look at the next one. */
+/** Reads the rows of a query one at a time, with one row of lookahead. */
 import type { Value } from "../../result.ts";
 
 export type Row = readonly Value[];
@@ -13,7 +13,7 @@ export class RowReader {
     this.#source = source[Symbol.asyncIterator]();
   }
 
-  /** The next row; undefined: there is none, or it has to be waited for (fill). */
+  /** The next row. It is undefined at the end, or if fill() must be awaited first. */
   get next(): Row | undefined {
     return this.#rows[this.#place];
   }
@@ -37,7 +37,7 @@ export class RowReader {
   }
 }
 
-/** The time a row starts with. */
+/** Returns the timestamp in a row's first column. */
 export function timeOfRow(row: Row): bigint {
   const [time] = row;
   return typeof time === "bigint" ? time : 0n;

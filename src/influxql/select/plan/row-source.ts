@@ -12,21 +12,21 @@ import type { TimeBounds } from "../compile/time-bounds.ts";
 export interface RowGroup {
   readonly name: string;
   readonly tags: Tags;
-  /** Whether its rows are the results of selectors, of times that say nothing about their order. */
+  /** Whether the rows come from selectors, so that groups are concatenated, not merged by time. */
   readonly isUnordered: boolean;
   /**
-   * Columns of text that order rows of equal time, unless what the heap does decides; undefined:
-   * the order of groups does.
+   * The string columns that order rows with equal times. Remaining ties follow the heap's order. If
+   * undefined, the order of the groups decides.
    */
   readonly tieColumns: readonly string[] | undefined;
-  /** The rows within the bounds as batches, in the order of the query's direction. */
+  /** Returns the rows within the bounds as batches, in the query's time order. */
   batches(bounds: TimeBounds): AsyncIterable<PointBatch>;
 }
 
 export interface RowSource {
   readonly columns: SourceColumns;
-  /** Names of the columns by their place in the batches. */
+  /** The column names, in the order of the batches' columns. */
   readonly columnNames: readonly string[];
-  /** In their order. */
+  /** Returns the source's groups in result order. */
   planGroups(): PausedWork<List<RowGroup>>;
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the series a condition may hold for, in the index of tags: postings joined by AND and OR.
- * The set found is exact for conditions on tags, and no smaller than needed where fields take part.
+ * Uses the tag index to find the series that may satisfy a condition, by intersecting and uniting
+ * posting lists. The result is exact for conditions on tags, and a superset if fields are involved.
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { Binary, Expression } from "../../ast.ts";
@@ -15,15 +15,15 @@ export interface FinderOptions {
   readonly isField: (name: string) => boolean;
 }
 
-/** Values of a tag that are looked at between two pauses. */
+/** The number of tag values processed between two pauses. */
 const VALUES_UNPAUSED = 256;
 
-/** Ids, ascending. */
+/** Returns the ids of the candidate series in ascending order. */
 export function findSeries(condition: Expression | undefined, options: FinderOptions): Uint32Array {
   return finishWork(seekSeries(condition, options));
 }
 
-/** As findSeries(), with pauses. */
+/** Works like findSeries(), but can be paused. */
 export function* seekSeries(
   condition: Expression | undefined,
   options: FinderOptions,
@@ -31,7 +31,7 @@ export function* seekSeries(
   return (yield* bound(condition, options)) ?? options.data.allSeries(options.info);
 }
 
-/** Series for which the condition can be true; undefined: all. */
+/** Returns the series for which the condition can be true, or undefined for all series. */
 function* bound(
   condition: Expression | undefined,
   options: FinderOptions,
@@ -109,7 +109,7 @@ function uniteAll(parts: readonly Uint32Array[]): Uint32Array {
     all.set(part, at);
     at += part.length;
   }
-  // A series has one value of a tag: parts do not overlap.
+  // A series has only one value per tag, so the parts contain no duplicates.
   return all.sort();
 }
 
@@ -146,7 +146,7 @@ function without(a: Uint32Array, b: Uint32Array): Uint32Array {
   });
 }
 
-/** Order of series keys of one measurement. */
+/** Compares the tags of two series of one measurement in series key order. */
 export function compareTags(
   a: readonly (readonly [string, string])[],
   b: readonly (readonly [string, string])[],

@@ -1,4 +1,4 @@
-/** The positions of several streams, with their current batches. */
+/** Cursors that track the current batch and row of each stream during a merge. */
 import type { Value } from "../../result.ts";
 import type { Stream } from "./groups.ts";
 import type { Points } from "./points.ts";
@@ -8,26 +8,26 @@ import type { TimeBounds } from "../compile/time-bounds.ts";
 
 export interface CursorOptions {
   readonly bounds: TimeBounds;
-  /** A point of a series takes part if it has a value in one of these slots. */
+  /** A stored point is included only if it has a value in at least one of these slots. */
   readonly driving: readonly number[];
-  /** How many rows are likely to be enough. */
+  /** An estimate of how many rows the caller needs. */
   readonly rowsWanted: number;
 }
 
-/** Streams by their numbers; where one stands is noted in the heap, too. */
+/** Cursors addressed by stream index. They also write each stream's current time to the heap. */
 export interface StreamCursors {
-  /** Opens a stream; false: it has no point. */
+  /** Opens a stream at its first point. Returns false if it is empty. */
   open(place: number, stream: Stream): boolean | Promise<boolean>;
-  /** Moves on to the next point; false: there is none. */
+  /** Advances a stream to its next point. Returns false at the end. */
   next(place: number): boolean | Promise<boolean>;
-  /** The batch that the stream stands in, and its row there. */
+  /** Returns a stream's current batch. rowOf() returns its current row in that batch. */
   pointsOf(place: number): Points;
   rowOf(place: number): number;
-  /** A value of the point that it stands at. */
+  /** Returns a value of a stream's current point. */
   valueOf(place: number, slot: number): Value;
 }
 
-/** Whether a point takes part. */
+/** Returns whether a point is included: it is a subquery row or has a value in a `driving` slot. */
 export function takesPart(points: Points, row: number, driving: readonly number[]): boolean {
   if (points.isRows) return true;
   for (const slot of driving) {
@@ -39,7 +39,7 @@ export function takesPart(points: Points, row: number, driving: readonly number[
 
 type Next = () => Points | undefined | Promise<Points | undefined>;
 
-/** Every stream stays open with its batch: quick, and for a bounded number of streams. */
+/** Keeps every stream open with its current batch, which is fast but suits only few streams. */
 export class OpenCursors implements StreamCursors {
   readonly #heap: StreamHeap;
   readonly #bounds: TimeBounds;
@@ -100,7 +100,7 @@ export class OpenCursors implements StreamCursors {
     return this.#settle(place);
   }
 
-  /** Moves on to the next row of the batch that takes part; false: there is none. */
+  /** Skips to the next included row of the current batch. Returns false if there is none. */
   #settle(place: number): boolean {
     const points = this.pointsOf(place);
     let row = this.rowOf(place);

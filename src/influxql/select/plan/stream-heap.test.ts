@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { StreamHeap } from "./stream-heap.ts";
 
-/** Points of each stream: hour and offset, in the order in which they are read. */
+/** The points of each stream as pairs of hour and offset, in scan order. */
 const streams = [
   [
     [0, 5],

@@ -1,13 +1,13 @@
 /**
- * Which of many streams has the next point: the streams that stand in the window of time that is
- * read, as a binary heap of their numbers, and those that wait for a later window.
+ * Selects the stream with the next point during a merge. Streams in the current storage window are
+ * kept in a binary heap, while the others wait for their window.
  *
- * Points of equal time come in the order that the heap happens to have, and clients have got used
- * to the order of 1.x: so the heap moves its streams exactly as the one of 1.x (Go's container/heap
- * with one heap per shard, filled in the order of series) does.
+ * The order of points with equal times depends on the heap's internal layout, and clients rely on
+ * the order of InfluxDB 1.x. The heap therefore moves its elements exactly as 1.x does (Go's
+ * container/heap, with one heap per shard that is filled in series order).
  */
 export class StreamHeap {
-  /** By stream: start of the window that its point lies in, and the point's offset there. */
+  /** The time of each stream's current point, as a window start hour and an offset. */
   readonly hours: number[] = [];
   readonly offsets: number[] = [];
   readonly #isLessAtOneTime: (a: number, b: number) => boolean;
@@ -20,12 +20,12 @@ export class StreamHeap {
     this.#isLessAtOneTime = isLessAtOneTime;
   }
 
-  /** Adds a stream that stands at a point. */
+  /** Adds a stream that is positioned at its first point. */
   add(stream: number): void {
     this.#waiting.push(stream);
   }
 
-  /** Removes the stream that is next; undefined: there is none. */
+  /** Removes and returns the stream with the next point, or undefined if none is left. */
   pop(): number | undefined {
     if (this.#heap.length === 0) this.#enterWindow();
     const last = this.#heap.length - 1;
@@ -35,7 +35,7 @@ export class StreamHeap {
     return this.#heap.pop();
   }
 
-  /** Puts a stream back that moved on; `hour`: where it stood before. */
+  /** Reinserts a stream after it has advanced. `hour` is the window of its previous point. */
   push(stream: number, hour: number): void {
     if (this.hours[stream] !== hour) {
       this.#waiting.push(stream);
@@ -52,7 +52,7 @@ export class StreamHeap {
     }
   }
 
-  /** Builds the heap of all streams in the next window, in their order. */
+  /** Builds the heap from the streams in the next window, starting in stream order. */
   #enterWindow(): void {
     const { hours } = this;
     let next: number | undefined;

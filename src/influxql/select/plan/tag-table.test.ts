@@ -4,7 +4,7 @@ import { unlimitedMemory } from "../../held-memory.ts";
 import { finishWork } from "./pacer.ts";
 import { TagTable } from "./tag-table.ts";
 
-test("TagTable groups series by name and tags, a missing tag being as an empty one", () => {
+test("TagTable groups series by name and tags, and treats a missing tag as empty", () => {
   const table = new TagTable(5, unlimitedMemory);
   table.add("m", [
     ["host", "b"],

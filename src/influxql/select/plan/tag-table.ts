@@ -1,7 +1,7 @@
 /**
- * Stores names and tags of very many series as numbers: a column for each tag, each text only once.
- * It sorts them in the order of the result, group by group, and returns the tags of one series on
- * request.
+ * Stores the names and tags of very many series (its *members*) compactly, with one
+ * dictionary-encoded column per tag. It sorts the series into result groups, and rebuilds the tags
+ * of a series on demand.
  */
 import { compareKeys } from "../../../base/key.ts";
 import { sortPlaces } from "../../functions/paused-sort.ts";
@@ -9,20 +9,20 @@ import type { HeldMemory } from "../../held-memory.ts";
 import type { Tags } from "../../select-data.ts";
 import type { PausedWork } from "./pacer.ts";
 
-/** Members between two pauses. */
+/** The number of series processed between two pauses. */
 const MEMBERS_UNPAUSED = 4096;
-/** Bytes that a text takes, and how it is found, besides its characters. */
+/** The estimated memory usage of a string and its map entry, excluding its characters. */
 const TEXT_BYTES = 72;
 const NUMBER_BYTES = 4;
 
 export interface GroupedPlaces {
-  /** Places of the members, by group, and in a group in the order of its streams. */
+  /** The member indexes, sorted by group and then in stream order. */
   readonly places: Uint32Array;
-  /** Where each group begins in `places`; and the end of the last one. */
+  /** The start of each group in `places`, followed by the end of the last group. */
   readonly starts: Uint32Array;
 }
 
-/** Texts of members: 0 where there is none, else the place of the text plus 1. */
+/** A dictionary-encoded column. Each member has its string's index plus 1, or 0 if it has none. */
 class TextColumn {
   numbers: Uint32Array;
   texts: string[] = [];
@@ -49,7 +49,7 @@ class TextColumn {
     return this.texts[(this.numbers[member] ?? 0) - 1];
   }
 
-  /** Numbers the texts in their order: then numbers compare as texts do. */
+  /** Renumbers the strings in sorted order, so that comparing numbers compares the strings. */
   *rank(): PausedWork<void> {
     this.#known.clear();
     const { texts, numbers } = this;
@@ -71,11 +71,11 @@ export class TagTable {
   readonly #memory: HeldMemory;
   readonly #names: TextColumn;
   readonly #columns = new Map<string, TextColumn>();
-  /** By their keys, once all members are there. */
+  /** The columns sorted by tag key. group() fills this in. */
   #sorted: readonly (readonly [string, TextColumn])[] = [];
   #count = 0;
 
-  /** `capacity`: how many members there may be. */
+  /** `capacity` is the maximum number of members. */
   constructor(capacity: number, memory: HeldMemory) {
     this.#capacity = capacity;
     this.#memory = memory;
@@ -110,8 +110,9 @@ export class TagTable {
   }
 
   /**
-   * Groups the members by their names and these tags, a missing one being as an empty one. In a
-   * group they come in the order of series keys, or as they were added. Nothing is added after it.
+   * Groups the members by name and by the given tags, treating a missing tag as empty. Each group
+   * is in series key order if `isOrdered`, and otherwise in insertion order. No members may be
+   * added afterwards.
    */
   *group(dimensions: readonly string[], isOrdered: boolean): PausedWork<GroupedPlaces> {
     yield* this.#names.rank();
@@ -139,14 +140,16 @@ export class TagTable {
     return { places, starts: Uint32Array.from([...starts, places.length]) };
   }
 
-  /** As compareTags(): key, value, key, value …; tags that end first come first. */
+  /**
+   * Orders two members like compareTags(): by key and value in turn, with a prefix sorting first.
+   */
   #compareTags(a: number, b: number): number {
     for (const [at, [, { numbers }]] of this.#sorted.entries()) {
       const one = numbers[a] ?? 0;
       const two = numbers[b] ?? 0;
       if (one === two) continue;
       if (one !== 0 && two !== 0) return one - two;
-      // One of them lacks the key: its next tag has a later one, if it has a next tag.
+      // The member that lacks this key sorts later if it has a further tag, and earlier otherwise.
       const lacking = one === 0 ? a : b;
       const hasMore = this.#sorted.slice(at + 1).some(([, other]) => other.numbers[lacking] !== 0);
       return (one === 0) === hasMore ? 1 : -1;

@@ -1,13 +1,13 @@
 /**
- * Explains empty results for which 1.x gives no reason: unknown names, text between double quotes,
- * a range in the future.
+ * Warns about likely causes of an empty result, which InfluxDB 1.x does not explain: unknown names,
+ * a string in double quotes, or a time range in the future.
  */
 import type { Expression } from "../../ast.ts";
 import type { SelectContext } from "../../result.ts";
 import { anyExpression } from "../../walk.ts";
 import type { Input, SelectPlan } from "./plan.ts";
 
-/** How warnings about names begin that no measurement of the query has. */
+/** The prefix of the warning about a name that none of the query's measurements has. */
 export const unknownName = "there is no field or tag";
 
 export function warnOfPlan(plan: SelectPlan, context: SelectContext): void {

@@ -1,7 +1,7 @@
 /**
- * Aggregates per window (slot) of a group. An accumulator receives spans of points: a column of a
- * batch, from one row to another, all in one window. Sums, counts and extremes keep a few numbers
- * per window; functions of all values (median …) keep the values.
+ * Accumulators compute an aggregate for each window of a group. Here, `slot` is the window's
+ * number. The input is spans: ranges of rows of one column that lie in one window. Sums, counts and
+ * extremes keep a few numbers per window, while functions such as median() keep all values.
  */
 import type { Column } from "../../../models/series/columns/column.ts";
 import type { ColumnSummary } from "../../../models/series/columns/series-scan.ts";
@@ -22,13 +22,13 @@ import { QueryError } from "../compile/query-error.ts";
 export interface PointSpan {
   readonly points: Points;
   readonly column: Column;
-  /** Rows from … to - 1. */
+  /** The span covers the rows from `from` to `to` (exclusive). */
   readonly from: number;
   readonly to: number;
   readonly slot: number;
 }
 
-/** A result: its value, and for selectors the point it is of. */
+/** A result value and, for selectors, the point that it came from. */
 export interface Cell {
   readonly value: FieldValue;
   readonly points?: Points;
@@ -38,16 +38,20 @@ export interface Cell {
 export interface Accumulator {
   reset(): void;
   fold(span: PointSpan): void;
-  /** Adds a whole batch by its summary; false: it has to be folded. */
+  /**
+   * Adds a whole batch using only its summary. Returns false if the caller must use fold() instead.
+   */
   foldSummary(summary: ColumnSummary, slot: number): boolean;
   /**
-   * Results of a window, in the order in which they come out; usually one or none. They are work
-   * with pauses where they come of all values of it.
+   * Returns the results of a window in output order, usually one or none. Functions that process
+   * all values of the window return pausable work instead.
    */
   results(slot: number): readonly Cell[] | PausedWork<readonly Cell[]>;
-  /** Appends what it has of a window, for merge() of another accumulator of the same call. */
+  /**
+   * Appends the state of a window to `state`, for merge() on another accumulator of the same call.
+   */
   save?(slot: number, state: SavedState): void;
-  /** Adds what was saved from `at` on; returns where that ends. */
+  /** Merges the saved state that starts at index `at`, and returns the index after it. */
   merge?(slot: number, state: Readonly<SavedState>, at: number): number;
 }
 
@@ -91,7 +95,7 @@ function countPresent({ present }: Column, from: number, to: number): number {
   return count;
 }
 
-/** sum() and mean(). */
+/** Implements sum() and mean(). */
 export class SumAccumulator implements Accumulator {
   readonly #sums: Int[] = [];
   readonly #counts: number[] = [];
@@ -173,13 +177,13 @@ function sumInts(span: PointSpan): Int {
   return exact;
 }
 
-/** min(), max(), first() and last(): the point that is best. */
+/** Implements min(), max(), first() and last() by keeping the best point of each window. */
 export class BestAccumulator implements Accumulator {
   readonly #values: FieldValue[] = [];
   readonly #points: Points[] = [];
   readonly #rows: number[] = [];
   readonly #kind: "min" | "max" | "first" | "last";
-  /** Whether it matters which point it is, or just its value. */
+  /** Whether the selected point is needed, rather than only its value. */
   readonly #keepsPoint: boolean;
 
   constructor(kind: "min" | "max" | "first" | "last", keepsPoint: boolean) {
@@ -237,7 +241,7 @@ export class BestAccumulator implements Accumulator {
     }
   }
 
-  /** Of equal values the earlier point counts, of equal times isBetterAtOneTime(). */
+  /** For equal values, the earlier point wins. For equal times, isBetterAtOneTime() decides. */
   #isBetter(slot: number, before: FieldValue, found: Required<Cell>): boolean {
     const { value, points, row } = found;
     if (this.#kind === "min" && value !== before) return value < before;
@@ -261,7 +265,7 @@ export class BestAccumulator implements Accumulator {
     return points === undefined ? [{ value }] : [{ value, points, row: this.#rows[slot] ?? 0 }];
   }
 
-  /** Where only the value matters. */
+  /** Saves only the value, so it must not be used if the point is needed. */
   save(slot: number, state: SavedState): void {
     state.push(this.#values[slot]);
   }
@@ -277,7 +281,7 @@ export class BestAccumulator implements Accumulator {
   }
 }
 
-/** The greater value of one time is the first and the last one, but of booleans false is first. */
+/** Breaks a time tie for first() and last(). The greater value wins, but first() prefers false. */
 export function isBetterAtOneTime(
   value: FieldValue,
   before: FieldValue,
@@ -340,14 +344,14 @@ export interface PointPlace {
   readonly row: number;
 }
 
-/** Order of two points by time. */
+/** Compares two points by time. */
 export function compareTimes(a: PointPlace, b: PointPlace): number {
   const hours = a.points.startHour - b.points.startHour;
   const offsets = (a.points.offsets[a.row] ?? 0) - (b.points.offsets[b.row] ?? 0);
   return hours * 3.6e12 + offsets;
 }
 
-/** spread(): greatest minus least. */
+/** Implements spread(), the maximum minus the minimum. */
 export class SpreadAccumulator implements Accumulator {
   readonly #least = new BestAccumulator("min", false);
   readonly #greatest = new BestAccumulator("max", false);
@@ -389,19 +393,21 @@ export class SpreadAccumulator implements Accumulator {
   }
 }
 
-/** The points of a window in the order of time; points of equal time in the order of series. */
+/** The buffered values of a window and, if they are kept, the batch and row of each. */
 export interface Collected {
   readonly values: readonly FieldValue[];
   readonly points: readonly Points[];
   readonly rows: readonly number[];
 }
 
-/** What functions of all values need to know: values alone, or which points they are, and when. */
+/**
+ * The input that a function needs: only values, also their points, or the points sorted by time.
+ */
 export type Keeping = "values" | "points" | "points by time";
 
 export type FinishCollected = (collected: Collected) => PausedWork<readonly Cell[]>;
 
-/** Functions of all values of a window. */
+/** Buffers all values of each window for functions such as median(). */
 export class CollectAccumulator implements Accumulator {
   readonly #windows: { values: FieldValue[]; points: Points[]; rows: number[] }[] = [];
   readonly #finish: FinishCollected;
@@ -415,7 +421,7 @@ export class CollectAccumulator implements Accumulator {
     this.#finish = finish;
   }
 
-  /** More than so many values at once end the query; 0: no limit. */
+  /** Sets the memory account, and the maximum number of buffered values (0 means unlimited). */
   holdAtMost(values: number, memory: HeldMemory): void {
     this.#heldMax = values;
     this.#memory = memory;
@@ -427,7 +433,7 @@ export class CollectAccumulator implements Accumulator {
     this.#held = 0;
   }
 
-  /** What a value takes; more where it is remembered which point it is of. */
+  /** The estimated memory per value, which is higher if the value's point is kept too. */
   get #valueBytes(): number {
     return this.#keeping === "values" ? 12 : 32;
   }
@@ -460,7 +466,7 @@ export class CollectAccumulator implements Accumulator {
   }
 }
 
-/** Values that are looked at between two pauses. */
+/** The number of values processed between two pauses. */
 const STEP = 16_384;
 
 function* inOrder(collected: Collected): PausedWork<Collected> {
@@ -484,7 +490,7 @@ function* inOrder(collected: Collected): PausedWork<Collected> {
   return sorted;
 }
 
-/** Compares points by time, as compareTimes() does, at their places. */
+/** Returns a comparator that orders indexes of collected points by time, like compareTimes(). */
 export function* timeComparison({
   points,
   rows,

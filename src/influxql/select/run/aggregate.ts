@@ -1,9 +1,10 @@
 /**
- * Computes the calls of a SELECT for one group. Calls are taken apart into *leaves*, which read
- * points: functions of windows (accumulators, all fed by one scan) and functions of points in order
- * of time (derivative(v)). What stands around a leaf (derivative(mean(v))) works on its result.
+ * Computes the function calls of a SELECT for one group. The *leaves* of each call read points.
+ * They are either per-window aggregates, which share one scan, or functions of time-ordered points
+ * such as derivative(v). An enclosing call, as in derivative(mean(v)), transforms its leaf's
+ * result.
  *
- * A function around windows needs windows before the first one: its leaf reads from earlier on.
+ * If a transformation needs the window before the first one, its leaf starts reading earlier.
  */
 import type { Call, Fill } from "../../ast.ts";
 import { factsOf, isTop } from "../../functions/function-facts.ts";
@@ -43,11 +44,11 @@ export interface AggregateSettings {
   readonly random: () => number;
   readonly slotOf: (call: Call) => number;
   readonly tagSlotsOf: (call: Call) => readonly number[] | undefined;
-  /** Whether the only call is a selector: then without windows its points keep their times. */
+  /** Whether the only call is a selector, whose points keep their times if there are no windows. */
   readonly isSelector: boolean;
-  /** Slots that order points of equal time. */
+  /** The slots that order points with equal times. */
   readonly tieSlots: readonly number[];
-  /** Has the shards fold their points of a group; undefined: they cannot for this scan. */
+  /** Aggregates a group on the shards. Returns undefined if this scan cannot be pushed down. */
   readonly foldOnShards?:
     | ((group: Group, scan: WindowScan) => Promise<void> | undefined)
     | undefined;
@@ -60,14 +61,14 @@ interface WindowLeaf extends Folding {
   readonly grid: Grid;
 }
 
-/** A function of points in the order of time. */
+/** A function that reads raw points in time order. */
 interface PointLeaf {
   readonly kind: "points";
   readonly call: Call;
   readonly slot: number;
 }
 
-/** first() or last() of everything. */
+/** A call of first() or last() over the whole time range. */
 interface EdgeLeaf {
   readonly kind: "edge";
   readonly call: Call;
@@ -85,7 +86,7 @@ type CallNode = WindowLeaf | PointLeaf | EdgeLeaf | Transformation;
 /** Number of results added to a series between two checks for a pause. */
 const CELLS_PER_STEP = 1024;
 
-/** The calls of a plan, ready to be computed for one group after the other. */
+/** Computes the calls of a plan for one group at a time. */
 export class Aggregation {
   readonly #settings: AggregateSettings;
   readonly #scans: WindowScan[] = [];
@@ -96,7 +97,7 @@ export class Aggregation {
     this.#nodes = settings.plan.calls.map((call) => this.#makeNode(call, settings.bounds));
   }
 
-  /** Results of the plan's calls, in their order. */
+  /** Returns the results for a group, in the order of the plan's calls. */
   async compute(group: Group, pacer: Pacer): Promise<CallSeries[]> {
     this.reset();
     const { foldOnShards, tieSlots } = this.#settings;
@@ -108,7 +109,7 @@ export class Aggregation {
     return results;
   }
 
-  /** Lets go of what it holds of the last group. */
+  /** Releases the state of the previous group. */
   reset(): void {
     for (const scan of this.#scans) {
       scan.buckets.reset();
@@ -120,7 +121,7 @@ export class Aggregation {
     const { plan, random, heldMax, memory, slotOf, tagSlotsOf } = this.#settings;
     if (this.#isEdge(call)) return { kind: "edge", call, slot: slotOf(call) };
     const type = typeOf(call.args[0] ?? call, plan.typeOfReference);
-    // The sum behind a mean of unsigned integers is a float: large values would overflow at once.
+    // The mean of unsigned integers is summed as floats, because large values would soon overflow.
     const isInteger = type === "integer" || (type === "unsigned" && call.name !== "mean");
     const keepsPoints = this.#keepsPoints(call);
     const tagSlots = tagSlotsOf(call);
@@ -147,7 +148,7 @@ export class Aggregation {
     return { kind: "transformation", call, input: this.#makeNode(inner, extended) };
   }
 
-  /** Whether it is first() or last() of points that are stored, all in one window. */
+  /** Returns whether the call is first() or last() over stored points without GROUP BY time. */
   #isEdge({ name }: Call): boolean {
     const { compiled, inputs } = this.#settings.plan;
     if (compiled.interval !== undefined || (name !== "first" && name !== "last")) return false;
@@ -160,7 +161,7 @@ export class Aggregation {
     return plan.compiled.hasPlainColumns || (isSelector && plan.compiled.interval === undefined);
   }
 
-  /** Whether it shows in which order a function is given points of one time. */
+  /** Returns whether a function's result depends on the order of points with equal times. */
   #needsOrder(call: Call): boolean {
     return call.name === "mode" || (call.name === "percentile" && this.#keepsPoints(call));
   }
@@ -186,7 +187,7 @@ export class Aggregation {
     return leaf;
   }
 
-  /** One window more, before the first one in the order of the result. */
+  /** Extends the bounds by one window before the first window in result order. */
   #extend(bounds: TimeBounds): TimeBounds {
     const { interval } = this.#settings.plan.compiled;
     if (interval === undefined) return bounds;
@@ -241,7 +242,7 @@ export class Aggregation {
     return { times, values, points: [], rows: [] };
   }
 
-  /** The nearest stored point before or after the time range, if the function needs it. */
+  /** Returns the nearest stored point before or after the time range, if the function needs it. */
   async #neighbourOf(
     { call, slot }: PointLeaf,
     group: Group,
@@ -268,7 +269,7 @@ export class Aggregation {
     const type = typeOf(call, plan.typeOfReference);
     const inOrder = scan.buckets.order();
     const slots = scan.bounds.isAscending ? inOrder : inOrder.toReversed();
-    /** Windows with exactly one result. */
+    /** Count the windows that have exactly one result. */
     let singles = 0;
     for (const slot of slots) {
       const start = scan.buckets.startOf(slot);
@@ -311,7 +312,9 @@ export function pointFunctionOf(call: Call, settings: AggregateSettings): PointF
   });
 }
 
-/** All windows from the start (or the first point) to the end, in the order of the result. */
+/**
+ * Lists all windows from the start of the range (or the first point) to its end, in result order.
+ */
 class Grid {
   readonly #interval: TimeInterval | undefined;
   readonly #bounds: TimeBounds;
@@ -324,14 +327,14 @@ class Grid {
     this.#hasStart = hasStart;
   }
 
-  /** Whether it is known to have a value for each window, so that there is nothing to fill. */
+  /** Returns whether the series is known to have a value for every window, and so needs no fill. */
   isFull({ times, values }: CallSeries): boolean {
     const known = this.#known;
     if (known?.length !== times.length || values.includes(null)) return false;
     return times.every((time, at) => time === known[at]);
   }
 
-  /** The series with a null for every window that has no value. */
+  /** Returns the series with a null inserted for every window that has no value. */
   *spread(series: CallSeries): PausedWork<CallSeries & { values: Value[] }> {
     const times = yield* this.#starts(series.times);
     const values: Value[] = [];

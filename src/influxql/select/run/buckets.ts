@@ -1,9 +1,10 @@
 /**
- * Numbers the windows of GROUP BY time() that points fall into, so that what is computed per window
- * lies in arrays. With a known start and not too many windows, the number is the window's place
- * from the start (*dense*); else windows are numbered as they appear.
+ * Numbers the windows of GROUP BY time(), so that per-window state can be kept in arrays. If the
+ * range has a start and not too many windows, a window's number is its position in the range
+ * (*dense* numbering). Otherwise, windows are numbered as they are encountered.
  *
- * locate() is called once per span of points in one window: it also sets where the window ends.
+ * locate() also reports where the window ends, so it is called only once per run of points in a
+ * window.
  */
 import { floorDivide } from "../../../base/bigints.ts";
 import { HOUR_NS_BIG, timeAt } from "../../../models/series/catalog/series-time.ts";
@@ -12,25 +13,25 @@ import type { TimeBounds } from "../compile/time-bounds.ts";
 import type { TimeInterval } from "../compile/windows.ts";
 import { isUniform, windowCount, windowOf } from "../compile/windows.ts";
 
-/** Windows that are numbered by their place without a look-up. */
+/** The maximum number of windows for dense numbering. */
 const DENSE_MAX = 100_000;
 
 export interface BucketOptions {
-  /** Undefined: one window over everything. */
+  /** The GROUP BY interval, or undefined for a single window over the whole range. */
   readonly interval: TimeInterval | undefined;
   readonly bounds: TimeBounds;
-  /** Whether the bounds' start was said, and not just the least time there is. */
+  /** Whether the query specified a lower time bound. */
   readonly hasStart: boolean;
-  /** Start of the one window, when there is no interval. */
+  /** The timestamp of the single window when there is no interval. */
   readonly stamp: bigint;
-  /** 0: no limit. */
+  /** The maximum number of windows, or 0 for no limit. */
   readonly bucketsMax: number;
-  /** Whether windows without points count too. */
+  /** Whether empty windows count toward the limit. */
   readonly countsEmpty: boolean;
 }
 
 export class Buckets {
-  /** Offset, in the batch given to locate(), at which the window found ends. */
+  /** The end of the window that locate() last found, as an offset from the hour passed to it. */
   endOffset = Infinity;
   readonly options: BucketOptions;
   readonly #uniform: UniformGrid | undefined;
@@ -56,18 +57,18 @@ export class Buckets {
     this.#uniform = uniform ? new UniformGrid(interval, this.#origin) : undefined;
   }
 
-  /** Whether windows are numbered by place from the start of the bounds. */
+  /** Whether windows are numbered by their position from the start of the range. */
   get isDense(): boolean {
     return this.#denseCount > 0;
   }
 
-  /** Forgets the windows of the group before. */
+  /** Discards the windows of the previous group. */
   reset(): void {
     this.#slots.clear();
     this.#starts.length = 0;
   }
 
-  /** Number of the window that an instant lies in; sets endOffset. */
+  /** Returns the number of the window that contains a time, and sets `endOffset`. */
   locate(startHour: number, offset: number): number {
     const grid = this.#uniform;
     if (grid === undefined) return this.#locateSlowly(startHour, offset);
@@ -78,7 +79,7 @@ export class Buckets {
     return known ?? this.#add(place, timeAt(startHour, offset));
   }
 
-  /** Number of the window with this start. */
+  /** Returns the number of the window that begins at `start`. */
   slotOf(start: bigint): number {
     const hour = floorDivide(start, HOUR_NS_BIG);
     return this.locate(Number(hour), Number(start - hour * HOUR_NS_BIG));
@@ -119,7 +120,7 @@ export class Buckets {
     return this.#starts[slot] ?? 0n;
   }
 
-  /** Numbers of the windows that may have points, by time. */
+  /** Returns the numbers of the windows that may have points, in time order. */
   order(): readonly number[] {
     if (this.#denseCount > 0) {
       for (let slot = this.#dense.length; slot < this.#denseCount; slot++) this.#dense.push(slot);
@@ -130,7 +131,7 @@ export class Buckets {
   }
 }
 
-/** Windows of one length: places by arithmetic on doubles, exact within a batch. */
+/** Locates equally long windows with double arithmetic, which is exact within a batch. */
 class UniformGrid {
   endOffset = 0;
   readonly #length: number;
@@ -138,7 +139,9 @@ class UniformGrid {
   readonly #shift: bigint;
   readonly #originPlace: bigint;
   #hour = NaN;
-  /** Place of the window that the hour's start lies in, and how far into it that is. */
+  /**
+   * The index of the window that contains the start of `#hour`, and the offset into that window.
+   */
   #hourPlace = 0;
   #hourInto = 0;
 

@@ -15,17 +15,17 @@ import { isWholeType } from "../../column-type.ts";
 export interface CallSeries {
   readonly times: readonly bigint[];
   readonly values: readonly Value[];
-  /** By place; undefined: there is no point. */
+  /** The batch that each value was selected from, or undefined for a computed value. */
   readonly points: readonly (Points | undefined)[];
   readonly rows: readonly number[];
 }
 
 export const emptySeries: CallSeries = { times: [], values: [], points: [], rows: [] };
 
-/** Places of a series that are looked at between two pauses. */
+/** The number of values processed between two pauses. */
 const STEP = 8192;
 
-/** Runs a function of points over a series; empty windows are passed over. */
+/** Applies a point function to a series, skipping empty windows. */
 export function* transformSeries(series: CallSeries, made: PointFunction): PausedWork<CallSeries> {
   const times: bigint[] = [];
   const values: Value[] = [];
@@ -42,22 +42,26 @@ export function* transformSeries(series: CallSeries, made: PointFunction): Pause
   return { times, values, points: [], rows: [] };
 }
 
-/** The value of a call without a row where another call has one: only fill(number) fills it. */
+/**
+ * Returns a call's value in a row that only other calls produced: null, except with fill(number).
+ */
 export function missingValue(fill: Fill | undefined, type: ColumnType): Value {
   return fill?.mode === "number" ? fillNumber(fill.value, type) : null;
 }
 
-/** What fill(number) puts into a plain column: the number, whatever the type of the column is. */
+/**
+ * Returns the fill(number) value of a plain column, which is numeric whatever the column's type.
+ */
 export function plainFill(value: number | bigint, type: ColumnType): Value {
   return isWholeType(type) ? fillNumber(value, type) : Number(value);
 }
 
-/** The number of fill(number) as a value of a type. */
+/** Converts the argument of fill(number) to a column's type. */
 function fillNumber(value: number | bigint, type: ColumnType): Value {
   if (type === "float") return Number(value);
   if (type === "integer") return typeof value === "bigint" ? toInt(value) : truncateToInt(value);
   if (type === "unsigned") return fitInto(value, type) ?? null;
-  // These types have no numbers: InfluxDB uses their zero value.
+  // For strings and booleans, InfluxDB fills with the type's zero value.
   if (type === "string") return "";
   return type === "boolean" ? false : null;
 }
@@ -68,7 +72,7 @@ export interface FillOptions {
   readonly type: ColumnType;
 }
 
-/** Fills the nulls of values on a whole grid of windows, in the order of the result. */
+/** Applies fill() in place to an array that has one value per window, in result order. */
 export function fillValues(values: Value[], options: FillOptions): void {
   const { fill, isCount, type } = options;
   const mode = fill?.mode ?? "null";
@@ -85,13 +89,15 @@ export function fillValues(values: Value[], options: FillOptions): void {
   }
 }
 
-/** The value of all empty windows; null: they have none, or not the same. */
+/** Returns the constant that fills empty windows, or null if the fill mode has no constant. */
 export function fillConstant({ fill, isCount, type }: FillOptions): Value {
   if (fill?.mode === "number") return fillNumber(fill.value, type);
   return isCount && (fill?.mode ?? "null") === "null" ? 0 : null;
 }
 
-/** What FILL(linear) puts `at` windows after one value, when the next is `steps` after it. */
+/**
+ * Interpolates for FILL(linear) at `at` windows after `from`, where `to` is `steps` windows away.
+ */
 export function valueBetween(
   from: Value,
   to: Value,

@@ -1,7 +1,7 @@
 /**
- * stddev() from three numbers for each window, which shards can add up: count, mean, and the sum of
- * squared distances from it (Chan, Golub and LeVeque, 1979). 1.x goes over all values twice, so the
- * last digits may differ.
+ * Computes stddev() from three numbers per window that can be merged across shards: the count, the
+ * mean and the sum of squared deviations (Chan, Golub and LeVeque, 1979). InfluxDB 1.x makes two
+ * passes over all values instead, so the last digits may differ.
  */
 import type { SavedState } from "../../point-shards.ts";
 import { has, valueAt } from "../plan/points.ts";

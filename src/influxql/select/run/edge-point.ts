@@ -1,6 +1,6 @@
 /**
- * The first or the last point of a group that has a value. Of points of one time 1.x compares just
- * the two that it reads first.
+ * Finds the first or last point of a group that has a value. Among points with the same time, it
+ * compares only the first two that it reads, as InfluxDB 1.x does.
  */
 import type { FieldValue } from "../../functions/point-function.ts";
 import type { PointPlace } from "./accumulators.ts";
@@ -15,7 +15,7 @@ import { mergePoints } from "./merge-points.ts";
 export interface EdgeOptions extends Omit<MergeOptions, "driving" | "rowsWanted"> {
   readonly slot: number;
   readonly isFirst: boolean;
-  /** The time of the result; undefined: that of the point. */
+  /** The timestamp of the result, or undefined to use the point's time. */
   readonly time: bigint | undefined;
 }
 

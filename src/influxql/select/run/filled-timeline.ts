@@ -1,4 +1,4 @@
-/** Timelines (timeline.ts) with values for empty windows: FILL. */
+/** Implements FILL for timelines (timeline.ts) by supplying values for empty windows. */
 import type { ColumnType } from "../../column-type.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
 import { windowOf, windowsBetween } from "../compile/windows.ts";
@@ -7,10 +7,12 @@ import { valueBetween } from "./call-series.ts";
 import { borderAfter, borderBefore, spanOfBoth, valuesAfter, valuesBefore } from "./timeline.ts";
 import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
 
-/** Windows that are filled between two checks for a pause. */
+/** The number of windows that are filled between two checks for a pause. */
 const STEP = 1024;
 
-/** Every window has a value, also those of a series that is not there: see whileAlive(). */
+/**
+ * Fills every empty window with a constant, even while the series is inactive (see whileAlive()).
+ */
 export function filledWith(input: Timeline, value: FieldValue, scope: TimelineScope): Timeline {
   return {
     read: async (span, take) => {
@@ -65,7 +67,7 @@ export function filledLinearly(input: Timeline, type: ColumnType, scope: Timelin
   };
 }
 
-/** The values of `line` from the first value of `signs` until a gap after each one. */
+/** Restricts `line` to the windows that are at most one maximum gap after a value of `signs`. */
 export function whileAlive(line: Timeline, signs: Timeline, scope: TimelineScope): Timeline {
   const alive = filledWithPrevious(signs, scope);
   return {
@@ -82,7 +84,7 @@ export function whileAlive(line: Timeline, signs: Timeline, scope: TimelineScope
 }
 
 interface Filling {
-  /** Those of the span, and those next to it. */
+  /** The values within the span, and the adjacent values outside it. */
   readonly values: readonly TimedValue[];
   readonly fill: (
     time: bigint,
@@ -116,7 +118,7 @@ async function valuesIn(input: Timeline, span: TimeWindow): Promise<TimedValue[]
   return values;
 }
 
-/** The values of the span, and the one before if its first window is empty. */
+/** Returns the values of the span, preceded by the previous value if the first window is empty. */
 async function withBefore(
   input: Timeline,
   span: TimeWindow,
@@ -136,7 +138,7 @@ async function mayHaveSinceGap(
   return input.mayHave({ start: borderBefore(span.start - scope.gapNs, scope), end: span.start });
 }
 
-/** The span with the empty windows after it. */
+/** Extends a span over the empty windows that follow it. */
 async function upToNext(
   input: Timeline,
   { start, end }: TimeWindow,

@@ -1,7 +1,7 @@
 /**
- * Feeds the points of a group to the accumulators of its functions, window by window: one stream at
- * a time, or, where the result depends on which of several equal points comes first, in the order
- * of 1.x.
+ * Feeds the points of a group to the accumulators of its functions, window by window. Streams are
+ * read one at a time, unless the result depends on the order of tied points. They are then merged
+ * in the order of InfluxDB 1.x.
  */
 import type { SharedCall } from "../../point-shards.ts";
 import type { Accumulator } from "./accumulators.ts";
@@ -13,18 +13,18 @@ import type { Pacer } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
-/** A function of windows that is given points. */
+/** An accumulator together with the slot from which it reads values. */
 export interface Folding {
   readonly slot: number;
   readonly accumulator: Accumulator;
-  /** How shards compute it; undefined: they cannot, or there are none. */
+  /** The description of the call for shards, or undefined if it is not pushed down. */
   readonly shared?: SharedCall | undefined;
 }
 
-/** Functions given their points by one scan: they are of windows over the same bounds. */
+/** A scan that feeds all per-window functions with the same time bounds. */
 export interface WindowScan {
   readonly bounds: TimeBounds;
-  /** Whether the points of all streams come by time, and not a stream after the other. */
+  /** Whether the streams are merged by time, rather than read one after another. */
   readonly isByTime: boolean;
   readonly buckets: Buckets;
   readonly leaves: Folding[];
@@ -81,7 +81,7 @@ export function foldPoints(
   }
 }
 
-/** First place from `from` on with an offset that is not before `end`. */
+/** Returns the first index at or after `from` whose offset is at least `end`. */
 function endOfRun(offsets: Float64Array, from: number, end: number): number {
   let low = from;
   let step = 1;
@@ -100,7 +100,7 @@ function endOfRun(offsets: Float64Array, from: number, end: number): number {
   return low;
 }
 
-/** A batch that lies in one window: its summary may do. */
+/** Aggregates a batch that lies within one window, using its summary where possible. */
 function foldWhole(points: Points, slot: number, leaves: readonly Folding[]): void {
   for (const leaf of leaves) {
     const summary = points.summary(leaf.slot);

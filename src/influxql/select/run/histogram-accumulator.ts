@@ -1,7 +1,7 @@
 /**
- * histogram(v, 10) returns a row for each bin that has values: a column with the bin's start beside
- * the counts. That column is a call of its own, added when a SELECT is planned; both use one
- * accumulator and have their rows in the same order.
+ * Implements histogram(), which returns a row with the start and count of each non-empty bin. The
+ * planner adds the start column as a separate call. Both calls use this accumulator class, so their
+ * rows are in the same order.
  */
 import type { BinOptions } from "../../functions/histogram.ts";
 import { binStart } from "../../functions/histogram.ts";
@@ -13,13 +13,13 @@ import { QueryError } from "../compile/query-error.ts";
 export interface HistogramOptions extends BinOptions {
   /** Whether the results are the starts of the bins, and not their counts. */
   readonly givesStarts: boolean;
-  /** Bins that may be held; 0: no limit. */
+  /** The maximum number of bins in memory, or 0 for no limit. */
   readonly binsMax: number;
 }
 
 export class HistogramAccumulator implements Accumulator {
   readonly #options: HistogramOptions;
-  /** By slot: counts by the start of the bin. */
+  /** For each window, the counts keyed by the start of their bin. */
   readonly #windows: Map<number, number>[] = [];
   #held = 0;
 

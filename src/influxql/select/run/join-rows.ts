@@ -1,10 +1,10 @@
 /**
- * How rows of several streams, each in the order of time, become rows side by side.
+ * Joins the rows of time-ordered streams.
  *
- * "pair" is the rule of 0.8: a row comes out when every stream has given one since the last row, of
- * the latest of each, with the time of the first stream's; each is used once. The others look at
- * two streams: rows of equal time meet ("inner"), with nulls where one side has none ("left",
- * "full"), or the left's meets the last of the right that is not after it ("asof").
+ * "pair" is the join of InfluxDB 0.8. Whenever every stream has supplied a new row, it emits the
+ * latest row of each with the first stream's time, and uses no row twice. The other types join two
+ * streams. "inner" matches rows with equal times, and "left" and "full" also keep unmatched rows,
+ * padded with nulls. "asof" matches each left row with the latest right row at or before it.
  */
 import type { JoinType } from "../../ast.ts";
 import type { Row } from "../plan/row-reader.ts";
@@ -12,7 +12,7 @@ import { RowReader, timeOfRow } from "../plan/row-reader.ts";
 
 export interface JoinSide {
   readonly rows: AsyncIterable<readonly Row[]>;
-  /** Columns without time. */
+  /** The number of columns, excluding time. */
   readonly width: number;
 }
 
@@ -71,12 +71,12 @@ async function* pairRows(sides: readonly JoinSide[], isAscending: boolean): Asyn
   }
 }
 
-/** Whether the left row comes before the right one; undefined: there is none. */
+/** Returns whether the left time exists and precedes the right time in scan order. */
 function isFirst(left: bigint | undefined, right: bigint, isAscending: boolean): boolean {
   return left !== undefined && isBefore(left, right, isAscending);
 }
 
-/** Rows of one time from a reader that stands at them. */
+/** Consumes and returns the reader's next rows that have the given time. */
 async function takeTime(reader: RowReader, time: bigint): Promise<Row[]> {
   const rows: Row[] = [];
   for (;;) {

@@ -1,4 +1,6 @@
-/** Joins and merges as sources: every side is a query of its own, grouped by the tags to match. */
+/**
+ * Row sources for joins and merges. Each side is a separate query, grouped by the tags to match.
+ */
 import { compareKeys } from "../../../base/key.ts";
 import type { JoinType } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
@@ -20,9 +22,11 @@ import { rowBatches } from "./subquery-source.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
 export interface Side {
-  /** What its columns are called by: alias.column; "": by their names, which have an alias. */
+  /**
+   * The prefix of the side's columns (alias.column), or "" if their names are already qualified.
+   */
   readonly alias: string;
-  /** Its part in the name of the joined series. */
+  /** The side's contribution to the name of the joined series. */
   readonly title: string;
   readonly run: SelectRun;
 }
@@ -34,13 +38,13 @@ export interface JoinSourceOptions {
   readonly memory: HeldMemory;
 }
 
-/** Rows that are made into one batch. */
+/** The number of rows that are collected into one batch. */
 const ROWS_PER_BATCH = 1024;
-/** Groups that are matched between two pauses, and what one of them takes meanwhile. */
+/** The number of groups matched between two pauses, and the estimated memory per group. */
 const GROUPS_UNPAUSED = 256;
 const MATCH_BYTES = 200;
 
-/** Groups of all sides with the same tags. */
+/** The groups, one per side, that have the same tags. */
 interface MatchedGroup {
   readonly tags: Tags;
   readonly groups: (Group | undefined)[];
@@ -98,11 +102,13 @@ export class JoinSource implements RowSource {
   }
 }
 
-/** Name of the single series of merge(), and of its column with the source of a row. */
+/**
+ * The name of the series that merge() returns, and of the column that identifies a row's source.
+ */
 const mergedName = "merged";
 const originColumn = "_orig_series";
 
-/** All rows of the sides in one stream. */
+/** Merges the rows of all sides into one time-ordered stream. */
 export class MergeSource implements RowSource {
   readonly columns: SourceColumns;
   readonly columnNames: readonly string[];
@@ -172,10 +178,10 @@ async function* noRows(): AsyncGenerator<readonly Row[]> {
   // A side without the group has no rows.
 }
 
-/** Where the group with some tags is in the result of each side; undefined: it has none. */
+/** The index of the matching group in each side's result, or undefined where a side has none. */
 type Places = readonly (number | undefined)[];
 
-/** Puts groups of equal tags together; several of one side cannot have the same ones. */
+/** Matches the groups with equal tags across sides. Tags are unique within each side. */
 function* matchGroups(
   sides: readonly Side[],
   isWanted: (places: Places) => boolean,

@@ -1,4 +1,4 @@
-/** Chooses the accumulator of a function per window. */
+/** Creates the accumulator for each aggregate and selector function. */
 import type { Call } from "../../ast.ts";
 import { binColumn } from "../../functions/histogram.ts";
 import {
@@ -31,19 +31,23 @@ import { DeviationAccumulator } from "./deviation-accumulator.ts";
 export interface AccumulatorOptions {
   readonly isInteger: boolean;
   readonly isAscending: boolean;
-  /** Whether it matters which points are chosen: other columns or their time are wanted. */
+  /**
+   * Whether the selected points are needed, because the query returns their times or other columns.
+   */
   readonly keepsPoints: boolean;
-  /** Slots of the tags that top() and bottom() choose by; undefined: they choose among all. */
+  /** The slots of the tag arguments of top() or bottom(), or undefined if there are none. */
   readonly tagSlots: readonly number[] | undefined;
   readonly random: () => number;
-  /** Values that an accumulator may hold; 0: no limit. */
+  /** The maximum number of values that an accumulator may buffer, or 0 for no limit. */
   readonly heldMax: number;
   readonly memory: HeldMemory;
-  /** Whether shards may compute parts of it. */
+  /** Whether the result may be merged from partial results of shards. */
   readonly isShared?: boolean;
 }
 
-/** What a shard sends of its points for a call; undefined: all of them are needed. */
+/**
+ * Returns the kind of partial result that shards send, or undefined if the call needs all points.
+ */
 export function whatIsSent(call: Call, keepsPoints: boolean): SharedCall["sends"] | undefined {
   switch (call.name) {
     case "count":
@@ -69,7 +73,7 @@ export function whatIsSent(call: Call, keepsPoints: boolean): SharedCall["sends"
   }
 }
 
-/** The accumulator of a call; undefined: the function does not work on windows. */
+/** Creates the accumulator for a call. Returns undefined if it is not a per-window function. */
 export function makeAccumulator(call: Call, options: AccumulatorOptions): Accumulator | undefined {
   const accumulator = accumulatorOf(call, options);
   if (accumulator instanceof CollectAccumulator) {
@@ -152,10 +156,10 @@ function collect(
   });
 }
 
-/** Points whose tags are looked at between two pauses. */
+/** The number of points whose tags are read between two pauses. */
 const TAGGED_PER_STEP = 2048;
 
-/** A number among the arguments. */
+/** Returns the numeric argument at index `at`, or NaN if it is not a number. */
 function numberOf(call: Call, at: number): number {
   const arg = call.args[at];
   return arg?.kind === "integer" || arg?.kind === "number" ? Number(arg.value) : NaN;
@@ -169,8 +173,8 @@ function cellAt({ values, points, rows }: Collected, place: number): Cell | unde
 }
 
 /**
- * Each value once, by the time at which the query meets it first: with descending times that is its
- * last one, and yet the earliest is first. Those of one time come from the smallest up.
+ * Returns each value once, with the first point that the scan finds for it (its latest, in a
+ * descending query). The results are always sorted by ascending time and then by value.
  */
 function* distinct(all: Collected, isAscending: boolean): PausedWork<readonly Cell[]> {
   const last = all.values.length - 1;
@@ -181,7 +185,7 @@ function* distinct(all: Collected, isAscending: boolean): PausedWork<readonly Ce
   return Array.from(inOrder).flatMap((place) => cellAt(all, place) ?? []);
 }
 
-/** Places by time, those of one time by their values. */
+/** Sorts point indexes by time and then by value. */
 function* inTimeOrder(all: Collected, places: readonly number[]): PausedWork<Uint32Array> {
   const byTime = yield* timeComparison(all);
   return yield* sortPlaces(Uint32Array.from(places), (a, b) => {
@@ -189,7 +193,7 @@ function* inTimeOrder(all: Collected, places: readonly number[]): PausedWork<Uin
   });
 }
 
-/** Negative: the point at place `a` is earlier than that at `b`. */
+/** Compares the points at indexes `a` and `b` by time. */
 function timeOrder({ points, rows }: Collected, a: number, b: number): number {
   const ofA = points[a];
   const ofB = points[b];
@@ -197,7 +201,7 @@ function timeOrder({ points, rows }: Collected, a: number, b: number): number {
   return compareTimes({ points: ofA, row: rows[a] ?? 0 }, { points: ofB, row: rows[b] ?? 0 });
 }
 
-/** So many of the points, any, in the order of time; those of one time from the smallest up. */
+/** Picks `size` random points by reservoir sampling, and sorts them by time and then by value. */
 function* sample(all: Collected, size: number, random: () => number): PausedWork<readonly Cell[]> {
   const places: number[] = [];
   for (let place = 0; place < all.values.length; place++) {
@@ -211,8 +215,9 @@ function* sample(all: Collected, size: number, random: () => number): PausedWork
 }
 
 /**
- * The n greatest (or least) points, by time; with tags at most one of each combination. A field in
- * their place has the same value for all, as in 1.x: top(v, field, 3) is one point.
+ * Implements top() and bottom(), which return the n greatest or least points in time order, at most
+ * one per combination of their tag arguments. As in InfluxDB 1.x, a field that is passed as a tag
+ * counts as constant, so top(v, field, 3) returns one point.
  */
 function collectTop(call: Call, tagSlots: readonly number[] | undefined): Accumulator {
   const count = numberOf(call, call.args.length - 1);
@@ -229,7 +234,7 @@ function collectTop(call: Call, tagSlots: readonly number[] | undefined): Accumu
   });
 }
 
-/** The place of the best value of each combination of tags. */
+/** Returns the index of the best value for each combination of tags. */
 function* bestPerTags(
   { values, points, rows }: Collected,
   tagSlots: readonly number[],

@@ -1,4 +1,4 @@
-/** Chooses the function of points of a call. */
+/** Creates the PointFunction that implements a call such as derivative() or integral(). */
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Call } from "../../ast.ts";
 import { makeHoltWinters } from "../../functions/holt-winters.ts";
@@ -24,7 +24,7 @@ export interface PointFunctionOptions {
   readonly isInteger: boolean;
   readonly isUnsigned?: boolean;
   readonly interval: TimeInterval | undefined;
-  /** Start of the time range, if one was said. */
+  /** The start of the time range, if the query specifies one. */
   readonly from: bigint | undefined;
   readonly bounds: TimeBounds;
   readonly bucketsMax: number;
@@ -54,7 +54,7 @@ export function makePointFunction(call: Call, options: PointFunctionOptions): Po
         unitNs: durationOf(call) ?? SECOND_NS,
         isAscending,
         windowOf: interval === undefined ? undefined : (time) => windowOf(interval, time),
-        // The result of floats always has the time 0, as in 1.x.
+        // As in InfluxDB 1.x, the integral of a float field always has the timestamp 0.
         stamp: isInteger ? (options.from ?? 0n) : 0n,
       });
     case "time_weighted_integral":
@@ -99,7 +99,7 @@ function integerOf(call: Call, at: number): number | undefined {
   return arg?.kind === "integer" ? Number(arg.value) : undefined;
 }
 
-/** How an indicator warms up when it is not said. */
+/** Returns the warm-up type that the call specifies, or the indicator's default. */
 function warmUpOf(call: Call): WarmUp {
   const arg = call.args[3];
   if (arg?.kind === "string" && (arg.value === "simple" || arg.value === "none")) return arg.value;

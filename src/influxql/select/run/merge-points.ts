@@ -1,6 +1,6 @@
 /**
- * Merges the points of several streams in the order of time, with a heap of their positions. Rows
- * are returned in blocks of parallel arrays, so that a row costs no promise.
+ * Merges the points of several streams in time order using a heap. Rows are returned in blocks of
+ * parallel arrays, which avoids a promise per row.
  */
 import { must } from "../../../base/assert.ts";
 import { timeAt } from "../../../models/series/catalog/series-time.ts";
@@ -19,31 +19,33 @@ import { OpenCursors } from "../plan/stream-cursors.ts";
 import { StreamHeap } from "../plan/stream-heap.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
-/** Rows of several batches: rows[i] of points[i]. */
+/** A list of points from several batches. Entry i is row `rows[i]` of batch `points[i]`. */
 export interface RowBlock {
   readonly points: Points[];
   readonly rows: number[];
 }
 
 const BLOCK_ROWS = 1024;
-/** Streams that stay open together, unless the context says otherwise. */
+/** The default maximum number of streams that are kept open at once. */
 const FEW_STREAMS = 10_000;
-/** About what an open stream takes with its batch, and what a closed one does beside its page. */
+/** The estimated memory of an open stream with its batch, and of a closed one without its page. */
 const OPEN_BYTES = 10_000;
 const CLOSED_BYTES = 50;
 
 export interface MergeOptions extends CursorOptions {
   readonly pacer: Pacer;
   /**
-   * Slots of text that order points of equal time, unless what the heap does decides; undefined:
-   * the order of streams does.
+   * The string slots that order points with equal times. Remaining ties follow the heap's order. If
+   * undefined, the order of the streams decides.
    */
   readonly tieSlots: readonly number[] | undefined;
-  /** How many rows are likely to be enough: the first block has no more. */
+  /** An estimate of how many rows the caller needs, which limits the size of the first block. */
   readonly rowsWanted: number;
 }
 
-/** The points of a group as its functions and rows get them. */
+/**
+ * Reads the points of a group. Streams are merged by time, or concatenated if they are unordered.
+ */
 export function readPoints(streams: List<Stream>, options: MergeOptions): AsyncGenerator<RowBlock> {
   return areUnordered(streams) ? readInTurn(streams, options) : mergePoints(streams, options);
 }
@@ -52,7 +54,7 @@ async function* readInTurn(streams: List<Stream>, options: MergeOptions): AsyncG
   for (const stream of streams) yield* mergePoints([stream], options);
 }
 
-/** Gives the values that the points have in one slot. */
+/** Calls `take` with the time and value of each point that has a value in `slot`. */
 export async function readValues(
   streams: List<Stream>,
   { slot, bounds, pacer }: Pick<MergeOptions, "bounds" | "pacer"> & { readonly slot: number },
@@ -68,7 +70,7 @@ export async function readValues(
   }
 }
 
-/** A time that a stream has a point at, and none before; undefined: there is no point. */
+/** Returns the first time of the first non-empty stream, or undefined if all streams are empty. */
 export async function someFirstTime(
   streams: List<Stream>,
   bounds: TimeBounds,
@@ -101,7 +103,7 @@ export async function* mergePoints(
       block.points.push(cursors.pointsOf(next));
       block.rows.push(cursors.rowOf(next));
       if (block.rows.length >= blockRows) {
-        // Before the next point is read: a query for one row may be done.
+        // Yield before reading the next point, because the query may already have enough rows.
         yield block;
         blockRows = BLOCK_ROWS;
         block = { points: [], rows: [] };
@@ -116,7 +118,7 @@ export async function* mergePoints(
   }
 }
 
-/** Puts every stream at its first point. */
+/** Opens every stream at its first point. */
 async function openStreams(
   streams: List<Stream>,
   options: MergeOptions,
@@ -147,7 +149,7 @@ async function openStreams(
   return { heap, cursors };
 }
 
-/** Which of two streams that stand at one time comes first. */
+/** Breaks a tie between two streams whose current points have the same time. */
 function isLessAtOneTime(
   cursors: StreamCursors,
   [one, two]: readonly [number, number],

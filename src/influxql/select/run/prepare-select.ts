@@ -1,6 +1,6 @@
 /**
- * Plans a compiled SELECT with everything inside it: subqueries, and the sides of joins and merges,
- * each of which is a SELECT * of its own, grouped by the tags that have to match.
+ * Plans a compiled SELECT recursively, including its subqueries, joins and merges. Each side of a
+ * join or merge becomes a separate SELECT *, grouped by the tags that must match.
  */
 import { must } from "../../../base/assert.ts";
 import type { Expression, Join, Measurement, Merge, SelectStatement, Source } from "../../ast.ts";
@@ -19,7 +19,7 @@ import { SelectRun } from "./run-select.ts";
 import { warnOfPlan } from "../plan/warn-of-plan.ts";
 import { SubquerySource } from "./subquery-source.ts";
 
-/** `dimensions` are the tags that the query around it groups by. */
+/** Prepares a SELECT for execution. `dimensions` are the GROUP BY tags of the enclosing query. */
 export function prepareSelect(
   compiled: CompiledSelect,
   settings: RunSettings,
@@ -49,7 +49,7 @@ export function prepareSelect(
 
 interface Scope {
   readonly settings: RunSettings;
-  /** Tags that the query of the join groups by. */
+  /** The GROUP BY tags of the query that contains the join. */
   readonly outer: readonly string[];
 }
 
@@ -76,7 +76,7 @@ function prepareMerge(merge: Merge, compiled: CompiledSelect, scope: Scope): Row
   return new MergeSource(sides, scope.outer, scope.settings.context.memory);
 }
 
-/** A regular expression stands for every measurement that it fits, each a side of its own. */
+/** Expands a regex source into one source, and thus one side, per matching measurement. */
 function namedSources(source: Source, { context }: RunSettings): Source[] {
   if (source.kind !== "measurement" || source.regex === undefined) return [source];
   const database = source.database === "" ? context.database : source.database;
@@ -109,7 +109,9 @@ function titleOf(source: Source): string {
   return source.kind === "measurement" ? source.name : "subquery";
 }
 
-/** Names in a condition on a join must include their source: both sides may have them. */
+/**
+ * Checks that a join's condition qualifies its columns, since both sides may have the same names.
+ */
 function checkNames(condition: Expression | undefined, { columns }: RowSource): void {
   if (condition === undefined) return;
   anyExpression(condition, (part) => {

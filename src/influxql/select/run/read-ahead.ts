@@ -1,16 +1,17 @@
 /**
- * Fetches numbered items a page at a time, and the next page while this one is used: a query asks
- * for one series or group after the other, and must not wait for a shard each time.
+ * Fetches numbered items a page at a time, and prefetches the next page. A query requests one
+ * series or group after another, and should not wait for a shard each time.
  *
- * A *kind* is what is read of the items, such as a span of time. Some queries read another span for
- * each group. So other groups are fetched only when a second one has asked for the same kind.
+ * A *kind* identifies which data is read from the items, such as a time range. Some queries read a
+ * different range for each group, so prefetching crosses group boundaries only after a second group
+ * has requested the same kind.
  */
 
-/** What is kept: with the sizes of pages, this bounds the memory. */
+/** The numbers of cached kinds and of pages per kind. With the page size, they bound memory use. */
 const KINDS_MAX = 4;
 const PAGES_MAX = 3;
 
-/** `to` is not included. */
+/** A range of item numbers. `to` is exclusive. */
 export interface ItemRange {
   readonly from: number;
   readonly to: number;
@@ -18,7 +19,7 @@ export interface ItemRange {
 
 export interface WantedItem<T> {
   readonly kind: string;
-  /** The items of its group. */
+  /** The range of items in the same group as the requested item. */
   readonly group: ItemRange;
   readonly pageItems: number;
   readonly load: (range: ItemRange) => Promise<readonly T[]>;
@@ -31,15 +32,15 @@ interface Page<T> extends ItemRange {
 interface Reading<T> {
   /** The items that may be fetched. */
   within: ItemRange;
-  /** The oldest first. */
+  /** The cached pages, oldest first. */
   readonly pages: Page<T>[];
-  /** The item that was asked for last. */
+  /** The number of the most recently requested item. */
   last: number;
 }
 
 export class ReadAhead<T> {
   readonly #all: ItemRange;
-  /** The one that was used last is the last. */
+  /** The state for each kind, from least to most recently used. */
   readonly #readings = new Map<string, Reading<T>>();
 
   constructor(count: number) {
@@ -77,7 +78,7 @@ function pageOf<T>({ pages, within }: Reading<T>, at: number, wanted: WantedItem
     else to = Math.min(to, other.from);
   }
   const page = { from, to, items: wanted.load({ from, to }) };
-  // Whoever needs it hears of the failure.
+  // Avoid an unhandled rejection. A caller that needs the page still receives the error.
   page.items.catch(() => {});
   if (pages.push(page) > PAGES_MAX) pages.shift();
   return page;

@@ -1,4 +1,6 @@
-/** What a shard does for a query that runs elsewhere: see point-shards.ts. */
+/**
+ * Serves the scan and aggregation requests of a query that runs on another shard (point-shards.ts).
+ */
 import { must } from "../../../base/assert.ts";
 import type { SeriesView } from "../../../models/series/columns/series-scan.ts";
 import type { HeldMemory } from "../../held-memory.ts";
@@ -95,7 +97,7 @@ export async function foldGroups(
 
 function leafOf(shared: SharedCall, request: FoldRequest, memory: HeldMemory): Folding {
   const [inner] = shared.call.args;
-  // count(distinct(v)) needs the points that distinct(v) does.
+  // count(distinct(v)) needs the same points as distinct(v).
   const accumulator = makeAccumulator(inner?.kind === "call" ? inner : shared.call, {
     ...shared,
     isAscending: request.buckets.bounds.isAscending,
@@ -108,14 +110,19 @@ function leafOf(shared: SharedCall, request: FoldRequest, memory: HeldMemory): F
   return { slot: shared.slot, accumulator: must(accumulator), shared };
 }
 
-/** Of a batch: the place of its series, when it was read, and its rows that are chosen. */
+/**
+ * The origin of a batch: the index of its series, its position in the scan, and its selected rows.
+ */
 interface Origin {
   readonly place: number;
   readonly order: number;
   readonly rows: Set<number>;
 }
 
-/** The best of all points is among the best of each shard, so the query needs only these. */
+/**
+ * Collects the locally selected points. They suffice, as the overall winners also win on their
+ * shard.
+ */
 async function chosenOf(
   leaves: readonly Folding[],
   { slots, origins }: { slots: readonly number[]; origins: WeakMap<Points, Origin> },
@@ -154,7 +161,7 @@ class CountingReader {
     return this.#streams[source]?.of(id, tags)?.read(bounds) ?? [];
   }
 
-  /** Since the last call. */
+  /** Returns the numbers of batches and points read since the previous call. */
   takeCount(): { readonly batches: number; readonly points: number } {
     const count = { batches: this.#batches, points: this.#points };
     this.#batches = this.#points = 0;

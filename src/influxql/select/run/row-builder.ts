@@ -1,7 +1,7 @@
 /**
- * Builds the rows of a result: time and the columns' expressions, evaluated for a point (plain
- * columns) and for the values of the calls. Where a point has no value of a plain column, fill()
- * decides, as in 1.x: a number, or the value before.
+ * Builds result rows by evaluating each column's expression over a point (for plain columns) and
+ * the results of calls. As in InfluxDB 1.x, fill() also applies to plain columns that a point
+ * lacks, with either a number or the previous value.
  */
 import type { Call, Expression, Fill, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
@@ -14,11 +14,11 @@ import { plainFill } from "./call-series.ts";
 import type { Points } from "../plan/points.ts";
 import { typeOf } from "../compile/types.ts";
 
-/** What a row is made of: one object for a group, changed from row to row. */
+/** The inputs of the current row. One object is reused for all rows of a group. */
 export interface RowState {
   points: Points | undefined;
   row: number;
-  /** By the place of the call in the plan. */
+  /** The result of each call, in the order of the plan's calls. */
   values: Value[];
   /** The last value of each slot, for fill(previous). */
   before: Value[];

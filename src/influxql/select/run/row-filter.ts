@@ -1,4 +1,4 @@
-/** The last steps for the rows of one series: HAVING, ORDER BY a column, OFFSET and LIMIT. */
+/** Applies HAVING, ORDER BY a column, OFFSET and LIMIT to the rows of one series. */
 import type { Call, Reference } from "../../ast.ts";
 import { HeldPart } from "../../held-memory.ts";
 import type { HeldMemory } from "../../held-memory.ts";
@@ -11,7 +11,7 @@ import { QueryError } from "../compile/query-error.ts";
 
 type Row = readonly Value[];
 
-/** About what a row that is held takes, and each of its values. */
+/** The estimated memory usage of a buffered row, and of each of its values. */
 const ROW_BYTES = 50;
 const CELL_BYTES = 20;
 
@@ -21,7 +21,7 @@ export class RowFilter {
   readonly #limit: number;
   #skip: number;
   #given = 0;
-  /** All rows, when they have to be sorted. */
+  /** The rows that are buffered for sorting. */
   #kept: Row[] = [];
   readonly #memory: HeldPart;
   readonly #rowBytes: number;
@@ -32,19 +32,19 @@ export class RowFilter {
     const { statement } = plan.compiled;
     this.#having = havingTest(plan);
     this.#sort = sortColumns(plan);
-    // As in 1.x, stored points without functions are one row when there is OFFSET and no LIMIT.
+    // As in InfluxDB 1.x, a raw query of stored points with OFFSET but no LIMIT returns one row.
     const isStored = plan.inputs.every(({ kind }) => kind === "measurement");
     const unlimited = isStored && plan.compiled.isRaw && statement.offset > 0 ? 1 : Infinity;
     this.#limit = statement.limit === 0 ? unlimited : statement.limit;
     this.#skip = statement.offset;
   }
 
-  /** Whether no further row will be taken. */
+  /** Whether the limit has been reached. */
   get isDone(): boolean {
     return this.#given >= this.#limit;
   }
 
-  /** The rows of these that go out now. */
+  /** Filters the next rows and returns those that can be emitted immediately. */
   take(rows: readonly Row[]): readonly Row[] {
     const having = this.#having;
     const fitting = having === undefined ? rows : rows.filter(having);
@@ -56,7 +56,7 @@ export class RowFilter {
     return this.#cut(fitting);
   }
 
-  /** The rows that were held back until all were there. */
+  /** Sorts and returns the buffered rows once the input has ended. */
   finish(): readonly Row[] {
     if (this.#sort.length === 0) return [];
     const sorted = this.#kept.sort((a, b) => compareRows(a, b, this.#sort));
@@ -81,7 +81,7 @@ export class RowFilter {
   }
 }
 
-/** Whether a row with the columns of the plan meets its HAVING; undefined: it has none. */
+/** Compiles the plan's HAVING clause to a row predicate. Returns undefined if there is none. */
 export function havingTest(plan: SelectPlan): ((row: Row) => boolean) | undefined {
   const { having } = plan.compiled.statement;
   if (having === undefined) return undefined;
@@ -89,7 +89,7 @@ export function havingTest(plan: SelectPlan): ((row: Row) => boolean) | undefine
   return (row) => condition.evaluate(row) === true;
 }
 
-/** Names of columns and calls that are columns. */
+/** Returns a resolver that maps the names and calls in HAVING to selected columns. */
 function columnOf(plan: SelectPlan): (leaf: Reference | Call) => Compiled<Row> {
   return (leaf) => {
     const place =

@@ -1,6 +1,6 @@
 /**
- * A SELECT ready to run: its groups are known, and each returns its rows on request. Used for the
- * query itself and for its subqueries.
+ * Executes a planned SELECT by listing its groups and producing each group's rows on demand. It
+ * runs both top-level queries and subqueries.
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { Call, SelectStatement } from "../../ast.ts";
@@ -35,12 +35,12 @@ import { SpreadGroups } from "./spread-groups.ts";
 export type Rows = readonly (readonly Value[])[];
 
 export interface RunSettings {
-  /** Whether points of equal time come in the order of series, and not of 1.x. */
+  /** Whether points with equal times are returned in series order instead of InfluxDB's order. */
   readonly keepsSeriesOrder?: boolean;
   readonly context: SelectContext;
   readonly pacer: Pacer;
   readonly countPoints: (count: number) => void;
-  /** Is given the run of the query and those of its subqueries, inner ones first. */
+  /** Called with the run of the query and of each subquery, innermost first. */
   readonly onPrepared?: (run: SelectRun) => void;
 }
 
@@ -63,7 +63,7 @@ export class SelectRun {
     this.#bounds = { from: range.from ?? TIME_MIN, to: range.to ?? TIME_MAX, isAscending };
   }
 
-  /** The groups in the order of the result; none if nothing can come of the query. */
+  /** Returns the groups in result order, or an empty list if the query cannot produce rows. */
   *planGroups(): PausedWork<List<Group>> {
     const groups = yield* this.#orderedGroups();
     const { context, countPoints, pacer } = this.#settings;
@@ -93,7 +93,7 @@ export class SelectRun {
     const limited = yield* limitSeries(groups, statement, context.memory);
     if (limited.length > 0) checkArgumentTypes(plan);
     if (isAscending) return yield* orderByTags(limited, statement);
-    // Rows of a subquery's functions come in the order of its groups, whichever way time goes.
+    // The aggregated rows of a subquery keep the order of its groups, even in a descending query.
     const isNested = statement.sources.some(({ kind }) => kind === "subquery");
     const turned = mapList(limited, (group) => {
       const isKept = isNested && group.streams.at(0)?.rowTies === "streams";
@@ -102,7 +102,7 @@ export class SelectRun {
     return yield* orderByTags(reversedList(turned), statement);
   }
 
-  /** Columns of unknown type have no values: with no other there is no row. */
+  /** Returns whether any column has a known type. Otherwise all are empty and there are no rows. */
   #hasKnownColumns(): boolean {
     const { plan } = this;
     if (plan.compiled.isRaw) return plan.types.slice(1).some((type) => type !== "unknown");
@@ -148,8 +148,8 @@ export class SelectRun {
   }
 
   /**
-   * The rows of a group, some at a time; each starts with the time. A seamless SELECT gives only
-   * those of the windows that are wanted.
+   * Yields the rows of a group in batches, with the time as the first column. A seamless SELECT
+   * yields only the rows within `wanted`.
    */
   async *rows(group: Group, wanted?: TimeBounds): AsyncGenerator<Rows> {
     const { memory, seamless } = this.#settings.context;
@@ -173,7 +173,9 @@ export class SelectRun {
     }
   }
 
-  /** Of a seamless SELECT: the windows whose rows depend on the group's points in a span. */
+  /**
+   * For a seamless SELECT, returns the windows whose rows depend on the group's points in `span`.
+   */
   async reach(group: Group, span: TimeWindow): Promise<TimeWindow> {
     const bounds = this.#within({ from: span.start, to: span.end - 1n });
     if (this.#seamless === undefined || bounds.from > bounds.to) return span;
@@ -228,8 +230,8 @@ export class SelectRun {
   }
 
   /**
-   * With LIMIT the first windows may do: bounds to try before all is read, each some times as long
-   * as the one before. None where a later point can change an earlier row.
+   * Yields growing prefixes of the time range, since the first windows may already satisfy LIMIT.
+   * Yields nothing if a later point could change an earlier row.
    */
   async *#firstBounds(group: Group, wanted: number): AsyncGenerator<TimeBounds> {
     const { plan } = this;
@@ -252,7 +254,9 @@ export class SelectRun {
     }
   }
 
-  /** Puts the results of the calls side by side: one row per time that one of them has. */
+  /**
+   * Combines the results of the calls into rows, one for each time at which any call has a result.
+   */
   async *#joinCalls(series: readonly CallSeries[]): AsyncGenerator<Rows> {
     const cells = series.reduce((sum, { times }) => sum + times.length, 0);
     const { memory } = this.#settings.context;
@@ -276,7 +280,7 @@ export class SelectRun {
     const missing = plan.calls.map((call) =>
       missingValue(fill, typeOf(call, plan.typeOfReference)),
     );
-    // Seamless calls are filled already.
+    // The results of a seamless query have already been filled.
     const keepsLast = fill?.mode === "previous" && this.#seamless === undefined;
     const places = series.map(() => 0);
     const { isAscending } = this.#bounds;
@@ -305,18 +309,20 @@ export class SelectRun {
 }
 
 const ROWS_PER_STEP = 1024;
-/** About what a result of a function takes until it is given: its time, value and point. */
+/** The estimated memory usage of one buffered function result: its time, value and point. */
 const CELL_BYTES = 60;
 /**
  * A query that needs no more rows than this is likely to find them in the first part of a series.
  */
 const FEW_ROWS = 1000;
 
-/** How much longer the next try is, and the longest, in lengths of what is wanted. */
+/**
+ * The growth factor and the maximum length of a trial range, in multiples of the windows needed.
+ */
 const TRY_GROWTH = 8n;
 const LONGEST_TRY = 512n;
 
-/** How many rows of a series suffice; undefined: all are needed. */
+/** Returns the number of rows needed per series, or undefined if all rows are needed. */
 function rowsWanted({ limit, offset, having, orderBy }: SelectStatement): number | undefined {
   const isByTime = orderBy.every(({ name }) => name.toLowerCase() === "time");
   return limit === 0 || having !== undefined || !isByTime ? undefined : limit + offset;
@@ -336,15 +342,15 @@ function nextTime(
   return next;
 }
 
-/** What rows of points go by, the same for all groups. */
+/** The slots that select and order the points of a raw query. All groups share them. */
 interface RawSlots {
-  /** A point has to have one of these fields. */
+  /** A point produces a row only if it has at least one of these fields. */
   readonly driving: readonly number[];
   readonly ties: readonly number[];
 }
 
 function rawSlots(slots: readonly Slot[], plan: SelectPlan): RawSlots {
-  // Behind them are those of the condition.
+  // Exclude the condition's slots, which follow the selected slots.
   const selected = slots.slice(0, selectedSlots(plan).length);
   const driving = selected.flatMap((slot, index) =>
     slot.type === "tag" || slot.type === "unknown" ? [] : [index],
@@ -352,14 +358,14 @@ function rawSlots(slots: readonly Slot[], plan: SelectPlan): RawSlots {
   return { driving, ties: tieSlots(plan, slots) };
 }
 
-/** Functions for which it does not matter in which order series are read. */
+/** Returns whether a call's result is independent of the order in which series are read. */
 function isOrderless(call: Call): boolean {
   const first = call.args[0];
   if (first?.kind === "call" && call.name !== "count") return isOrderless(first);
   return factsOf(call).isOrderless === true;
 }
 
-/** ORDER BY a tag that is grouped by is about the order of series. */
+/** Applies ORDER BY on GROUP BY tags, which sorts the series rather than their rows. */
 function* orderByTags(groups: List<Group>, { orderBy }: SelectStatement): PausedWork<List<Group>> {
   let ordered = groups;
   for (const { name, isAscending } of orderBy.toReversed()) {
@@ -379,7 +385,7 @@ function* orderByTags(groups: List<Group>, { orderBy }: SelectStatement): Paused
   return ordered;
 }
 
-/** Fails when more points are read than allowed; 0: no limit. */
+/** Returns a counter that throws once more than `max` points were read. 0 means no limit. */
 export function pointCounter(max: number): (count: number) => void {
   let total = 0;
   return (count) => {

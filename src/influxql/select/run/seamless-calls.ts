@@ -1,7 +1,7 @@
 /**
- * Computes the calls of a SELECT for one group and one span as they are over all time (seams.ts):
- * makes a timeline of each. The functions of windows at their bottom are computed together, by an
- * Aggregation without FILL.
+ * Computes the calls of a SELECT for one group and time span, with the same results as a query over
+ * all time (see seams.ts). Each call becomes a timeline. The innermost per-window aggregates are
+ * computed together, by an Aggregation without FILL.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Call } from "../../ast.ts";
@@ -25,7 +25,9 @@ import { readOnceAround, spanOfBoth } from "./timeline.ts";
 import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
 import { transformed } from "./transformed-timeline.ts";
 
-/** Aggregations that are kept for the next groups, most of which read the same spans. */
+/**
+ * The maximum number of cached aggregations. Most groups read the same spans and can reuse them.
+ */
 const AGGREGATIONS_MAX = 64;
 
 export interface SeamlessSettings extends AggregateSettings {
@@ -34,19 +36,19 @@ export interface SeamlessSettings extends AggregateSettings {
   readonly pacer: Pacer;
 }
 
-/** What is read of a group. */
+/** The state of the reads for one group. */
 interface GroupReads {
   readonly group: Group;
-  /** The span that is asked for. */
+  /** The requested time span. */
   readonly wanted: TimeWindow;
-  /** By span: the results of the functions of windows. */
+  /** The cached results of the per-window aggregates, keyed by span. */
   readonly windows: Map<string, Promise<readonly CallSeries[]>>;
 }
 
 export class SeamlessCalls {
   readonly #settings: SeamlessSettings;
   readonly #scope: TimelineScope;
-  /** The functions of windows. */
+  /** The innermost per-window aggregate of each call that has one. */
   readonly #leaves: readonly Call[];
   readonly #aggregations = new Map<string, Aggregation>();
 
@@ -57,7 +59,7 @@ export class SeamlessCalls {
     this.#leaves = plan.calls.flatMap((call) => leafOf(call) ?? []);
   }
 
-  /** Results of the plan's calls in the windows of the bounds. */
+  /** Returns the results of the plan's calls for the windows within the bounds. */
   async compute(group: Group, bounds: TimeBounds): Promise<CallSeries[]> {
     const span = this.#windowsOf(bounds);
     const results: CallSeries[] = [];
@@ -69,7 +71,7 @@ export class SeamlessCalls {
     return results;
   }
 
-  /** The windows whose results depend on the points within the bounds. */
+  /** Returns the windows whose results depend on the points within the bounds. */
   async reach(group: Group, bounds: TimeBounds): Promise<TimeWindow> {
     const span = this.#windowsOf(bounds);
     let all = span;
@@ -85,7 +87,7 @@ export class SeamlessCalls {
   #timelines(group: Group, wanted: TimeWindow): Timeline[] {
     const { plan, fill } = this.#settings;
     const reads: GroupReads = { group, wanted, windows: new Map() };
-    // Beside other calls FILL(previous) also fills the rows that a function of points lacks.
+    // With several calls, FILL(previous) also fills rows for which a transformation has no result.
     const fillsRows = fill?.mode === "previous" && plan.calls.length > 1 && this.#leaves.length > 0;
     return plan.calls.map((call) => {
       const line = this.#timeline(call, reads);
@@ -117,7 +119,7 @@ export class SeamlessCalls {
     return constant === null ? line : filledWith(line, constant, this.#scope);
   }
 
-  /** The value of all its empty windows; null: they have none, or not the same. */
+  /** Returns the constant that fills an aggregate's empty windows, or null if there is none. */
   #constantOf(leaf: Call): Value {
     const { plan, fill } = this.#settings;
     if (factsOf(leaf).returnsRows === true) return null;
@@ -138,7 +140,7 @@ export class SeamlessCalls {
         }
       },
       mayHave: async (span) => {
-        // That one is read anyway.
+        // The requested span is read anyway, so an exact answer costs nothing extra.
         if (span === reads.wanted) return (await resultsIn(span)).times.length > 0;
         return this.#mayHavePoints(reads.group, span);
       },
@@ -161,7 +163,7 @@ export class SeamlessCalls {
 
   async #mayHavePoints(group: Group, span: TimeWindow): Promise<boolean> {
     if (span.start >= span.end) return false;
-    // To ask a subquery is to compute it.
+    // Checking a subquery for points would cost as much as running it.
     if (this.#settings.plan.inputs.some(({ kind }) => kind === "rows")) return true;
     return (await someFirstTime(group.streams, this.#boundsOf(span))) !== undefined;
   }
@@ -193,7 +195,9 @@ export class SeamlessCalls {
   }
 }
 
-/** The function of windows at the bottom of a call; undefined: it reads points one by one. */
+/**
+ * Returns the innermost per-window aggregate of a call, or undefined if the call reads raw points.
+ */
 function leafOf(call: Call): Call | undefined {
   if (memoryOf(call) === undefined) return call;
   const [inner] = call.args;

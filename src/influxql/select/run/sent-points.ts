@@ -1,4 +1,4 @@
-/** Points on their way from a shard to the query. */
+/** Converts points to and from the plain data that a shard sends to a query. */
 import type { Column } from "../../../models/series/columns/column.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { SentPoints } from "../../point-shards.ts";
@@ -6,7 +6,7 @@ import type { Tags } from "../../select-data.ts";
 import { copyBinding, Points, selectRows } from "../plan/points.ts";
 import type { Binding } from "../plan/points.ts";
 
-/** All of the points, or those at some rows, ascending. */
+/** Serializes all points of a batch, or only the given rows, which must be ascending. */
 export function sentPoints(points: Points, rows?: Uint32Array): SentPoints {
   const { startHour, offsets, binding } = points;
   const columns = binding.slots.map((_, slot) => {

@@ -1,6 +1,6 @@
 /**
- * The groups of a SELECT whose points are on several shards. Functions of windows are computed
- * there if partial results can be merged; otherwise the streams fetch their points.
+ * The groups of a SELECT whose points are on several shards. Aggregates are pushed down to the
+ * shards if their partial results can be merged. Otherwise, the streams fetch the points.
  */
 import { must } from "../../../base/assert.ts";
 import { upperBound } from "../../../models/series/points/bounds.ts";
@@ -26,14 +26,16 @@ import { ReadAhead } from "./read-ahead.ts";
 import type { ItemRange, WantedItem } from "./read-ahead.ts";
 import { receivedPoints } from "./sent-points.ts";
 
-/** About how many values a request brings, and of how many streams or groups at most. */
+/** The target number of values per request, and the maximum number of streams or groups in one. */
 const PAGE_VALUES = 256 * 1024;
 const PAGE_ITEMS = 128;
-/** Points that a stream fetches at first if few are likely to do, and later at least. */
+/**
+ * The points in a stream's first fetch: FEW_POINTS if few should suffice, otherwise BLOCK_POINTS.
+ */
 const FEW_POINTS = 64;
 const BLOCK_POINTS = 1024;
 const GROWTH = 8;
-/** Of a query that does not say where it begins. */
+/** The assumed number of windows of a query without a lower time bound. */
 const GUESSED_WINDOWS = 1_000;
 const STREAMS_UNPAUSED = 1024;
 
@@ -43,7 +45,7 @@ export interface SpreadSettings {
   readonly countPoints: (count: number) => void;
 }
 
-/** What a shard has computed for a group, of the streams at these places. */
+/** A shard's partial result for a group, and the indexes of the streams that it covers. */
 interface ShardPart {
   readonly result: PartialResult;
   readonly places: readonly number[];
@@ -52,7 +54,7 @@ interface ShardPart {
 export class SpreadGroups {
   readonly groups: List<Group>;
   readonly #planned: List<Group>;
-  /** Streams are numbered through all groups: where each group begins, and the last one ends. */
+  /** The number of each group's first stream, counted across all groups, followed by the total. */
   readonly #starts: Float64Array;
   readonly #settings: SpreadSettings;
   readonly #pages: ReadAhead<SeriesPage | undefined>;
@@ -77,7 +79,7 @@ export class SpreadGroups {
     return new SpreadGroups(groups, starts, settings);
   }
 
-  /** As foldStreams(), for a group of stored series; undefined: a function needs all points. */
+  /** Works like foldStreams() on the shards. Returns undefined if a function needs all points. */
   fold({ place = 0, streams }: Group, scan: WindowScan): Promise<void> | undefined {
     const calls = scan.leaves.flatMap(({ shared }) => shared ?? []);
     if (calls.length < scan.leaves.length) return undefined;
@@ -106,7 +108,7 @@ export class SpreadGroups {
         const request = { sources: sources.all, groups: own, buckets: options, calls, heldMax };
         return [shard, groups, await shards.fold(shard, request)] as const;
       });
-      // Always in one order: it shows in the last digits of sums.
+      // Merge in shard order, because the order of addition affects the last digits of sums.
       for (const [, groups, results] of (await Promise.all(answers)).sort(([a], [b]) => a - b)) {
         for (const [at, [group, { places }]] of [...groups].entries()) {
           parts[group - range.from]?.push({ result: must(results[at]), places });
@@ -159,7 +161,7 @@ export class SpreadGroups {
   ): AsyncGenerator<Points> {
     const { binding } = must(stream.series);
     const allPoints = PAGE_VALUES / (binding.slots.length + 1);
-    // All streams of the group may be open at once.
+    // Divide the budget among the group's streams, since all of them may be open at once.
     const most = Math.max(BLOCK_POINTS, Math.floor(allPoints / (group.to - group.from)));
     let pointsMax = bounds.takesFew === true ? FEW_POINTS : BLOCK_POINTS;
     const first = { bounds: { ...bounds, isAgain: false }, pointsMax };
@@ -191,7 +193,7 @@ export class SpreadGroups {
     return streams;
   }
 
-  /** Streams of rows get no page. */
+  /** Fetches one page per stream from the shards. Streams of subquery rows get undefined. */
   async #scan(
     streams: readonly Stream[],
     wanted: { readonly bounds: TimeBounds; readonly pointsMax: number },
@@ -212,13 +214,13 @@ export class SpreadGroups {
   }
 }
 
-/** What one shard is asked for, by the place of the group. */
+/** The series requested from one shard, keyed by group index. */
 interface AskedGroups {
   readonly sources: Sources;
   readonly groups: Map<number, { readonly series: AskedSeries[]; readonly places: number[] }>;
 }
 
-/** Those of one request. */
+/** Collects and numbers the distinct sources of one request. */
 class Sources {
   readonly #places = new Map<SeriesSource, number>();
 
@@ -252,7 +254,7 @@ function* mergeParts(
   });
   if (chosen.length === 0) return;
   const choosing = { buckets, leaves: leaves.filter(({ shared }) => shared?.sends === "points") };
-  // In the order of the streams, which decides between equal points.
+  // Process the candidates in stream order, which breaks ties between equal points.
   for (const [place, sent] of chosen.sort(([a], [b]) => a - b)) {
     const { series, tags } = must(streams.at(place));
     foldPoints(receivedPoints(sent, must(series).binding, tags), choosing);

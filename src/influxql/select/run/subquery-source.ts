@@ -1,4 +1,7 @@
-/** A subquery as a source: its rows are points, its columns fields, what it groups by tags. */
+/**
+ * Exposes a subquery as a source. Its rows become points, its columns become fields, and its GROUP
+ * BY dimensions become tags.
+ */
 import type { Column } from "../../../models/series/columns/column.ts";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
@@ -55,7 +58,7 @@ export class SubquerySource implements RowSource {
   }
 }
 
-/** What orders points of equal time inside, by the names that the columns have outside. */
+/** Returns the subquery's tie-breaking columns, under the names that the outer query sees. */
 function tieColumnsOf(plan: SelectPlan): string[] {
   const slots = selectedSlots(plan);
   return tieSlots(plan, slots).flatMap((slot) => {
@@ -67,10 +70,10 @@ function tieColumnsOf(plan: SelectPlan): string[] {
   });
 }
 
-/** Windows that rows are cut into: offsets in them are exact. */
+/** The length of the windows into which rows are batched, so that time offsets fit in a double. */
 const WINDOW_HOURS = 168;
 
-/** Rows (in the order of the result) as batches in windows, each ascending. */
+/** Converts rows in result order to one batch per window. Times ascend within each batch. */
 export function* rowBatches(
   rows: readonly (readonly Value[])[],
   types: readonly ColumnType[],

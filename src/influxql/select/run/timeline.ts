@@ -1,8 +1,8 @@
 /**
- * The values of a call for one group over all time, of which any span can be read (seams.ts).
- * Timelines are stacked like the calls: derivative(mean(v)) with FILL(previous) is a transformed
- * timeline over a filled one over that of the windows. Each finds in the one below it the values
- * outside of the span that it needs.
+ * A timeline represents the values of a call for one group over all time, and can be read for any
+ * span (see seams.ts). Timelines nest like calls: derivative(mean(v)) with FILL(previous) is a
+ * transformed timeline over a filled timeline over the per-window means. Each fetches from its
+ * input the values that it needs from outside the span.
  *
  * Spans consist of whole windows.
  */
@@ -12,32 +12,32 @@ import type { TimeInterval, TimeWindow } from "../compile/windows.ts";
 import type { Pacer } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
 
-/** Each look for a neighbour is so many times as long as the one before. */
+/** The factor by which the range grows in each round of the search for a neighboring value. */
 const GROWTH = 4n;
-/** What readOnceAround() keeps: spans of so many windows, with so many values. */
+/** The maximum numbers of windows and of values that readOnceAround() caches. */
 const AROUND_WINDOWS_MAX = 4n;
 const AROUND_VALUES_MAX = 10_000;
 
 export interface TimedValue {
   readonly time: bigint;
   readonly value: FieldValue;
-  /** Of a selector: the point that it chose. */
+  /** The batch and row of the point that a selector chose. */
   readonly points?: Points | undefined;
   readonly row?: number | undefined;
 }
 
 export interface Timeline {
-  /** Gives the values of a span in the order of time. */
+  /** Calls `take` with each value of a span in time order. */
   read(span: TimeWindow, take: (value: TimedValue) => void): Promise<void>;
-  /** Quick; false: the span has no values. */
+  /** A cheap check that returns false only if the span certainly has no values. */
   mayHave(span: TimeWindow): Promise<boolean>;
-  /** Where its values may change when points of the span are added, changed or removed. */
+  /** Returns the windows whose values may change when points in `span` are written or removed. */
   reach(span: TimeWindow): Promise<TimeWindow>;
 }
 
 export interface TimelineScope {
   readonly interval: TimeInterval;
-  /** Values that are further apart know nothing of each other. */
+  /** The maximum gap. Values that are further apart do not affect each other. */
   readonly gapNs: bigint;
   /** The windows that the query may read. */
   readonly range: TimeWindow;
@@ -45,13 +45,15 @@ export interface TimelineScope {
 }
 
 export interface Neighbours {
-  /** A border of windows. */
+  /** The window boundary from which to search. */
   readonly edge: bigint;
-  /** How many times are wanted; the values of one time stay together. */
+  /** The number of distinct times to find. All values with the same time are returned together. */
   readonly count: number;
 }
 
-/** The last values before the edge, oldest first; fewer where a gap comes first. */
+/**
+ * Returns the last values before `edge`, oldest first. The search stops at a gap over the maximum.
+ */
 export async function valuesBefore(
   line: Timeline,
   { edge, count }: Neighbours,
@@ -75,7 +77,7 @@ export async function valuesBefore(
   return found.flat();
 }
 
-/** The first values from the edge on; fewer where a gap comes first. */
+/** Returns the first values at or after `edge`. The search stops at a gap over the maximum. */
 export async function valuesAfter(
   line: Timeline,
   { edge, count }: Neighbours,
@@ -99,8 +101,8 @@ export async function valuesAfter(
 }
 
 /**
- * The same timeline, which reads a short span and the windows next to it in one go. With many
- * series of few points it is the number of reads that costs.
+ * Wraps a timeline so that a short span and its adjacent windows are fetched in one read. With many
+ * small series, the number of reads dominates the cost.
  */
 export function readOnceAround(line: Timeline, span: TimeWindow, scope: TimelineScope): Timeline {
   if (span.end - span.start > AROUND_WINDOWS_MAX * longestNs(scope.interval)) return line;
@@ -129,12 +131,12 @@ export function readOnceAround(line: Timeline, span: TimeWindow, scope: Timeline
   };
 }
 
-/** The start of the window of a time, within the range. */
+/** Returns the start of the window that contains `time`, but no earlier than the query's range. */
 export function borderBefore(time: bigint, { interval, range }: TimelineScope): bigint {
   return time <= range.start ? range.start : windowOf(interval, time).start;
 }
 
-/** The end of the window of a time, within the range. */
+/** Returns the end of the window that contains `time`, but no later than the query's range. */
 export function borderAfter(time: bigint, { interval, range }: TimelineScope): bigint {
   return time >= range.end ? range.end : windowOf(interval, time).end;
 }
@@ -143,7 +145,7 @@ export function spanOfBoth(a: TimeWindow, b: TimeWindow): TimeWindow {
   return { start: a.start < b.start ? a.start : b.start, end: a.end > b.end ? a.end : b.end };
 }
 
-/** Enough where every window has a value. */
+/** Returns the initial search length, which suffices if every window has a value. */
 function firstLength(count: number, { interval }: TimelineScope): bigint {
   return BigInt(count) * longestNs(interval);
 }

@@ -1,4 +1,4 @@
-/** The timeline (timeline.ts) of a function of points, such as difference() or integral(). */
+/** Builds the timeline (timeline.ts) of a point function such as difference() or integral(). */
 import type { FunctionMemory } from "../../functions/function-memory.ts";
 import type { EmitPoint, PointFunction } from "../../functions/point-function.ts";
 import { periodOf } from "../../seams.ts";
@@ -50,7 +50,9 @@ export function transformed(
   };
 }
 
-/** The windows that start in the same period as the one that starts at `time`. */
+/**
+ * Returns the span of all windows that start in the same restart period as the window at `time`.
+ */
 function periodAt(time: bigint, scope: TimelineScope): TimeWindow {
   const { start, end } = windowOf(periodOf(scope.interval), time);
   const first = start <= scope.range.start ? scope.range.start : borderAfter(start - 1n, scope);
