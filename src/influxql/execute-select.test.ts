@@ -87,7 +87,7 @@ test("executeSelect orders points of equal time as InfluxDB does", async () => {
   assert.equal(await order("select h, s from m"), "a b c d e");
 });
 
-test("executeSelect explains an empty result, and gives no warning for a result with rows", async () => {
+test("executeSelect gives warnings only for an empty result", async () => {
   const told = async (text: string): Promise<string[]> => {
     const warnings: string[] = [];
     await run(text, { warn: (message) => void warnings.push(message) });

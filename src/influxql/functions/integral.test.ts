@@ -21,7 +21,7 @@ test("integral splits the area at window boundaries", () => {
   ]);
 });
 
-test("integral without windows returns one area, and continues from the later of two equal times", () => {
+test("integral without windows returns one area; the later of two tied points is used", () => {
   const options = { unitNs: 10n, isAscending: true, windowOf: undefined, stamp: 7n };
   const points: TestPoint[] = [
     [0n, 4],

@@ -54,7 +54,7 @@ test("joinedColumn() combines the type variants of a field, preferring the first
   assert.equal(joinedColumn(batch, mixed("boolean", 0, 1, 2, 3)), undefined);
 });
 
-test("joinedColumn() converts to the explicitly set type, except in casts to the written type", () => {
+test("joinedColumn() converts to the set type, except in casts to the written type", () => {
   const set = (type: MixedColumn["type"], setType: FieldType, ...places: number[]): unknown => {
     return joinedColumn(batch, { ...mixed(type, ...places), setType })?.values;
   };
@@ -64,7 +64,7 @@ test("joinedColumn() converts to the explicitly set type, except in casts to the
   assert.equal(set("float", fieldType.float, 2), undefined);
 });
 
-test("joinedSummary() uses the summary of the only variant present if the cast preserves its values", () => {
+test("joinedSummary() uses the summary of a sole variant if the cast preserves values", () => {
   assert.equal(joinedSummary(batch, mixed("float", 3, 1)), summary);
   assert.equal(joinedSummary(batch, mixed("integer", 0, 3)), undefined);
   assert.equal(joinedSummary(batch, mixed("float", 2)), undefined);

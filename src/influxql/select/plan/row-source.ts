@@ -8,7 +8,7 @@ import type { List } from "./list.ts";
 import type { PausedWork } from "./pacer.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
-/** One group of rows. */
+/** One series of the result of a subquery, join or merge. */
 export interface RowGroup {
   readonly name: string;
   readonly tags: Tags;

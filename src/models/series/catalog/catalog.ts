@@ -58,7 +58,7 @@ export const FIELDS_MAX = 65_535;
 export interface SeriesDatabase {
   readonly id: number;
   readonly name: string;
-  /** Name of the default policy; "" when it was dropped. */
+  /** The name of the default policy, which is kept even if that policy is dropped. */
   readonly defaultPolicy: string;
   /** The retention policies, in creation order. */
   readonly policies: readonly RetentionPolicy[];

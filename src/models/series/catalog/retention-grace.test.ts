@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { expiryOf, graceAfter, RETENTION_GRACE_NS as day } from "./retention-grace.ts";
 import { HOUR_NS_BIG as hour } from "./series-time.ts";
 
-test("graceAfter() starts a grace period when the duration shrinks, and ends it when it is restored", () => {
+test("graceAfter() starts a grace period on shortening, and ends it on restoring", () => {
   const forEver = { duration: 0n };
   const shortened = { duration: hour, grace: { duration: 0n, until: 9n + day } };
   const cases = [

@@ -92,7 +92,7 @@ test("legacy groups contain the fields that predate shard groups", async () => {
   });
 });
 
-test("a group is removed with its last window, and its field lists with their measurement", async () => {
+test("groups are removed with their last window, field lists with their measurement", async () => {
   const { shard } = await openTestShard();
   const catalog = new Catalog(shard.tip);
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));

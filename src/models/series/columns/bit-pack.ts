@@ -8,7 +8,7 @@ import { corruption } from "./series-bytes.ts";
 export const GROUP = 128;
 /** The maximum number of groups loaded at once, which is enough for one column of a block. */
 const GROUPS_MAX = 8;
-/** Space for that many groups of 64-bit numbers, plus one word that unpack() reads ahead. */
+/** Space for GROUPS_MAX groups of 64-bit numbers, plus one word that unpack() reads ahead. */
 const WORDS_MAX = (GROUPS_MAX * GROUP * 64) / 32 + 1;
 
 /** The scratch buffer for packing and unpacking. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { convertColumn, convertValue } from "./convert-column.ts";
 import { fieldType } from "./field-type.ts";
 
-test("convertValue() parses numeric and boolean strings, and returns undefined for other strings", () => {
+test("convertValue() parses numeric and boolean strings, but no other strings", () => {
   const { float, integer, string, boolean } = fieldType;
   const cases = [
     [1.9, integer, 1],

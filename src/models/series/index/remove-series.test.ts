@@ -5,7 +5,7 @@ import { SeriesIndex } from "./series-index.ts";
 
 const measurement = 1;
 
-test("removeSeriesRows removes sparse and dense sets of ids, and removes no series twice", async () => {
+test("removeSeriesRows removes sparse and dense sets of ids, each only once", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const index = new SeriesIndex(shard.tip);
   const left = new Set(Array.from({ length: 5000 }, (_, i) => i + 1));

@@ -38,7 +38,7 @@ test("renameTag() rejects a name that is taken, a missing tag, and the name time
   assert.match(await rename("a", "time"), /invalid tag name/);
 });
 
-test("renameTag() reuses a name that an earlier rename freed, and keeps the tags distinct", async () => {
+test("renameTag() reuses a freed name, and keeps the tags distinct", async () => {
   const { ask, write, models, shard } = await openQueryFixture("m,a=1 v=1 1");
   const rename = (from: string, to: string): Promise<string> =>
     ask(`ALTER MEASUREMENT m RENAME TAG ${from} TO ${to}`);

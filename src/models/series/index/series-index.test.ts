@@ -84,7 +84,7 @@ test("SeriesIndex merges series that are created one at a time into few rows", a
   assert.ok(rows.length < 60, `${rows.length} rows`);
 });
 
-test("SeriesIndex.tagKeys returns the keys of each view, regardless of queries on other views", async () => {
+test("SeriesIndex.tagKeys is not affected by queries on other views", async () => {
   const { index, shard, add } = await openIndex();
   const remove = (ids: number[]): void => {
     shard.run((tx) => index.removeSeries(tx, measurement, Uint32Array.from(ids)));

@@ -26,7 +26,7 @@ async function openLimits(max: SeriesMaxima): Promise<(...tags: Tag[]) => string
     });
 }
 
-test("SeriesLimits rejects a tag value over the limit with the message of InfluxDB 1.x", async () => {
+test("SeriesLimits rejects a tag value over the limit as InfluxDB 1.x does", async () => {
   const make = await openLimits({ series: 0, valuesPerTag: 2 });
   assert.equal(make(["a", "1"]), "made");
   assert.equal(make(["a", "2"], ["b", "1"]), "made");

@@ -10,7 +10,7 @@ const unit = fc.constantFrom(...'\\\\\\  ,="#%\n\r\t\0\ufeffa5CÃ©'.split(""), "ð
 const name = fc.string({ unit, minLength: 1, maxLength: 4 });
 const tagsOf = fc.uniqueArray(fc.tuple(name, name), { selector: ([key]) => key, maxLength: 2 });
 
-test("seriesKey() round-trips any names through the index, and leaves other lines intact", async () => {
+test("seriesKey() round-trips any names, and leaves other lines intact", async () => {
   const { writes, models, shard } = await openQueryFixture();
   const { catalog, index } = models;
   await fc.assert(

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { pointsOf, seriesBatch } from "../../../../test/support/series-batch.ts";
 import { viewOfBatches } from "./batch-view.ts";
 
-test("viewOfBatches() returns all points in time order, with the newest value of each field", () => {
+test("viewOfBatches() returns all points in time order, with their newest values", () => {
   const first = seriesBatch([
     { seriesId: 1, time: 20n, fields: { 0: 1, 1: "old" } },
     { seriesId: 1, time: 10n, fields: { 0: 2 } },

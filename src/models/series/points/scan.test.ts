@@ -33,7 +33,7 @@ test("clustersOf() groups sources that overlap, also transitively", () => {
   );
 });
 
-test("batchesOf() returns summaries of whole sources and decodes only the requested columns", () => {
+test("batchesOf() returns summaries of whole sources and decodes columns lazily", () => {
   const decoded: string[] = [];
   const sources = [source(0, 10, decoded), source(50, 10, decoded), source(100, 10, decoded)];
   const batches = [...batchesOf(sources, { ...part, from: 5, to: 80 })];

@@ -4,7 +4,7 @@ import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { windowsOf } from "../catalog/rows.ts";
 import { noStats, readStats, readWindows, writeStats } from "./window-stats.ts";
 
-test("writeStats() round-trips through readStats(), and stores no row for an empty window", async () => {
+test("writeStats() round-trips, and stores no row for an empty window", async () => {
   const { shard } = await openTestShard();
   const at = { policyId: 3, startHour: -24 };
   const stats = { ...noStats, points: 5, blocks: 2, bytes: 300, spans: 3, seals: 1, newest: 1 };
