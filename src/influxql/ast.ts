@@ -497,7 +497,7 @@ export type Statement =
   | (Plain<"run continuous query"> & {
       readonly name: string;
       readonly database: string;
-      /** The WHERE clause with the time range to compute. The default is the last complete window. */
+      /** The time range from the WHERE clause. The default is the last complete window. */
       readonly condition: Expression | undefined;
     });
 
