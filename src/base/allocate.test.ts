@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { allocate } from "./allocate.ts";
 
-test("allocate() gives aligned buffers of the size that share no byte", () => {
+test("allocate() returns aligned, non-overlapping buffers of the requested size", () => {
   const sizes = Array.from({ length: 250 }, (_, at) => (at * 997) % 20_000);
   const buffers = sizes.map((size, at) => allocate(size).fill(at));
   for (const [at, buffer] of buffers.entries()) {

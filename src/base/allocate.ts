@@ -1,6 +1,7 @@
 /**
- * Buffers of a few kB, cut from larger ones. Node pools only 8 kB at a time, and each new
- * ArrayBuffer costs microseconds to allocate and to collect: more than copying a row of that size.
+ * Allocates buffers of a few kB from larger slabs. Node pools only 8 kB at a time, and each new
+ * ArrayBuffer takes microseconds to allocate and collect, which is longer than copying a row of
+ * that size.
  */
 import { bufferView } from "./buffer-view.ts";
 
@@ -12,7 +13,7 @@ const CUT_BYTES_MAX = SLAB_BYTES / 4;
 let slab = new ArrayBuffer(0);
 let used = 0;
 
-/** Like Buffer.allocUnsafe(): the contents are arbitrary. */
+/** Returns an uninitialized buffer, like Buffer.allocUnsafe(). */
 export function allocate(bytes: number): Buffer {
   if (bytes < CUT_BYTES_MIN || bytes > CUT_BYTES_MAX) return Buffer.allocUnsafe(bytes);
   if (used + bytes > slab.byteLength) {
@@ -20,7 +21,7 @@ export function allocate(bytes: number): Buffer {
     used = 0;
   }
   const cut = bufferView(slab, used, bytes);
-  // Aligned as in Node's pool, for readers that use typed arrays.
+  // Align to 8 bytes like Node's pool, because some readers use typed arrays.
   used += (bytes + 7) & ~7;
   return cut;
 }

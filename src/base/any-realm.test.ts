@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { runInNewContext } from "node:vm";
 import { isBytes, isError, systemCode } from "./any-realm.ts";
 
-test("isError() knows errors of every realm, and nothing else", () => {
+test("isError() recognizes errors from any realm, and nothing else", () => {
   class OwnError extends Error {}
   const errors = [new Error("a"), new OwnError("b"), new DOMException("c", "AbortError")];
   const foreign = ["new Error('a')", "new RangeError('a')", "new (class E extends Error {})"];
@@ -14,7 +14,7 @@ test("isError() knows errors of every realm, and nothing else", () => {
   }
 });
 
-test("isBytes() knows byte arrays of every realm, and no other arrays", () => {
+test("isBytes() recognizes byte arrays from any realm, and no other arrays", () => {
   const foreign = ["new Uint8Array(2)", "new (class B extends Uint8Array {})(2)"];
   const own = [new Uint8Array(2), Buffer.from("a")];
   for (const each of [...own, ...foreign.map((source) => runInNewContext(source))]) {
@@ -26,7 +26,7 @@ test("isBytes() knows byte arrays of every realm, and no other arrays", () => {
   }
 });
 
-test("systemCode() is the code of a system error of every realm", () => {
+test("systemCode() returns the code of a system error from any realm", () => {
   const foreign: unknown = runInNewContext("Object.assign(new Error('a'), { code: 'ENOENT' })");
   assert.equal(systemCode(foreign), "ENOENT");
   for (const each of [new Error("a"), Object.assign(new Error("a"), { code: 5 }), { code: "A" }]) {

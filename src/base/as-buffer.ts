@@ -1,4 +1,4 @@
-/** Gives any bytes the methods of a Buffer. */
+/** Wraps a Uint8Array in a Buffer without copying. */
 
 /** The result shares its memory with `bytes`. */
 export function asBuffer(bytes: Uint8Array): Buffer {

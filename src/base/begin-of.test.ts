@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { beginOf } from "./begin-of.ts";
 
-test("beginOf() gives small values whole", () => {
+test("beginOf() returns small values in full", () => {
   for (const value of [1, "text", null, [1, ["a"], {}], { a: { b: [true] } }]) {
     assert.deepEqual(beginOf(value, 200), value);
   }
 });
 
-test("beginOf() gives enough of a large value, and no more", () => {
+test("beginOf() truncates a large value to just over the requested length", () => {
   const itself: unknown[] = [];
   itself.push(itself);
   const lists = Array.from({ length: 1e6 }, () => []);

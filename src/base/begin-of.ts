@@ -1,9 +1,8 @@
 /**
- * The beginning of a value, for messages that show it: serializing the whole of a large value would
- * be too slow.
+ * Truncates values for error messages, because serializing all of a large value would be too slow.
  */
 
-/** As much of the value as has more than `chars` characters of JSON; all of it if it has fewer. */
+/** Returns a copy of `value` that is cut off once its JSON exceeds `chars` characters. */
 export function beginOf(value: unknown, chars: number): unknown {
   return begin(value, { left: chars });
 }

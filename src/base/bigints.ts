@@ -21,7 +21,7 @@ export function floorDivide(value: bigint, by: bigint): bigint {
   return value % by < 0n ? quotient - 1n : quotient;
 }
 
-/** Remainder of floorDivide: 0 or more. */
+/** Returns the remainder of floorDivide(), which is not negative for a positive divisor. */
 export function floorRemainder(value: bigint, by: bigint): bigint {
   return value - floorDivide(value, by) * by;
 }

@@ -14,12 +14,12 @@ import { assert } from "./assert.ts";
 const BLOCK_WORDS = 8;
 const SCALE = 2 ** -32;
 
-/** Words of a filter for so many ids. */
+/** Returns the size, in 32-bit words, of a filter for the given number of ids. */
 export function filterWords(ids: number, bitsPerId = 16): number {
   return Math.max(1, Math.ceil((ids * bitsPerId) / (BLOCK_WORDS * 32))) * BLOCK_WORDS;
 }
 
-/** Whether a stored filter may have so many words. */
+/** Returns whether `words` is a valid size for a stored filter. */
 export function isFilterSize(words: number): boolean {
   return words > 0 && words % BLOCK_WORDS === 0;
 }
@@ -38,7 +38,7 @@ export function addToFilter(filter: Uint32Array, hash1: number, hash2: number): 
   setBit(filter, at + 7, Math.imul(hash2, 0x4a7c15f5));
 }
 
-/** False when the id was not added; true when it was, and sometimes when it was not. */
+/** Returns false if the id was definitely not added. True may be a false positive. */
 export function filterHas(filter: Uint32Array, hash1: number, hash2: number): boolean {
   const at = blockOf(filter, hash1);
   return (

@@ -1,4 +1,4 @@
-/** Buffers and strings from existing memory, for hot paths. */
+/** Creates Buffers and strings from existing memory with less overhead, for hot paths. */
 
 type ViewConstructor = new (memory: ArrayBufferLike, offset: number, length: number) => Buffer;
 
@@ -7,15 +7,15 @@ const species: unknown = Reflect.get(Buffer, Symbol.species);
 const View = species === Buffer ? undefined : (species as ViewConstructor | undefined);
 
 /**
- * As Buffer.from(memory, offset, length) or subarray(), in half the time: both read properties of
- * the memory that V8 does not inline.
+ * Returns a view of `memory`. This is twice as fast as Buffer.from() or subarray(), which both read
+ * ArrayBuffer properties that V8 does not inline.
  */
 export function bufferView(memory: ArrayBufferLike, offset: number, length: number): Buffer {
   if (View === undefined) return Buffer.from(memory, offset, length);
   return new View(memory, offset, length);
 }
 
-/** As toString("latin1", start, end) for bounds within the bytes, without its argument checks. */
+/** Works like toString("latin1", start, end) without argument checks. The bounds must be valid. */
 export function latin1Of(bytes: Buffer, start: number, end: number): string {
   return (bytes as Buffer & Latin1Slice).latin1Slice(start, end);
 }

@@ -30,7 +30,7 @@ test("daysOf() and dayOf() agree with JavaScript", () => {
   );
 });
 
-test("weeks by ISO 8601 and by their Sundays", () => {
+test("week numbers are correct for ISO 8601 weeks and for weeks that start on Sunday", () => {
   const cases = [
     [{ year: 2016, month: 1, day: 3 }, { year: 2015, week: 53 }, 1, 3],
     [{ year: 2016, month: 1, day: 4 }, { year: 2016, week: 1 }, 1, 4],

@@ -1,6 +1,6 @@
 /**
- * The calendar, without time zones: a local time is a number of milliseconds since 1970-01-01 on
- * the clock of its place.
+ * Calendar arithmetic without time zones. A local time is the number of milliseconds since
+ * 1970-01-01 on the local clock.
  */
 export const SECOND_MS = 1000;
 export const MINUTE_MS = 60 * SECOND_MS;
@@ -9,15 +9,15 @@ export const DAY_MS = 24 * HOUR_MS;
 
 export interface CalendarDay {
   readonly year: number;
-  /** From 1. */
+  /** The month, from 1 to 12. */
   readonly month: number;
-  /** From 1. */
+  /** The day of the month, starting at 1. */
   readonly day: number;
 }
 
-/** Days since 1970-01-01; a month or day outside of its year or month carries over. */
+/** Converts a date to days since 1970-01-01. An out-of-range month or day carries over. */
 export function daysOf({ year, month, day }: CalendarDay): number {
-  // Years begin in March here, so that a leap day is their last one.
+  // Years begin in March here, so that a leap day is the last day of its year.
   const months = year * 12 + (month - 1) - 2;
   const marchYear = Math.floor(months / 12);
   const marchMonth = months - marchYear * 12;
@@ -28,7 +28,7 @@ export function daysOf({ year, month, day }: CalendarDay): number {
 
 const DAYS_OF_400_YEARS = 146_097;
 
-/** The inverse of daysOf(). */
+/** Converts days since 1970-01-01 to a date. */
 export function dayOf(days: number): CalendarDay {
   const shifted = days + 719468;
   const cycle = Math.floor(shifted / DAYS_OF_400_YEARS);
@@ -55,22 +55,22 @@ export function daysInMonth(year: number, month: number): number {
   return daysOf({ year, month: month + 1, day: 1 }) - daysOf({ year, month, day: 1 });
 }
 
-/** The day that a local time is in. */
+/** Converts a local time to whole days since 1970-01-01. */
 export function daysAt(local: number): number {
   return Math.floor(local / DAY_MS);
 }
 
-/** 0 is Sunday. */
+/** Returns the day of the week, where 0 is Sunday. */
 export function weekdayOf(days: number): number {
   return modulo(days + 4, 7);
 }
 
-/** Never negative, unlike the result of %. */
+/** Returns a remainder that, unlike the result of %, is not negative for a negative `value`. */
 export function modulo(value: number, by: number): number {
   return value - Math.floor(value / by) * by;
 }
 
-/** 1 is the first day. */
+/** Returns the day of the year, where 1 is January 1. */
 export function dayOfYear(days: number): number {
   return days - daysOf({ year: dayOf(days).year, month: 1, day: 1 }) + 1;
 }
@@ -80,19 +80,23 @@ export interface IsoWeek {
   readonly week: number;
 }
 
-/** The week by ISO 8601: its year is that of its Thursday. */
+/** Returns the ISO 8601 week of a day. A week belongs to the year that contains its Thursday. */
 export function isoWeekOf(days: number): IsoWeek {
   const thursday = days + 3 - modulo(weekdayOf(days) - 1, 7);
   return { year: dayOf(thursday).year, week: Math.ceil(dayOfYear(thursday) / 7) };
 }
 
-/** The Monday of an ISO week; weeks outside of their year carry over. */
+/**
+ * Returns the Monday of an ISO week in days since 1970-01-01. An out-of-range week carries over.
+ */
 export function daysOfIsoWeek({ year, week }: IsoWeek): number {
   const fourth = daysOf({ year, month: 1, day: 4 });
   return fourth - modulo(weekdayOf(fourth) - 1, 7) + (week - 1) * 7;
 }
 
-/** Weeks begin on Sunday; the days before the first one are in week 0. */
+/**
+ * Returns the week number for weeks that start on Sunday. Days before the first Sunday are week 0.
+ */
 export function weekOfYear(days: number): number {
   return Math.floor((dayOfYear(days) + 6 - weekdayOf(days)) / 7);
 }

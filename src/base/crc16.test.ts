@@ -10,7 +10,7 @@ test("crc16 gives the check value of CRC16/XMODEM", () => {
   assert.equal(crc16OfLatin1("1\0\xff"), crc16(Buffer.from([0x31, 0, 0xff])));
 });
 
-test("keySlot hashes what is between the first braces, if there is something", () => {
+test("keySlot hashes only the text in the first pair of braces, unless it is empty", () => {
   assert.equal(slot("a{b}c"), 3300);
   assert.equal(slot("b"), 3300);
   assert.equal(slot("{user}.following"), slot("{user}.followers"));

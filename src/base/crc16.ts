@@ -1,9 +1,9 @@
 /**
- * CRC16/XMODEM (polynomial 0x1021, nothing reflected, start 0) and the hash slot of a key made of
- * it, as clients of Redis Cluster compute it.
+ * Computes CRC16/XMODEM (polynomial 0x1021, no reflection, initial value 0) and, from that
+ * checksum, the hash slot of a key in the same way as Redis Cluster.
  */
 
-/** Slots that keys are spread over. */
+/** The number of hash slots. */
 export const SLOTS = 16_384;
 
 const POLYNOMIAL = 0x1021;
@@ -18,7 +18,7 @@ const table = Uint16Array.from({ length: 256 }, (_, byte) => {
   return crc;
 });
 
-/** The checksum, from 0 to 0xffff. */
+/** Returns the checksum of the bytes, from 0 to 0xffff. */
 export function crc16(bytes: Uint8Array, start = 0, end = bytes.length): number {
   let crc = 0;
   for (let at = start; at < end; at++) {
@@ -27,7 +27,7 @@ export function crc16(bytes: Uint8Array, start = 0, end = bytes.length): number 
   return crc;
 }
 
-/** The same for a string with a byte in each character. */
+/** Returns the checksum of a binary string (one byte per character). */
 export function crc16OfLatin1(bytes: string): number {
   let crc = 0;
   for (let at = 0; at < bytes.length; at++) {
@@ -37,8 +37,8 @@ export function crc16OfLatin1(bytes: string): number {
 }
 
 /**
- * The slot of a key. Of a key with braces only what is between the first { and the next } counts,
- * unless that is nothing: so keys can be kept together.
+ * Returns the hash slot of a key. If the key has a hash tag (non-empty text between the first { and
+ * the next }), only the tag is hashed, so that related keys can share a slot.
  */
 export function keySlot(key: Uint8Array): number {
   const open = find(key, OPEN, 0);
@@ -47,7 +47,7 @@ export function keySlot(key: Uint8Array): number {
   return (hasTag ? crc16(key, open + 1, close) : crc16(key)) % SLOTS;
 }
 
-/** For keys of usual lengths this is faster than indexOf(), which leaves the VM. */
+/** Finds a byte. For typical key lengths, a loop is faster than the native call to indexOf(). */
 function find(bytes: Uint8Array, byte: number, from: number): number {
   let at = from;
   while (at < bytes.length && bytes[at] !== byte) at++;

@@ -1,4 +1,4 @@
-/** Errors: their kinds, and how foreign errors are converted. */
+/** Tests error kinds and the conversion of other errors to CronosError. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError, isCronosError, toCronosError } from "./errors.ts";
@@ -17,13 +17,13 @@ test("CronosError has the kind of its code, and keeps details and cause", () => 
   assert.equal(error.name, "CronosError");
 });
 
-test("CronosError without a cause has none", () => {
+test("CronosError has no cause unless one is given", () => {
   const error = new CronosError("CLOSED", "Database is closed");
   assert.ok(!("cause" in error));
   assert.deepEqual(error.details, {});
 });
 
-test("isCronosError() asks for the type, and for the code when one is given", () => {
+test("isCronosError() checks the type, and the code if one is given", () => {
   const error = new CronosError("CONFLICT", "Key changed");
   assert.ok(isCronosError(error));
   assert.ok(isCronosError(error, "CONFLICT"));
@@ -50,7 +50,7 @@ for (const [what, code] of thrown) {
   });
 }
 
-test("toCronosError() keeps what already is one", () => {
+test("toCronosError() returns a CronosError unchanged", () => {
   const error = new CronosError("FENCED", "Epoch 3 is over");
   assert.equal(toCronosError(error), error);
 });

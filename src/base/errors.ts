@@ -1,9 +1,10 @@
 /**
- * The public errors. The kind shows what the caller can do, the code what happened. `errorCodes` is
- * the one table; docs/reference/errors.md has a section per code and a test compares them.
+ * Defines the public errors. An error's code says what happened, and its kind says what the caller
+ * can do. `errorCodes` lists every code; a test checks that each has a section in
+ * docs/reference/errors.md.
  *
- * Message style: capital first letter, no period; the attempted action with its value, then ":
- * state".
+ * Messages start with a capital letter and have no final period. They name the attempted action and
+ * its value, followed by a colon and the state that prevented it.
  */
 import { isError } from "./any-realm.ts";
 
@@ -68,7 +69,7 @@ export class CronosError extends Error {
   /** For LIMIT_EXCEEDED: how long to wait before retrying. */
   get retryAfterMs(): number | undefined {
     if (this.code !== "LIMIT_EXCEEDED") return undefined;
-    // The message has it for answers that carry only a code and a text.
+    // Fall back to parsing the message, because some protocols carry only a code and a text.
     const ms = this.details["retryAfterMs"] ?? /retry after (\d+) ms$/.exec(this.message)?.[1];
     return ms === undefined ? undefined : Number(ms);
   }
@@ -79,7 +80,9 @@ export function isCronosError(error: unknown, code?: ErrorCode): error is Cronos
   return error instanceof CronosError && (code === undefined || error.code === code);
 }
 
-/** Wraps anything thrown as a CronosError; keeps one that already is. ENOSPC becomes DISK_FULL. */
+/**
+ * Converts any thrown value to a CronosError, unless it already is one. ENOSPC becomes DISK_FULL.
+ */
 export function toCronosError(thrown: unknown): CronosError {
   if (thrown instanceof CronosError) return thrown;
   const message = isError(thrown) ? thrown.message : String(thrown);

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Fifo } from "./fifo.ts";
 
-test("Fifo gives back in order what it was given, whatever its length was", () => {
+test("Fifo returns items in insertion order at any length", () => {
   const fifo = new Fifo<number>();
   const expected: number[] = [];
   let next = 0;
   for (let step = 0; step < 20_000; step++) {
-    // Grows to thousands, then shrinks to nothing, several times.
+    // The queue grows to thousands of items and drains again, several times.
     const isGrowing = Math.floor(step / 5000) % 2 === 0;
     if ((step * 7) % 10 < (isGrowing ? 8 : 2)) {
       fifo.push(next);
@@ -20,7 +20,7 @@ test("Fifo gives back in order what it was given, whatever its length was", () =
   }
 });
 
-test("Fifo.clear() leaves nothing", () => {
+test("Fifo.clear() empties the queue", () => {
   const fifo = new Fifo<string>();
   fifo.push("a");
   fifo.clear();

@@ -3,7 +3,7 @@
  * queues.
  */
 
-/** Free places at the front at which the array is trimmed. */
+/** The number of consumed elements at the front of the array at which it may be compacted. */
 const LEFT_MAX = 1024;
 
 export class Fifo<T> {

@@ -42,12 +42,12 @@ for (const [pattern, text, matches] of cases) {
   });
 }
 
-test("globMatches() takes no exponential time", () => {
+test("globMatches() does not take exponential time", () => {
   const pattern = `${"a*".repeat(30)}b`;
   assert.equal(globMatches(pattern, "a".repeat(10_000)), false);
 });
 
-test("globPrefix() is what stands before the first special character", () => {
+test("globPrefix() returns the text before the first special character", () => {
   assert.equal(globPrefix("user:*"), "user:");
   assert.equal(globPrefix("user:1"), "user:1");
   assert.equal(globPrefix(String.raw`a\*`), "a");

@@ -1,11 +1,12 @@
 /**
- * Glob patterns as Redis matches them, over binary strings (or any text):
+ * Matches Redis glob patterns against binary strings or ordinary text:
  *
  *   *      anything      ?      one character      [abc] [a-z] [^a]   one of, none of
  *   \x     the character x itself
  *
- * An unclosed [ ends with the pattern. The work is bounded by pattern length times text length:
- * only the last * is ever tried again, because what an earlier one could still skip, it can too.
+ * An unclosed [ extends to the end of the pattern. The work is bounded by pattern length times text
+ * length: the matcher backtracks only to the most recent *, which can skip any text that an earlier
+ * * could.
  */
 
 const ASTERISK = 0x2a;
@@ -20,7 +21,10 @@ const MINUS = 0x2d;
 export function globMatches(pattern: string, text: string): boolean {
   let inPattern = 0;
   let inText = 0;
-  /** Behind the last *, and how far it has reached. */
+  /**
+   * The backtracking point: the pattern position after the last *, and the end of the text it
+   * consumed.
+   */
   let retryPattern = -1;
   let retryText = 0;
   for (;;) {
@@ -46,7 +50,10 @@ export function globMatches(pattern: string, text: string): boolean {
   }
 }
 
-/** Where the pattern continues if its part at `at` matches the character; -1 if it does not. */
+/**
+ * Matches the pattern element at `at` against one character. Returns the position of the next
+ * element, or -1 on a mismatch.
+ */
 function matchOne(pattern: string, at: number, code: number): number {
   const part = pattern.charCodeAt(at);
   if (part === QUESTION) return at + 1;
@@ -57,7 +64,9 @@ function matchOne(pattern: string, at: number, code: number): number {
   return part === code ? at + 1 : -1;
 }
 
-/** `from` is behind the [. */
+/**
+ * Works like matchOne() for a character class. `from` is the position after the opening bracket.
+ */
 function matchSet(pattern: string, from: number, code: number): number {
   const negated = pattern.charCodeAt(from) === CARET;
   let at = negated ? from + 1 : from;
@@ -79,7 +88,7 @@ function matchSet(pattern: string, from: number, code: number): number {
   return found === negated ? -1 : Math.min(at + 1, pattern.length);
 }
 
-/** The characters that every match begins with: a range of an ordered tree to look in. */
+/** Returns the literal prefix that every match starts with, so that a scan can use a key range. */
 export function globPrefix(pattern: string): string {
   const special = pattern.search(/[*?[\\]/);
   return special < 0 ? pattern : pattern.slice(0, special);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { Heap } from "./heap.ts";
 
-test("Heap gives its items in order, whatever was put in between", () => {
+test("Heap returns its items in order when pushes and pops are interleaved", () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant("push" as const), value: fc.integer() }),
     fc.record({ kind: fc.constant("replace" as const), value: fc.integer() }),

@@ -1,6 +1,6 @@
 /**
- * A binary heap: the first of many by an order, in O(log n) per change. For merging sorted inputs,
- * and, with the reverse order, for keeping the smallest n of a stream.
+ * A binary heap with O(log n) insertion and removal. It is used to merge sorted inputs and, with
+ * the order reversed, to keep the n smallest items of a stream.
  */
 export class Heap<T> {
   readonly #items: T[] = [];
@@ -15,7 +15,7 @@ export class Heap<T> {
     return this.#items.length;
   }
 
-  /** The first item. */
+  /** Returns the first item without removing it. */
   peek(): T | undefined {
     return this.#items[0];
   }
@@ -34,7 +34,7 @@ export class Heap<T> {
     items[at] = item;
   }
 
-  /** Takes the first item out. */
+  /** Removes and returns the first item. */
   pop(): T | undefined {
     const first = this.#items[0];
     const last = this.#items.pop();
@@ -42,13 +42,13 @@ export class Heap<T> {
     return first;
   }
 
-  /** Takes the first item out and puts `item` in: one change instead of two. */
+  /** Removes the first item and inserts `item`, which is cheaper than pop() followed by push(). */
   replace(item: T): void {
     if (this.#items.length === 0) this.#items.push(item);
     else this.#sink(item);
   }
 
-  /** Puts `item` at the top, which is free, or below it. */
+  /** Places `item` at the vacant root and sifts it down. */
   #sink(item: T): void {
     const items = this.#items;
     let at = 0;

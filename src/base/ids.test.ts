@@ -1,4 +1,4 @@
-/** Branded numbers: which ones may have the name. */
+/** Tests which values the constructors of branded numbers accept. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AssertionError } from "./assert.ts";

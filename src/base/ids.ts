@@ -1,6 +1,6 @@
 /**
- * Branded numbers that cross layers, so that one cannot be passed for another. Only the function
- * below creates one; arithmetic returns a plain number.
+ * Defines branded number types that are shared between layers, so that the compiler catches
+ * mix-ups. Only the functions below create branded values; arithmetic returns a plain number.
  */
 import { assert } from "./assert.ts";
 
@@ -9,31 +9,31 @@ type Brand<T, Name extends string> = T & { readonly [tag]: Name };
 
 /** Dense position of a record in its shard's log; the first record has index 1, 0 means "none". */
 export type LogIndex = Brand<number, "LogIndex">;
-/** Leadership number stored in every record; only grows. */
+/** The leader's term number, which is stored in every record and never decreases. */
 export type Epoch = Brand<number, "Epoch">;
 /** Unix milliseconds of the machine's wall clock; may step in both directions. */
 export type WallTimeMs = Brand<number, "WallTimeMs">;
 /** Unix ms on a shard's own clock: max(wall clock, last record's time); never goes back. */
 export type ShardTimeMs = Brand<number, "ShardTimeMs">;
 
-/** Names `value` a log index. */
+/** Validates `value` and brands it as a log index. */
 export function logIndex(value: number): LogIndex {
   assert(Number.isSafeInteger(value) && value >= 0, "Log index must be a safe integer, 0 or more");
   return value as LogIndex;
 }
 
-/** Names `value` an epoch. */
+/** Validates `value` and brands it as an epoch. */
 export function epoch(value: number): Epoch {
   assert(Number.isInteger(value) && value >= 0 && value <= 0xffffffff, "Epoch must fit in 32 bits");
   return value as Epoch;
 }
 
-/** Names `value` a wall-clock time in Unix ms. */
+/** Brands `value` as a wall-clock time in Unix ms. */
 export function wallTimeMs(value: number): WallTimeMs {
   return value as WallTimeMs;
 }
 
-/** Names `value` a shard time in Unix ms. */
+/** Brands `value` as a shard time in Unix ms. */
 export function shardTimeMs(value: number): ShardTimeMs {
   return value as ShardTimeMs;
 }

@@ -1,12 +1,12 @@
 /**
- * The error for a data directory that files are missing from. Usually it is an incomplete copy:
- * git, Docker and sync or backup programs exclude files that an ignore file names.
+ * Builds the error for a data directory with missing files. The usual cause is an incomplete copy,
+ * because git, Docker and sync or backup programs skip files that match an ignore file.
  */
 import { CronosError } from "./errors.ts";
 
 /**
- * `state` describes what exists and what is missing; `file` is the missing file. `isRepairable`:
- * the rest can be used without it.
+ * Returns a CORRUPTION error for the missing `file`. `state` describes what exists and what is
+ * missing. Set `isRepairable` if the remaining data is usable without the file.
  */
 export function incompleteError(
   state: string,

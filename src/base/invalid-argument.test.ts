@@ -11,7 +11,7 @@ test("invalid() and abbreviate() keep long values short", () => {
   assert.equal(abbreviate(deep), `${"[".repeat(200)}…`);
 });
 
-test("abbreviate() shows every value as it is written", () => {
+test("abbreviate() formats every kind of value as a literal", () => {
   const itself: unknown[] = [];
   itself.push(itself);
   const cases: readonly (readonly [unknown, string])[] = [
@@ -29,7 +29,7 @@ test("abbreviate() shows every value as it is written", () => {
   for (const [value, text] of cases) assert.equal(abbreviate(value), text);
 });
 
-test("oneOfNames() names what there is, and what was meant", () => {
+test("oneOfNames() lists the valid names and suggests the closest one", () => {
   assert.equal(oneOfNames("EX", ["ex", "px"]), "one of ex, px; did you mean ex?");
   assert.equal(oneOfNames("zzzzz", ["ex", "px"]), "one of ex, px");
   assert.equal(oneOfNames("zzzzz", ["ex"]), "only ex");

@@ -1,19 +1,22 @@
 /**
- * The error for an invalid argument, from any interface: "Invalid body.id 7: expected string".
+ * Builds invalid-argument errors for all interfaces, such as "Invalid body.id 7: expected string".
  */
 import { beginOf } from "./begin-of.ts";
 import { CronosError } from "./errors.ts";
 import { nearestName } from "./nearest-name.ts";
 
-/** An error must not return a megabyte of payload. */
+/** The maximum length of a value in a message, so that errors do not echo huge payloads. */
 const valueCharsMax = 200;
 
-/** An INVALID_ARGUMENT that names the field, its value (unless absent) and what was expected. */
+/**
+ * Returns an INVALID_ARGUMENT error with the field, its value (unless undefined) and the
+ * expectation.
+ */
 export function invalid(field: string, value: unknown, expected: string): CronosError {
   return refusal({ field, value, expected }, value === undefined ? "" : ` ${abbreviate(value)}`);
 }
 
-/** The same, for values that may be undefined. */
+/** Works like invalid(), but also prints the value when it is undefined. */
 export function invalidArgument(field: string, value: unknown, expected: string): CronosError {
   return refusal({ field, value, expected }, ` ${abbreviate(value)}`);
 }
@@ -29,7 +32,7 @@ function refusal(fault: Fault, text: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", message, { details: { ...fault } });
 }
 
-/** What is expected instead of a field that does not exist. */
+/** Builds the "expected" text for an unknown field: the valid names and a spelling suggestion. */
 export function oneOfNames(name: string, known: readonly string[]): string {
   if (known.length === 0) return "no such field";
   if (known.length === 1) return `only ${known[0]}`;
@@ -38,7 +41,10 @@ export function oneOfNames(name: string, known: readonly string[]): string {
   return nearest === undefined ? names : `${names}; did you mean ${nearest}?`;
 }
 
-/** The value as it is written, cut to some 200 characters. Costs no more for a large one. */
+/**
+ * Formats a value for a message, truncated to about 200 characters. Large values cost no extra
+ * time.
+ */
 export function abbreviate(value: unknown): string {
   const text = written(value);
   return text.length <= valueCharsMax ? text : `${text.slice(0, valueCharsMax)}…`;
@@ -53,7 +59,7 @@ function written(value: unknown): string {
   try {
     return JSON.stringify(beginOf(value, valueCharsMax)) ?? String(value);
   } catch {
-    // JSON.parse() takes more levels than JSON.stringify() can write; or it is in itself.
+    // The value is circular, or nested more deeply than JSON.stringify() can handle.
     return "(nested deeply)";
   }
 }

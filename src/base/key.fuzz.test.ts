@@ -1,4 +1,7 @@
-/** Keys: for any values, what is read is what was written, and key order is value order. */
+/**
+ * Checks that random values round-trip through the key encodings, and that keys sort like the
+ * values.
+ */
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -33,7 +36,7 @@ const integerParts: readonly IntegerPart[] = [
   { name: "keyU48", max: keyU48Max, write: keyU48, read: readKeyU48 },
 ];
 
-/** Bytes in which the ones with a meaning in keys are frequent. */
+/** Generates bytes with a bias toward the escape and terminator bytes of the key encoding. */
 const byte = fc.oneof(fc.constantFrom(0, 1, 254, 255), fc.integer({ min: 0, max: 255 }));
 const bytes = fc.array(byte, { maxLength: 8 }).map((each) => keyFromBytes(Uint8Array.from(each)));
 const text = fc.string({ unit: "grapheme", maxLength: 8 });
@@ -76,7 +79,7 @@ test("keyText() keeps text, and orders it by its UTF-8 bytes", () => {
   );
 });
 
-test("keyAfterPrefix() is the end of the range of keys that start so", () => {
+test("keyAfterPrefix() returns the end of the range of keys with the prefix", () => {
   fc.assert(
     fc.property(bytes, bytes, (prefix, key) => {
       const end = keyAfterPrefix(prefix);

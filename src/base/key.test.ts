@@ -1,4 +1,4 @@
-/** Keys: exact bytes of each part, and the ends of their ranges. */
+/** Tests the exact bytes of each key encoding, including boundary values. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -45,7 +45,7 @@ for (const [name, key, bytes] of encodings) {
   test(`${name} is ${bytes}`, () => assert.equal(hex(key), bytes));
 }
 
-test("readKey…() read the part at a position and tell where the next one starts", () => {
+test("readKey…() decode the part at a position and return where the next part starts", () => {
   const key = keyU8(7) + keyText("tópic") + keyU16(300) + keyBytes("\x00\xff") + keyU48(2 ** 40);
   const topic = readKeyText(key, 1);
   assert.equal(topic.text, "tópic");
@@ -81,7 +81,7 @@ test("keyFromBytes() reads a part of a larger buffer", () => {
   assert.equal(keyFromBytes(new Uint8Array([1, 0, 255, 9]).subarray(1, 3)), "\x00\xff");
 });
 
-test("joinKey() is the prefix and the rest, short or long", () => {
+test("joinKey() concatenates short and long keys", () => {
   for (const rest of ["", "a", "\x00\xff", "long ".repeat(40)]) {
     assert.equal(joinKey("K\x01\xfe", rest), `K\x01\xfe${rest}`);
   }

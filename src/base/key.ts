@@ -9,24 +9,24 @@
 import { assert } from "./assert.ts";
 import { latin1Of } from "./buffer-view.ts";
 
-/** One character per byte, compared as bytes. */
+/** A binary string with one character per byte, which sorts in byte order. */
 export type Key = string;
 
 const byteChars: readonly string[] = Array.from({ length: 256 }, (_, byte) => {
   return String.fromCharCode(byte);
 });
 
-/** One byte. */
+/** Encodes an integer as one byte. */
 export function keyU8(value: number): Key {
   return byteChars[value] as string;
 }
 
-/** Two bytes, big-endian. */
+/** Encodes an integer as two big-endian bytes. */
 export function keyU16(value: number): Key {
   return String.fromCharCode(value >>> 8, value & 0xff);
 }
 
-/** Four bytes, big-endian. */
+/** Encodes an integer as four big-endian bytes. */
 export function keyU32(value: number): Key {
   return String.fromCharCode(
     value >>> 24,
@@ -36,7 +36,10 @@ export function keyU32(value: number): Key {
   );
 }
 
-/** Six bytes, big-endian: integers 0 … 2^48-1 (Unix ms until the year 10889, offsets, ids). */
+/**
+ * Encodes 0 … 2^48-1 as six big-endian bytes, enough for offsets, ids and Unix ms until the year
+ * 10889.
+ */
 export function keyU48(value: number): Key {
   const high = Math.floor(value / 0x100000000);
   return String.fromCharCode(
@@ -52,12 +55,12 @@ export function keyU48(value: number): Key {
 /** Largest integer keyU48 can hold. */
 export const keyU48Max = 2 ** 48 - 1;
 
-/** Reads what keyU16 wrote at `at`. */
+/** Decodes the keyU16() value at position `at`. */
 export function readKeyU16(key: Key, at: number): number {
   return (key.charCodeAt(at) << 8) | key.charCodeAt(at + 1);
 }
 
-/** Reads what keyU32 wrote at `at`. */
+/** Decodes the keyU32() value at position `at`. */
 export function readKeyU32(key: Key, at: number): number {
   return (
     ((key.charCodeAt(at) << 24) |
@@ -68,23 +71,23 @@ export function readKeyU32(key: Key, at: number): number {
   );
 }
 
-/** Reads what keyU48 wrote at `at`. */
+/** Decodes the keyU48() value at position `at`. */
 export function readKeyU48(key: Key, at: number): number {
   return readKeyU16(key, at) * 0x100000000 + readKeyU32(key, at + 2);
 }
 
-/** Text as UTF-8, escaped and ended, so that more may follow it in the key. */
+/** Encodes text as escaped, terminated UTF-8, so that other key parts can follow it. */
 export function keyText(text: string): Key {
   const isAscii = Buffer.byteLength(text) === text.length;
   return keyBytes(isAscii ? text : Buffer.from(text, "utf8").toString("latin1"));
 }
 
-/** A binary string, escaped and ended, so that more may follow it in the key. */
+/** Escapes and terminates a binary string, so that other key parts can follow it. */
 export function keyBytes(bytes: Key): Key {
   return (bytes.includes("\x00") ? bytes.replaceAll("\x00", "\x00\xff") : bytes) + "\x00\x01";
 }
 
-/** Reads what keyBytes wrote at `at`: the bytes and where the next part starts. */
+/** Decodes the keyBytes() value at `at`. Also returns the position of the next part. */
 export function readKeyBytes(key: Key, at: number): { bytes: Key; next: number } {
   let end = at;
   for (;;) {
@@ -98,7 +101,7 @@ export function readKeyBytes(key: Key, at: number): { bytes: Key; next: number }
   return { bytes, next: end + 2 };
 }
 
-/** Reads what keyText wrote at `at`: the text and where the next part starts. */
+/** Decodes the keyText() value at `at`. Also returns the position of the next part. */
 export function readKeyText(key: Key, at: number): { text: string; next: number } {
   const { bytes, next } = readKeyBytes(key, at);
   return { text: Buffer.from(bytes, "latin1").toString("utf8"), next };
@@ -107,8 +110,8 @@ export function readKeyText(key: Key, at: number): { text: string; next: number 
 const joined = Buffer.alloc(64);
 
 /**
- * `prefix` followed by `rest`, as a text of its own: + would create a rope, which every comparison
- * has to flatten first. Worth it for keys that are looked up or stored.
+ * Concatenates `prefix` and `rest` into a flat string. The + operator would create a rope, which V8
+ * must flatten before comparing it. Use this for keys that are looked up or stored.
  */
 export function joinKey(prefix: Key, rest: Key): Key {
   const { length } = prefix;
@@ -119,7 +122,9 @@ export function joinKey(prefix: Key, rest: Key): Key {
   return latin1Of(joined, 0, end);
 }
 
-/** The smallest key that is larger than every key starting with `prefix`; undefined if none is. */
+/**
+ * Returns the smallest key above all keys that start with `prefix`, or undefined if none exists.
+ */
 export function keyAfterPrefix(prefix: Key): Key | undefined {
   let end = prefix.length;
   while (end > 0 && prefix.charCodeAt(end - 1) === 0xff) end--;
@@ -127,17 +132,17 @@ export function keyAfterPrefix(prefix: Key): Key | undefined {
   return prefix.slice(0, end - 1) + keyU8(prefix.charCodeAt(end - 1) + 1);
 }
 
-/** The bytes of a key, for logs and files. */
+/** Converts a key to bytes for a log or file. */
 export function keyToBytes(key: Key): Buffer {
   return Buffer.from(key, "latin1");
 }
 
-/** The key of bytes read from a log or file. */
+/** Converts bytes from a log or file to a key. */
 export function keyFromBytes(bytes: Uint8Array): Key {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
-/** How many bytes the two keys begin with in common. */
+/** Returns the length of the common prefix of two keys. */
 export function sharedBytes(a: Key, b: Key): number {
   const length = Math.min(a.length, b.length);
   let common = 0;

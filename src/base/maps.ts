@@ -6,7 +6,7 @@ interface MapLike<K, V> {
   set(key: K, value: V): unknown;
 }
 
-/** The value at `key`. If there is none, the result of `create` is stored and returned. */
+/** Returns the value at `key`, first storing the result of `create` if the key is missing. */
 export function getOrCreate<K, V>(map: MapLike<K, V>, key: K, create: () => NoInfer<V>): V {
   let value = map.get(key);
   if (value === undefined) map.set(key, (value = create()));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { maskedUrl } from "./masked-url.ts";
 
-test("maskedUrl() shows everything but what is secret", () => {
+test("maskedUrl() redacts secrets and keeps everything else", () => {
   const cases: readonly (readonly [url: string, shown: string])[] = [
     ["http://host:8086", "http://host:8086"],
     ["http://ann@host:8086/x?y=1", "http://ann@host:8086/x?y=1"],

@@ -1,8 +1,8 @@
 /**
- * URLs as logs and messages show them: without passwords, keys and tokens.
+ * Redacts passwords, keys and tokens from URLs before they appear in logs and messages.
  *
- *   http://ann:secret@host:8086         the password of the user
- *   /query?u=ann&p=secret&q=SELECT …    values of parameters that are secrets, or may hold some
+ *   http://ann:secret@host:8086         the user's password
+ *   /query?u=ann&p=secret&q=SELECT …    values of parameters that may contain secrets
  */
 
 /** The replacement for a secret. */
@@ -12,17 +12,18 @@ const secretNames: ReadonlySet<string> = new Set([
   "api_key",
   "apikey",
   "p",
-  // Values of bound parameters: one may be the password of CREATE USER.
+  // Bound query parameters may include the password of a CREATE USER statement.
   "params",
   "password",
   "token",
 ]);
 
-/** A query that creates users or subscriptions, or has a URL with a user. */
+/** Matches a query that contains a password or a URL with credentials. */
 const secretQuery = /password|:\/\/[^\s'"]*@/i;
 
 export function maskedUrl(url: string): string {
-  // Up to the last @: a password that was not percent-encoded may have anything before it.
+  // Redact up to the last @, because a password that is not percent-encoded may contain any
+  // character.
   const shown = url.replace(/^([a-z][a-z\d+.-]*:\/\/[^/?#:@]*):.*@/is, `$1:${redacted}@`);
   const begin = shown.indexOf("?") + 1;
   if (begin === 0) return shown;

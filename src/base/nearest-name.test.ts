@@ -16,7 +16,7 @@ test("editDistance() counts insertions, deletions and replacements", () => {
   }
 });
 
-test("nearestName() finds the typo's original and nothing for a foreign word", () => {
+test("nearestName() corrects a typo and returns undefined for an unrelated word", () => {
   const known = ["data-dir", "node-id", "grpc-addr", "http-addr", "max-retries"];
   assert.equal(nearestName("datadir", known), "data-dir");
   assert.equal(nearestName("http-adr", known), "http-addr");
@@ -24,7 +24,7 @@ test("nearestName() finds the typo's original and nothing for a foreign word", (
   assert.equal(nearestName("colour", known), undefined);
 });
 
-test("slipFor() finds what was meant for sure", () => {
+test("slipFor() corrects only obvious typos", () => {
   const known = ["orders-eu", "email", "shard-a", "job-1"];
   const cases: readonly (readonly [string, string | undefined])[] = [
     ["oders-eu", "orders-eu"],

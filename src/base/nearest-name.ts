@@ -1,8 +1,6 @@
-/**
- * "Did you mean": the known name that a mistyped one most likely stands for.
- */
+/** Finds "did you mean" suggestions for mistyped names. */
 
-/** The known name with the fewest single-character edits, if those are few enough to be a typo. */
+/** Returns the known name with the smallest edit distance, or undefined if none is close enough. */
 export function nearestName(name: string, known: Iterable<string>): string | undefined {
   const editsMax = Math.max(2, Math.floor(name.length / 3));
   let best: string | undefined;
@@ -18,12 +16,15 @@ export function nearestName(name: string, known: Iterable<string>): string | und
   return best;
 }
 
-/** Shorter words may differ in one letter on purpose: "eu" and "us". */
+/**
+ * The minimum word length for a typo. Shorter words, such as "eu" and "us", often differ on
+ * purpose.
+ */
 const SLIP_LETTERS_MIN = 4;
 
 /**
- * The known name that the text is surely a typo of: one word has a letter too many, too few, wrong,
- * or swapped with its neighbour. Names that differ in a number are never taken for typos.
+ * Returns the known name of which `name` is an obvious typo: one word has an extra, missing, wrong
+ * or transposed letter. Names that differ in a number are never treated as typos.
  */
 export function slipFor(name: string, known: Iterable<string>): string | undefined {
   return Array.from(known).find((each) => isSlip(name.toLowerCase(), each.toLowerCase()));

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { numberText, textOfNumber } from "./number-text.ts";
 
-test("numberText() writes digits as people do", () => {
+test("numberText() writes plain decimals without an exponent", () => {
   const cases: readonly (readonly [number | bigint, string])[] = [
     [5, "5"],
     [-0, "0"],

@@ -1,9 +1,14 @@
-/** Numbers where text is stored: the digits that people write, never an exponent. */
+/**
+ * Formats numbers that are stored as text. The result is a plain decimal, never with an exponent.
+ */
 import { invalidArgument } from "./invalid-argument.ts";
 
 const withExponent = /^(-?)(\d)(?:\.(\d+))?e([+-]\d+)$/;
 
-/** "5", "-0.25", "1000000000000000000000". Throws INVALID_ARGUMENT for what is not finite. */
+/**
+ * Returns text such as "-0.25" or "1000000000000000000000". Throws INVALID_ARGUMENT for NaN and
+ * infinities.
+ */
 export function numberText(value: number | bigint): string {
   if (typeof value === "number" && !Number.isFinite(value)) {
     throw invalidArgument("number", value, "a finite one");
@@ -13,17 +18,17 @@ export function numberText(value: number | bigint): string {
   if (exponent === undefined) return text;
   const digits = first + others;
   const places = Number(exponent);
-  // Those that JavaScript writes so have no digits behind the point, or none before it.
+  // JavaScript uses an exponent only for very large integers and for fractions close to zero.
   if (places > 0) return sign + digits.padEnd(places + 1, "0");
   return `${sign}0.${"0".repeat(-places - 1)}${digits}`;
 }
 
-/** What takes text as well, with a number as its text. */
+/** Converts a number or bigint to decimal text, and returns any other value unchanged. */
 export function textOfNumber<Other>(value: number | bigint | Other): string | Other {
   return typeof value === "number" || typeof value === "bigint" ? numberText(value) : value;
 }
 
-/** Likewise, by name. */
+/** Applies textOfNumber() to every value of a record. */
 export function textsOfNumbers<Other = string>(
   values: Readonly<Record<string, number | bigint | Other>>,
 ): Record<string, string | Other> {

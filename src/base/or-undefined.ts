@@ -1,6 +1,6 @@
-/** For attempts whose failure needs no explanation. */
+/** Turns exceptions into undefined, for callers that do not need the reason for a failure. */
 
-/** The result of `attempt`, or undefined if it throws. */
+/** Returns the result of `attempt`, or undefined if it throws. */
 export function orUndefined<T>(attempt: () => T): T | undefined {
   try {
     return attempt();

@@ -43,22 +43,24 @@ export function unknownOutcomeError(message: string): CronosError {
 }
 
 /**
- * The error of a call that has committed some of its steps before one failed. The refusal of that
- * step must not look like a refusal of the call, or the sender would repeat the earlier steps.
+ * Returns the error to report when a call fails after committing some of its steps. The error must
+ * not suggest that the whole call was refused, or the sender would repeat the committed steps.
  */
 export function partlyApplied(error: unknown): unknown {
   if (!isCronosError(error) || isPartlyApplied(error) || outcomeOf(error) === "unknown")
     return error;
   if (error.kind !== "retry" && error.kind !== "closed" && error.code !== "TOO_LARGE") return error;
   const prefix = "The request was applied only in part";
-  // The message of a refusal says that nothing was done.
+  // Replace a refusal's message, which would wrongly claim that nothing was done.
   const isRefusal = wasNotRun(error);
   const reason = isRefusal ? "a shard became unavailable" : error.message;
   const details = { ...(!isRefusal && error.details), isPartlyApplied: true };
   return new CronosError(error.code, `${prefix}: ${reason}`, { cause: error, details });
 }
 
-/** For the catch() of a step that follows a committed one. */
+/**
+ * Rethrows `error` marked as partly applied. Use it in catch() once an earlier step has committed.
+ */
 export function failInPart(error: unknown): never {
   throw partlyApplied(error);
 }

@@ -1,6 +1,9 @@
-/** Binary search with a predicate. Hot paths have their own loops, which call no function. */
+/** Binary search with a predicate. Hot paths inline their own loops to avoid the callback. */
 
-/** How many items satisfy `holds`, which must be true for the first items and false after them. */
+/**
+ * Returns the number of leading items that satisfy `holds`. The predicate must be false for all
+ * later items.
+ */
 export function partitionPoint<T>(items: ArrayLike<T>, holds: (item: T) => boolean): number {
   let low = 0;
   let high = items.length;

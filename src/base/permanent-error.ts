@@ -6,7 +6,10 @@ export class PermanentError extends Error {
   override name = "PermanentError";
 }
 
-/** The name counts, too: a bundler or a test runner may load this package twice. */
+/**
+ * Returns whether `error` is a PermanentError. Also matches by name, because a bundler or test
+ * runner may load this package twice.
+ */
 export function isPermanent(error: unknown): boolean {
   try {
     return error instanceof PermanentError || (isError(error) && error.name === "PermanentError");

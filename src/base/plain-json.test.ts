@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { findFault, plainJson } from "./plain-json.ts";
 
-test("plainJson() names the place and the cause of a fault", () => {
+test("plainJson() reports the position and cause of a syntax error", () => {
   const cases: readonly (readonly [string, string])[] = [
     ['{"a": 1,\r\n "b": “x”}', 'line 2, column 7 has a typographic quote; use "'],
     ["{'a': 1}", 'line 1, column 2 has a single quote; use "'],
@@ -22,7 +22,7 @@ test("plainJson() names the place and the cause of a fault", () => {
   }
 });
 
-test("findFault() finds one where JSON.parse() does, and nowhere else", () => {
+test("findFault() finds an error exactly when JSON.parse() does", () => {
   const damaged = fc
     .tuple(fc.json(), fc.nat(), fc.constantFrom("", ",", '"', "}", "[", "\\", "1", " ", "\u0001"))
     .map(([text, at, put]) => {
@@ -31,7 +31,7 @@ test("findFault() finds one where JSON.parse() does, and nowhere else", () => {
     });
   fc.assert(
     fc.property(fc.oneof(fc.json(), damaged), (text) => {
-      // Behind a whole value there is no fault; an end that comes too early looks the same.
+      // findFault() returns the text's length both for valid JSON and for truncated JSON.
       const isWhole = findFault(text) === text.length;
       let isRight = true;
       try {

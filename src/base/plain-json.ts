@@ -1,11 +1,11 @@
 /**
- * Parses JSON that people write and save. Errors have a line and column, independent of the
- * JavaScript engine.
+ * Parses hand-written JSON. Syntax errors include a line and column, whichever JavaScript engine
+ * runs.
  */
 import { CronosError } from "./errors.ts";
 import { placeIn, plainText } from "./plain-text.ts";
 
-/** Characters that editors substitute for what was typed. */
+/** Hints for invalid characters that editors or copy and paste commonly introduce. */
 const lookalikes: ReadonlyMap<string, string> = new Map([
   ...Array.from("“”„‟«»‘’‚‛′″", (quote) => [quote, 'a typographic quote; use "'] as const),
   ["'", 'a single quote; use "'],
@@ -18,18 +18,22 @@ const lookalikes: ReadonlyMap<string, string> = new Map([
 ]);
 
 const blank = /[ \t\n\r]*/y;
-/** A string but for the quote that ends it. */
+/** Matches a JSON string without its closing quote. */
 const begun = /"(?:[ !#-[\]-\uffff]|\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4}))*/y;
 const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/;
 const scalar = new RegExp(`${begun.source}"|${number.source}|true|false|null`, "y");
 
-/** The value in the bytes. Throws INVALID_ARGUMENT, which names `what`, the place and the cause. */
+/**
+ * Decodes and parses JSON. Throws INVALID_ARGUMENT with the label `what`, the position and the
+ * cause.
+ */
 export function plainJson(bytes: Uint8Array, what: string): unknown {
   return parsePart(plainText(bytes, what), what, placeIn);
 }
 
 /**
- * The value of a part of a text; `placeOf` maps a position in the part to its place in the text.
+ * Parses JSON that is part of a larger text. `placeOf` describes an offset in `part` for error
+ * messages.
  */
 export function parsePart(
   part: string,
@@ -54,13 +58,16 @@ function faultIn(text: string, placeOf: (text: string, at: number) => string): s
   return `${placeOf(text, at)} has ${cause}`;
 }
 
-/** The position of the first character that no JSON can have there; the length: it is cut. */
+/**
+ * Returns the offset of the first invalid character, or the text's length if it is valid or
+ * truncated.
+ */
 export function findFault(text: string): number {
   const open: string[] = [];
   let at = 0;
-  /** What may come: a value, the name of a member, or what follows a value. */
+  /** The expected token: a value, a member name, or the comma or bracket after a value. */
   let next: "value" | "name" | "end" = "value";
-  /** Whether the object or array that was just opened may end at once. */
+  /** Whether an object or array has just been opened, so that a closing bracket is allowed. */
   let isFresh = false;
   const skip = (pattern: RegExp): number => {
     pattern.lastIndex = at;

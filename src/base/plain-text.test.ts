@@ -6,7 +6,7 @@ import { plainBytes, plainText } from "./plain-text.ts";
 const text = 'm,city=Köln s="x" 1\n';
 const little = Buffer.from(text, "utf16le");
 
-test("plainText() reads every way in which a text is saved", () => {
+test("plainText() decodes UTF-8 and UTF-16, with or without a byte-order mark", () => {
   const russian = Buffer.from("погода,город=Москва темп=1", "utf16le");
   const cases: readonly (readonly [string, Uint8Array, string])[] = [
     ["UTF-8", Buffer.from(text), text],
@@ -22,7 +22,7 @@ test("plainText() reads every way in which a text is saved", () => {
   for (const [name, bytes, expected] of cases) assert.equal(plainText(bytes, name), expected, name);
 });
 
-test("plainText() says where another encoding shows", () => {
+test("plainText() reports the position of a byte in another encoding", () => {
   const cases: readonly (readonly [Buffer, string])[] = [
     [Buffer.from("a\r\nbä", "latin1"), 'line 2, column 2 has the byte E4, "ä"'],
     [
@@ -38,7 +38,7 @@ test("plainText() says where another encoding shows", () => {
   assert.throws(() => plainBytes(cut), { code: "INVALID_ARGUMENT", message: /UTF-16/ });
 });
 
-test("plainText() gives back any text that has a mark, and lines in UTF-16 without one", () => {
+test("plainText() round-trips any text with a byte-order mark, and UTF-16 lines without one", () => {
   const tag = fc.string({ unit: "grapheme", maxLength: 3 });
   const line = tag.map((each) => `m,t=${each.replaceAll("\0", "")} v=1`);
   fc.assert(
@@ -51,7 +51,7 @@ test("plainText() gives back any text that has a mark, and lines in UTF-16 witho
   );
 });
 
-test("plainText() recognizes UTF-16 whose letters have zero bytes on the other side", () => {
+test("plainText() recognizes UTF-16 with characters whose low byte is zero", () => {
   for (const tag of ["😀😀😀😀", "\u{10000}\u{10000}", "一一一", "a\u0300e\u0300o\u0300u\u0300"]) {
     const line = `m,t=${tag} v=1`;
     assert.equal(plainText(Buffer.from(line, "utf16le"), "Text"), line);

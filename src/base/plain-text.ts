@@ -1,26 +1,33 @@
 /**
- * Decodes text that people save and send, and ignores what editors, spreadsheets and shells add:
+ * Decodes user-supplied text in the encodings that editors, spreadsheets and shells produce:
  *
- *   byte-order mark      left out
- *   UTF-16, both orders  read as such, with a mark or without
- *   anything else        must be UTF-8: bytes do not say which of the old code pages they are in
+ *   byte-order mark      removed
+ *   UTF-16, both orders  decoded, with or without a byte-order mark
+ *   anything else        must be UTF-8, because legacy code pages cannot be detected
  *
- * Line ends are left to the caller: they are white space in JSON, and data in a payload.
+ * Line endings are left to the caller: they are white space in JSON, but data in a payload.
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "./errors.ts";
 
 /** How many bytes are examined to recognize UTF-16 without a byte-order mark. */
 const SAMPLE_BYTES = 256;
-/** Such text must have one ASCII character in this many bytes. */
+/**
+ * UTF-16 without a byte-order mark is recognized only if it has one ASCII character per this many
+ * bytes.
+ */
 const BYTES_PER_ASCII = 16;
-/** It must also have this many times as many as it would have in the other byte order. */
+/**
+ * The detected byte order must yield this many times more ASCII characters than the opposite order.
+ */
 const BYTE_ORDER_MAJORITY = 2;
 
-/** From 80 to 9F; what follows is as in Latin-1. */
+/** The Windows-1252 characters for 0x80 to 0x9F. Higher bytes are the same as in Latin-1. */
 const windows1252 = "€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘’“”•–—˜™š›œ žŸ";
 
-/** The bytes as UTF-8 without a mark. What is neither UTF-8 nor UTF-16 is left as it is. */
+/**
+ * Converts text to UTF-8 without a byte-order mark. Unrecognized encodings are returned unchanged.
+ */
 export function plainBytes(bytes: Uint8Array): Buffer {
   const given = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (given[0] === 0xef && given[1] === 0xbb && given[2] === 0xbf) return given.subarray(3);
@@ -34,7 +41,10 @@ export function plainBytes(bytes: Uint8Array): Buffer {
   }
 }
 
-/** The text of bytes. Throws INVALID_ARGUMENT, which names `what` and the place that is wrong. */
+/**
+ * Decodes UTF-8 or UTF-16. Throws INVALID_ARGUMENT with the label `what` and the position of the
+ * bad byte.
+ */
 export function plainText(bytes: Uint8Array, what: string): string {
   const plain = plainBytes(bytes);
   const fault = notUtf8(plain);
@@ -43,15 +53,15 @@ export function plainText(bytes: Uint8Array, what: string): string {
 }
 
 /**
- * Where bytes stop being UTF-8, and what they may be instead; undefined: they are. `line` is the
- * number of the first line.
+ * Describes the first UTF-8 error and its likely cause, or returns undefined if the bytes are
+ * valid. `line` is the number of the first line.
  */
 export function notUtf8(bytes: Buffer, line = 1): string | undefined {
   if (isUtf8(bytes)) return undefined;
   if (bytes[0] === 0x1f && bytes[1] === 0x8b) return "it is compressed with gzip";
   const text = bytes.toString("utf8");
   let at = text.indexOf("\ufffd");
-  // The character itself may be there.
+  // Skip U+FFFD characters that are really in the input and do not mark a decoding error.
   while (isReplacement(bytes, Buffer.byteLength(text.slice(0, at)))) {
     at = text.indexOf("\ufffd", at + 1);
   }
@@ -62,7 +72,7 @@ export function notUtf8(bytes: Buffer, line = 1): string | undefined {
   return `${place} has the byte ${code}, "${shown}" in Windows-1252; save it as UTF-8`;
 }
 
-/** "line 3, column 7" of a position in a text, both from 1. */
+/** Formats an offset in `text` as "line 3, column 7". Both numbers start at 1. */
 export function placeIn(text: string, at: number, line = 1): string {
   const lines = text.slice(0, at).split(/\r\n?|\n/);
   return `line ${line + lines.length - 1}, column ${Array.from(lines.at(-1) ?? "").length + 1}`;
@@ -72,13 +82,13 @@ function isReplacement(bytes: Buffer, at: number): boolean {
   return bytes[at] === 0xef && bytes[at + 1] === 0xbf && bytes[at + 2] === 0xbd;
 }
 
-/** Whether text is UTF-16, by its mark or by its zeros; `bytes` must be pairs. */
+/** Detects UTF-16 from its byte-order mark or, if the length is even, from its zero bytes. */
 export function utf16Of(bytes: Buffer): "utf-16le" | "utf-16be" | undefined {
   const [first, second] = bytes;
   if (first === 0xff && second === 0xfe) return "utf-16le";
   if (first === 0xfe && second === 0xff) return "utf-16be";
-  // UTF-8 text has no zero bytes, while every ASCII character in UTF-16 has one. Other zeros say
-  // nothing about the byte order: U+1F600 and U+0300 have theirs on the opposite side.
+  // UTF-8 text has no zero bytes, while every ASCII character in UTF-16 has one. Only ASCII
+  // characters indicate the byte order, because in U+1F600 and U+0300 the zero is the low byte.
   const sample = bytes.subarray(0, SAMPLE_BYTES);
   if (bytes.length % 2 !== 0 || !sample.includes(0)) return undefined;
   let little = 0;
@@ -93,7 +103,7 @@ export function utf16Of(bytes: Buffer): "utf-16le" | "utf-16be" | undefined {
   return big > little ? "utf-16be" : "utf-16le";
 }
 
-/** A printable ASCII character, a tab or a line end. */
+/** Returns whether `code` is a printable ASCII character, a tab or a line ending. */
 function isAsciiText(code: number): boolean {
   return (code >= 0x20 && code < 0x7f) || code === 0x09 || code === 0x0a || code === 0x0d;
 }

@@ -27,7 +27,7 @@ const varints: readonly (readonly [number, string])[] = [
   [Number.MIN_SAFE_INTEGER, "81808080808080f0ff01"],
 ];
 
-test("writeVarint writes what protobuf defines, varintSize tells how long it is", () => {
+test("writeVarint writes the protobuf encoding, and varintSize returns its length", () => {
   for (const [value, hex] of varints) {
     const out = Buffer.alloc(10);
     const end = writeVarint(out, 0, value);
@@ -44,7 +44,7 @@ test("ProtobufReader reads back every varint", () => {
   }
 });
 
-test("ProtobufReader passes over fields of every wire type", () => {
+test("ProtobufReader skips fields of every wire type", () => {
   const message = Buffer.concat([
     varintField(1, 300),
     bytesField(2, "two"),

@@ -17,10 +17,10 @@ export const wireFixed64 = 1;
 export const wireBytes = 2;
 export const wireFixed32 = 5;
 
-/** Bytes of a varint with its sign bit set. */
+/** The size of the longest varint, which every negative number needs. */
 const varintBytesMax = 10;
 
-/** How many bytes writeVarint takes for `value`. */
+/** Returns the number of bytes that writeVarint() writes for `value`. */
 export function varintSize(value: number): number {
   if (value < 0) return varintBytesMax;
   if (value < 0x80) return 1;
@@ -73,7 +73,7 @@ export class ProtobufReader {
     this.end = end;
   }
 
-  /** The tag of the next field, 0 at the end of the message. */
+  /** Reads the tag of the next field. Returns 0 at the end of the message. */
   tag(): number {
     if (this.at >= this.end) return 0;
     const tag = this.varint();
@@ -81,7 +81,7 @@ export class ProtobufReader {
     return tag;
   }
 
-  /** A varint as an int64: values from 2^63 up are negative. */
+  /** Reads a varint as an int64, so values from 2^63 up are negative. */
   varint(): number {
     const { bytes, end } = this;
     let at = this.at;
@@ -99,7 +99,7 @@ export class ProtobufReader {
     return low + this.#varintRest() * 0x10000000;
   }
 
-  /** Bits 28 to 63 of a varint, signed. */
+  /** Reads bits 28 to 63 of a varint as a signed number. */
   #varintRest(): number {
     let rest = 0;
     for (let place = 1, count = 4; count < varintBytesMax; count++, place *= 128) {
@@ -120,7 +120,7 @@ export class ProtobufReader {
     return this.varint() !== 0;
   }
 
-  /** A view of a wire type 2 field. */
+  /** Reads a length-delimited field without copying it. */
   view(): Uint8Array {
     const length = this.varint();
     const start = this.at;
@@ -150,8 +150,8 @@ export class ProtobufReader {
 }
 
 /**
- * Bits 28 to 63 of the ten-byte varint that ends at `end`, as the negative number they stand for.
- * Inverted first, so that small negative values stay exact.
+ * Returns bits 28 to 63 of the ten-byte varint that ends at `end`, as a negative number. The bits
+ * are inverted first, so that small negative values stay exact.
  */
 function negativeRest(bytes: Uint8Array, end: number): number {
   let inverted = 0;
@@ -175,26 +175,26 @@ export class ProtobufWriter {
     this.out = Buffer.allocUnsafe(bytesMax);
   }
 
-  /** A varint field; 0 is left out, as proto3 does. */
+  /** Writes a varint field. A zero is omitted, as in proto3. */
   number(field: number, value: number): void {
     if (value === 0) return;
     this.at = writeVarint(this.out, this.at, (field << 3) | wireVarint);
     this.at = writeVarint(this.out, this.at, value);
   }
 
-  /** Bytes that are fields already. */
+  /** Appends fields that are already encoded. */
   raw(fields: Uint8Array): void {
     this.out.set(fields, this.at);
     this.at += fields.length;
   }
 
-  /** What was written. */
+  /** Returns the bytes written so far. */
   message(): Buffer {
     return this.out.subarray(0, this.at);
   }
 }
 
-/** Text, or a message already encoded, as one field. */
+/** Encodes a length-delimited field that contains text or an encoded message. */
 export function bytesField(field: number, content: Uint8Array | string): Buffer {
   const bytes = typeof content === "string" ? Buffer.from(content, "utf8") : content;
   const tag = (field << 3) | wireBytes;
@@ -204,7 +204,7 @@ export function bytesField(field: number, content: Uint8Array | string): Buffer 
   return out;
 }
 
-/** A varint as one field. */
+/** Encodes a single varint field. */
 export function varintField(field: number, value: number): Buffer {
   const tag = (field << 3) | wireVarint;
   const out = Buffer.allocUnsafe(varintSize(tag) + varintSize(value));

@@ -4,7 +4,7 @@ import { writeSipHash } from "./sip-hash.ts";
 
 const key = Buffer.from(Array.from({ length: 16 }, (_, k) => k));
 
-/** Hash of the bytes 0, 1, 2, …: the first of the reference implementation's test vectors. */
+/** The first test vectors of the reference implementation: hashes of the bytes 0, 1, 2, … */
 const vectors = [
   "310e0edd47db6f72",
   "fd67dc93c539f874",

@@ -9,7 +9,7 @@ import { assert } from "./assert.ts";
 export const SIP_KEY_BYTES = 16;
 export const SIP_HASH_BYTES = 8;
 
-/** v0 to v3: low half, high half. */
+/** The state words v0 to v3, each stored as its low half followed by its high half. */
 const v = new Int32Array(8);
 
 /** Writes the hash of bytes[start … end) at `into` of the same buffer. */
@@ -60,7 +60,7 @@ function absorb(low: number, high: number): void {
   v[1] = (v[1] as number) ^ high;
 }
 
-/** One SipRound. */
+/** Performs one SipRound on the state. */
 function round(): void {
   add(0, 2);
   rotate(2, 13);

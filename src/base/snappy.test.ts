@@ -13,18 +13,18 @@ test("unpackSnappy() reads what packSnappy() wrote, of any length", () => {
   }
 });
 
-test("unpackSnappy() follows copies, also into what they write", () => {
+test("unpackSnappy() expands copies, including copies that overlap their output", () => {
   const literal = [1 << 2, 0x61, 0x62];
   assert.equal(unpack(10, ...literal, (4 << 2) | 1, 2), "ab".repeat(5));
   assert.equal(unpack(5, ...literal, (2 << 2) | 2, 1, 0), "abbbb");
   assert.equal(unpack(4, ...literal, (1 << 2) | 3, 2, 0, 0, 0), "abab");
 });
 
-test("unpackSnappy() refuses what is cut, too long or points before the start", () => {
+test("unpackSnappy() rejects truncated input, oversized output and offsets before the start", () => {
   const broken = [[], [0x80], [3, 4, 0x61], [1, 4, 0x61, 0x62], [6, 0, 0x61, 1, 2], [5, 0, 1]];
   for (const bytes of broken) assert.equal(unpack(...bytes), undefined);
 });
 
-test("unpackSnappy() ends on a literal whose length is negative in 32 bits", () => {
+test("unpackSnappy() terminates on a literal whose length is negative in 32 bits", () => {
   assert.equal(unpack(10, 63 << 2, 0xfa, 0xff, 0xff, 0xff, 0), undefined);
 });

@@ -1,18 +1,17 @@
 /**
- * The block format of Snappy, in which Prometheus and clients of MongoDB pack what they send.
- * Packing is done without looking for repeats, which every reader takes. It is ours because
- * snappyjs runs for ever on some damaged blocks and takes others that are cut
- * (docs/design/build.md).
+ * Implements the Snappy block format, which Prometheus and MongoDB clients use for compression. The
+ * encoder writes only literals, which every decoder accepts. We do not use snappyjs because it
+ * loops forever on some corrupt blocks and accepts truncated ones (docs/design/build.md).
  *
- *   length of what is packed as LEB128, then elements: a tag whose lower two bits are the kind
- *   0 literal: length - 1 in the tag, or behind it (60 … 63: 1 … 4 bytes), then the bytes
+ *   uncompressed length as LEB128, then elements; the low two bits of each tag give the kind:
+ *   0 literal: length - 1 in the tag, or after it (60 … 63: 1 … 4 bytes), then the bytes
  *   1 copy: length 4 … 11, offset of 11 bits     2, 3 copy: length 1 … 64, offset of 2 or 4 bytes
  */
 
-/** Bytes of a literal that is written. */
+/** The maximum size in bytes of a literal that the encoder writes. */
 const LITERAL_MAX = 65_536;
 
-/** What a block has in it; undefined: it is none, or has more than `bytesMax`. */
+/** Decompresses a block. Returns undefined if it is invalid or expands to more than `bytesMax`. */
 export function unpackSnappy(block: Buffer, bytesMax: number): Buffer | undefined {
   const [length, start] = readLength(block);
   if (length === undefined || length > bytesMax) return undefined;
@@ -34,7 +33,7 @@ export function unpackSnappy(block: Buffer, bytesMax: number): Buffer | undefine
     } else {
       const offset = kind === 1 ? ((tag >> 5) << 8) | number : number;
       if (offset === 0 || offset > to) return undefined;
-      // Byte by byte: source and target may overlap, which repeats the bytes between them.
+      // Copy byte by byte, because an overlapping source and target encode a repeated pattern.
       for (let i = 0; i < size; i++) out[to + i] = out[to + i - offset] as number;
     }
     to += size;
@@ -42,7 +41,9 @@ export function unpackSnappy(block: Buffer, bytesMax: number): Buffer | undefine
   return to === length ? out : undefined;
 }
 
-/** Bytes that an element gives; `literal`: of a literal, less one. */
+/**
+ * Returns the decompressed size of an element. `literal` is a literal's stored length (size - 1).
+ */
 function sizeOf(tag: number, literal: number): number {
   const kind = tag & 3;
   if (kind === 0) return literal + 1;

@@ -1,6 +1,6 @@
 /**
- * Text for whatever an application has thrown. That may be an object without a prototype, a revoked
- * proxy, or an error whose getters throw, so nothing here throws.
+ * Formats any value that an application has thrown. These functions never throw, even for an object
+ * without a prototype, a revoked proxy, or an error whose getters throw.
  */
 import { isError } from "./any-realm.ts";
 import { beginOf } from "./begin-of.ts";
@@ -8,22 +8,30 @@ import { orUndefined } from "./or-undefined.ts";
 
 const CAUSES_MAX = 4;
 const PART_CHARACTERS_MAX = 4096;
-/** Of each stack in thrownStack(), so that a long message leaves room for frames and causes. */
+/**
+ * The limit on each message in thrownStack(), so that it cannot crowd out the frames and causes.
+ */
 const MESSAGE_CHARACTERS_MAX = 500;
 const FRAMES_CHARACTERS_MAX = 2500;
 
-/** "TypeError: fetch failed, caused by Error: connect ECONNREFUSED 127.0.0.1:80". */
+/**
+ * Summarizes an error and its causes, as in "TypeError: fetch failed, caused by Error: connect
+ * ECONNREFUSED 127.0.0.1:80".
+ */
 export function thrownText(thrown: unknown): string {
   return withCauses(thrown).map(summaryOf).join(", caused by ");
 }
 
-/** The same with the stack of each error, for a log. */
+/** Returns the full stack traces of an error and its causes, for logging. */
 export function thrownTrace(thrown: unknown): string {
   const traces = withCauses(thrown).map((each) => stackOf(each) ?? summaryOf(each));
   return traces.join("\nCaused by ");
 }
 
-/** The same with shortened stacks, to be stored. Undefined if what was thrown has no stack. */
+/**
+ * Returns truncated stack traces of an error and its causes for storage, or undefined if the thrown
+ * value has no stack.
+ */
 export function thrownStack(thrown: unknown): string | undefined {
   if (stackOf(thrown) === undefined) return undefined;
   const traces = withCauses(thrown).map((each) => shortened(stackOf(each) ?? summaryOf(each)));

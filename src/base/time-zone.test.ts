@@ -16,10 +16,10 @@ test("namedZone() accepts names in any case, and no offsets", () => {
 test("offsetAt() changes at the instant at which the clocks change", () => {
   const changes = [
     ["Europe/Berlin", "2024-03-31T01:00Z", 60, 120],
-    // Not at a quarter of an hour.
+    // This transition does not fall on a quarter hour.
     ["America/St_Johns", "2010-03-14T03:31Z", -210, -150],
     ["Africa/Monrovia", "1972-01-07T00:44:30Z", -44.5, 0],
-    // Daylight saving time of one week.
+    // Here daylight saving time lasted only one week.
     ["America/Recife", "2000-10-08T03:00Z", -180, -120],
     ["America/Recife", "2000-10-15T02:00Z", -120, -180],
   ] as const;
@@ -30,7 +30,7 @@ test("offsetAt() changes at the instant at which the clocks change", () => {
   }
 });
 
-test("timeOfLocal() moves skipped times forward, and takes the first of two", () => {
+test("timeOfLocal() moves skipped times forward, and resolves ambiguous times to the earlier instant", () => {
   const zone = must(namedZone("Europe/Berlin"));
   assert.equal(timeOfLocal(zone, Date.UTC(2024, 2, 31, 2, 30)), Date.UTC(2024, 2, 31, 1, 30));
   assert.equal(timeOfLocal(zone, Date.UTC(2024, 9, 27, 2, 30)), Date.UTC(2024, 9, 27, 0, 30));

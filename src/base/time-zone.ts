@@ -5,17 +5,17 @@
  */
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "./calendar.ts";
 
-/** The range of Date, less the largest offset. */
+/** The largest supported time: the maximum of Date, minus a margin for zone offsets. */
 export const TIME_MAX = 8.64e15 - 2 * DAY_MS;
 
 export interface TimeZone {
   readonly isUtc: boolean;
-  /** Local time minus UTC at an instant, ms. */
+  /** Returns local time minus UTC at the given instant, in ms. */
   offsetAt(time: number): number;
 }
 
 export interface NamedZone extends TimeZone {
-  /** As the runtime spells it. */
+  /** The zone's canonical name according to Intl. */
   readonly name: string;
 }
 
@@ -25,10 +25,13 @@ export function fixedZone(offsetMs: number): TimeZone {
   return offsetMs === 0 ? utc : { isUtc: false, offsetAt: () => offsetMs };
 }
 
-/** By name in lower case, so there are at most about 600. */
+/** A cache of zones. It is keyed by lowercase name, which bounds it at about 600 entries. */
 const zones = new Map<string, NamedZone>();
 
-/** The zone with this name, in any case. Offsets such as +01:00 are not names. */
+/**
+ * Looks up a zone by name, ignoring case. Returns undefined for unknown names and offsets like
+ * +01:00.
+ */
 export function namedZone(name: string): NamedZone | undefined {
   if (!/^[A-Za-z][\w+/-]*$/.test(name)) return undefined;
   const key = name.toLowerCase();
@@ -40,14 +43,14 @@ export function namedZone(name: string): NamedZone | undefined {
   return zones.get(key);
 }
 
-/** "New_York" for "America/New_York". */
+/** Returns the city in a zone name, such as "New_York" for "America/New_York". */
 export function townOf(name: string): string {
   return name.slice(name.lastIndexOf("/") + 1);
 }
 
 /**
- * The instant of a local time. If the time occurs twice, it is the first; a skipped time moves
- * forward by the length of the gap. NaN: out of range.
+ * Converts a local time to Unix ms, or NaN if it is out of range. A time that occurs twice resolves
+ * to the first occurrence, and a skipped time moves forward by the length of the gap.
  */
 export function timeOfLocal(zone: TimeZone, local: number): number {
   if (!(Math.abs(local) <= TIME_MAX)) return Number.NaN;
@@ -58,9 +61,12 @@ export function timeOfLocal(zone: TimeZone, local: number): number {
   return zone.offsetAt(local - after) === after ? local - after : local - before;
 }
 
-/** A span has at most one change: the closest ones, as in Recife in 2000, are a week apart. */
+/**
+ * The length of a cached span. A span contains at most one offset change, because the closest
+ * changes (Recife in 2000) are a week apart.
+ */
 const SPAN_MS = 6 * DAY_MS;
-/** About 200 years. */
+/** The maximum number of cached spans per zone, which covers about 200 years. */
 const SPANS_MAX = 12_000;
 
 /** The offset is `before` until `change`, and then `after`. */
@@ -87,7 +93,10 @@ class IntlZone implements NamedZone {
     return time < span.change ? span.before : span.after;
   }
 
-  /** Finds the change by bisection. Changes are at whole seconds. */
+  /**
+   * Computes and caches a span, finding its offset change by bisection. Changes occur at whole
+   * seconds.
+   */
   #addSpan(number: number): Span {
     let low = number * SPAN_MS;
     let high = (number + 1) * SPAN_MS - SECOND_MS;

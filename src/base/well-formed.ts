@@ -1,10 +1,12 @@
 /**
- * Text that JavaScript can hold and UTF-8 cannot: half of a surrogate pair. Encoded it becomes
- * U+FFFD, so two names that differ in it would be one. So names with it are rejected.
+ * Rejects names that contain a lone surrogate. UTF-8 encodes every lone surrogate as U+FFFD, so two
+ * different names could become identical when stored.
  */
 import { CronosError } from "./errors.ts";
 
-/** Throws INVALID_ARGUMENT, which names `what`, for text with half of a surrogate pair. */
+/**
+ * Throws INVALID_ARGUMENT if `text` has a lone surrogate. `what` labels the value in the message.
+ */
 export function checkWellFormed(what: string, text: unknown): void {
   // Values of another type are rejected by the type checks.
   if (typeof text !== "string" || text.isWellFormed()) return;

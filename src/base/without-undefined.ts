@@ -1,4 +1,4 @@
-/** Copies the fields that have a value: an optional field may be absent, but not undefined. */
+/** Copies an object without its undefined fields, as `exactOptionalPropertyTypes` requires. */
 export function withoutUndefined<Fields extends object>(fields: Fields) {
   const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
   return Object.fromEntries(entries) as Defined<Fields>;

@@ -5,7 +5,7 @@
  */
 export const workMeter = { done: 0 };
 
-/** Characters or bytes that are copied or searched in one unit. */
+/** Copying or searching this many characters or bytes counts as one unit of work. */
 const BYTES_PER_UNIT = 32;
 
 export function countWork(units: number): void {

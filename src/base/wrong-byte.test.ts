@@ -23,7 +23,7 @@ test("findWrongByte() finds any single wrong byte, wherever it is", () => {
   );
 });
 
-test("findWrongByte() tells a wrong checksum, and more damage, apart", () => {
+test("findWrongByte() distinguishes a corrupt checksum from multi-byte damage", () => {
   const bytes = Buffer.from("a value and its key");
   const stored = crc32(bytes);
   assert.equal(findWrongByte(bytes, (stored ^ 0x100) >>> 0), "checksum");

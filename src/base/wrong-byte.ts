@@ -1,20 +1,20 @@
 /**
- * Finds the one wrong byte in bytes whose CRC-32 (zlib's) does not match, if one explains it.
+ * Locates a single corrupt byte that explains a CRC-32 (zlib) mismatch.
  *
- * A CRC is linear: what the right and the found checksum differ by depends on the error alone, not
- * on the data. An error in one byte changes the difference as that byte does, then as zeros do that
- * follow it. So the difference is taken back through the zeros, a byte at a time from the end, and
- * compared with what a single byte can do.
+ * A CRC is linear, so the XOR of the stored and computed checksums depends only on the error, not
+ * on the data. For a single-byte error, that difference is the CRC of the error byte followed by
+ * zeros. The search runs the CRC backward from the end, one byte at a time, until the difference
+ * equals the CRC of a single byte.
  */
 import { crc32 } from "node:zlib";
 
 /**
- * Of random damage, a part of about length × 255 / 2^32 is taken for one wrong byte. Longer data is
- * not tried: at this length it is 1 in 250.
+ * The maximum data length to search. Random damage is mistaken for a single-byte error with a
+ * probability of about length × 255 / 2^32, which is 1 in 250 at this length.
  */
 const LENGTH_MAX = 64 * 1024;
 
-/** Effect of each value of a byte; its top bytes are all different. */
+/** The CRC-32 lookup table. Each entry has a unique top byte, which makes a CRC step reversible. */
 const effects = new Uint32Array(256);
 const valueByTop = new Uint8Array(256);
 for (let value = 0; value < 256; value++) {
@@ -30,8 +30,9 @@ export interface WrongByte {
 }
 
 /**
- * The wrong byte of `bytes`, whose checksum, begun with `start`, should be `stored`. "checksum":
- * the bytes are right, and one of the checksum is not. Undefined: more than one byte is wrong.
+ * Returns the position and correct value of the corrupt byte, given the `stored` checksum and its
+ * initial value `start`. Returns "checksum" if the corrupt byte is in the checksum itself, and
+ * undefined if no single byte can be identified.
  */
 export function findWrongByte(
   bytes: Uint8Array,

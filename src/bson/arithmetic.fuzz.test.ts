@@ -12,14 +12,14 @@ const doubles = fc.oneof(
   fc.integer({ min: -99_999, max: 99_999 }).map((value) => value / 1000),
 );
 
-test("round() of doubles is that of their decimals", () => {
+test("round() gives the same result for a double and for its decimal form", () => {
   const modes = fc.constantFrom<RoundingMode>("even", "cut", "floor", "ceil");
   fc.assert(
     fc.property(doubles, modes, fc.integer({ min: -3, max: 16 }), (value, mode, places) => {
       const exact = quantizeDecimal(toDecimal(value, 34), -places, mode);
       const expected = exact.kind === "nan" ? value : decimalToDouble(writeDecimal(exact));
       const result = toDouble(round(value, mode, places) ?? 0);
-      // An int32 stays one, so it has no -0.
+      // An int32 keeps its type, which has no -0.
       assert.equal(result + 0, expected + 0);
     }),
     { numRuns: 5_000 },

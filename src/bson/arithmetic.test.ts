@@ -25,7 +25,7 @@ function decimal(value: bigint, exponent = 0): Decimal128 {
   return writeDecimal(decimalOf(value, exponent));
 }
 
-/** A number with its type, so that 5, 5.0 and Decimal 5.0 look different. */
+/** Formats a number with its type, so that 5, 5.0 and Decimal 5.0 look different. */
 function shown(value: BsonNumber | undefined): string {
   if (value instanceof Decimal128) {
     const parts = readDecimal(value);
@@ -91,7 +91,7 @@ test("subtract(), multiply(), divide() and modulo() follow the types", () => {
   for (const [a, b, rest] of rests) assert.equal(shown(modulo(a, b)), rest);
 });
 
-test("round() goes to the even neighbour and keeps the type", () => {
+test("round() rounds half to even and keeps the type", () => {
   const cases: readonly (readonly [BsonNumber, number, string])[] = [
     [2.5, 0, "2.0"],
     [3.5, 0, "4.0"],
@@ -113,7 +113,7 @@ test("round() goes to the even neighbour and keeps the type", () => {
   assert.equal(shown(round(-1.5, "cut")), "-1.0");
 });
 
-test("absolute() of the smallest int64 does not exist", () => {
+test("absolute() returns undefined for the smallest int64", () => {
   assert.equal(absolute(longMin), undefined);
   assert.equal(shown(absolute(-(2 ** 31))), "2147483648n");
   assert.equal(shown(absolute(decimal(-15n, -1))), "15e-1");

@@ -1,11 +1,11 @@
 /**
- * Calculating with all types of numbers. The type of a result is the widest of its operands:
+ * Arithmetic on all BSON number types. A result has the widest type of its operands:
  *
  *   int32  < int64 < double < decimal
  *
- * An int32 that overflows becomes an int64. What an int64 that overflows becomes depends on who
- * asks: a double in expressions, an error in updates. So the functions …Exactly return undefined
- * then, and the others a double.
+ * An int32 that overflows becomes an int64. An int64 overflow yields a double in expressions but is
+ * an error in updates. Therefore the …Exactly functions return undefined on overflow, and the
+ * others return a double.
  */
 import { INT64_MIN, isInt64 } from "../base/bigints.ts";
 import {
@@ -27,25 +27,25 @@ import { Decimal128, Double, doubleOf, isInt32 } from "./types.ts";
 
 export type BsonNumber = number | bigint | Double | Decimal128;
 
-/** A whole number as an int32 if it fits, else as an int64. */
+/** Returns the integer as an int32 if it fits, and otherwise as an int64. */
 export function shortestInt(value: bigint): number | bigint {
   const short = Number(value);
   return isInt32(short) ? short : value;
 }
 
-/** Whether it is an int32 or int64, whatever its value. */
+/** Returns whether the value's type is int32 or int64. */
 export function isInteger(value: BsonNumber): value is number | bigint {
   return typeof value === "bigint" || (typeof value === "number" && isInt32(value));
 }
 
-/** The nearest double. */
+/** Converts a number to the nearest double. */
 export function toDouble(value: BsonNumber): number {
   if (typeof value === "number") return value;
   if (typeof value === "bigint") return Number(value);
   return value instanceof Double ? value.value : decimalToDouble(value);
 }
 
-/** The whole number that it is, of any type and size; undefined: it is none. */
+/** Converts a number of any type to a bigint. Returns undefined if its value is not an integer. */
 export function toWhole(value: BsonNumber): bigint | undefined {
   if (typeof value === "bigint") return value;
   if (!(value instanceof Decimal128)) {
@@ -62,7 +62,9 @@ export function toWhole(value: BsonNumber): bigint | undefined {
   return isNegative ? -whole : whole;
 }
 
-/** A double becomes a decimal of 15 digits, unless more are asked for, as in MongoDB. */
+/**
+ * Converts a number to a decimal. By default a double keeps 15 significant digits, as in MongoDB.
+ */
 export function toDecimal(value: BsonNumber, digits: 15 | 34 = 15): Decimal {
   if (value instanceof Decimal128) return readDecimal(value);
   if (isInteger(value)) return decimalOf(BigInt(value));
@@ -82,7 +84,10 @@ export function isNaNNumber(value: BsonNumber): boolean {
   return value instanceof Decimal128 && readDecimal(value).kind === "nan";
 }
 
-/** How an operation is done for each type; a result of integers may be of any size. */
+/**
+ * The implementations of an operation for each number type. The integer result is not
+ * range-checked.
+ */
 interface Operation {
   readonly whole: (a: bigint, b: bigint) => bigint;
   readonly double: (a: number, b: number) => number;
@@ -105,7 +110,7 @@ const multiplication: Operation = {
   decimal: multiplyDecimals,
 };
 
-/** Undefined: an int64 overflows. */
+/** Applies an operation in the wider type of the operands. Returns undefined on int64 overflow. */
 function calculate(
   { whole, double, decimal }: Operation,
   a: BsonNumber,
@@ -128,12 +133,12 @@ function calculateWidely(operation: Operation, a: BsonNumber, b: BsonNumber): Bs
   return result ?? doubleOf(operation.double(toDouble(a), toDouble(b)));
 }
 
-/** The sum; undefined: an int64 overflows. */
+/** Returns the sum, or undefined on int64 overflow. */
 export function addExactly(a: BsonNumber, b: BsonNumber): BsonNumber | undefined {
   return calculate(addition, a, b);
 }
 
-/** The product; undefined: an int64 overflows. */
+/** Returns the product, or undefined on int64 overflow. */
 export function multiplyExactly(a: BsonNumber, b: BsonNumber): BsonNumber | undefined {
   return calculate(multiplication, a, b);
 }
@@ -150,7 +155,10 @@ export function multiply(a: BsonNumber, b: BsonNumber): BsonNumber {
   return calculateWidely(multiplication, a, b);
 }
 
-/** A double, or a decimal if one of them is; the caller refuses to divide by 0. */
+/**
+ * Returns a decimal if either operand is a decimal, otherwise a double. The caller must reject b =
+ * 0.
+ */
 export function divide(a: BsonNumber, b: BsonNumber): BsonNumber {
   if (a instanceof Decimal128 || b instanceof Decimal128) {
     return writeDecimal(divideDecimals(toDecimal(a), toDecimal(b)));
@@ -158,7 +166,7 @@ export function divide(a: BsonNumber, b: BsonNumber): BsonNumber {
   return doubleOf(toDouble(a) / toDouble(b));
 }
 
-/** The rest of a division, with the sign of `a`; the caller refuses to divide by 0. */
+/** Returns the remainder, which has the sign of `a`. The caller must reject b = 0. */
 export function modulo(a: BsonNumber, b: BsonNumber): BsonNumber {
   if (a instanceof Decimal128 || b instanceof Decimal128) {
     return writeDecimal(remainderOfDecimals(toDecimal(a), toDecimal(b)));
@@ -174,7 +182,7 @@ export function isZero(value: BsonNumber): boolean {
   return decimal.kind === "finite" && decimal.coefficient === 0n;
 }
 
-/** Undefined: it is the smallest int64, whose opposite is none. */
+/** Returns the absolute value, or undefined for the smallest int64, whose negation overflows. */
 export function absolute(value: BsonNumber): BsonNumber | undefined {
   if (value instanceof Decimal128) {
     const decimal = readDecimal(value);
@@ -190,8 +198,8 @@ export function absolute(value: BsonNumber): BsonNumber | undefined {
 }
 
 /**
- * The multiple of 10^-places next to a value, of its type; an int32 may become an int64. Undefined:
- * an int64 overflows.
+ * Rounds to a multiple of 10^-places. The type is kept, except that an int32 may widen to an int64.
+ * Returns undefined on int64 overflow.
  */
 export function round(value: BsonNumber, mode: RoundingMode, places = 0): BsonNumber | undefined {
   if (isInteger(value)) {
@@ -212,7 +220,7 @@ export function round(value: BsonNumber, mode: RoundingMode, places = 0): BsonNu
   const quick = roundQuickly(double, mode, places);
   if (quick !== undefined) return doubleOf(quick);
   const decimal = quantizeDecimal(toDecimal(value, 34), -places, mode);
-  // So many places that 34 digits do not reach them change nothing.
+  // Rounding beyond the 34th significant digit leaves the value unchanged.
   if (decimal.kind === "nan") return value;
   return doubleOf(decimalToDouble(writeDecimal(decimal)));
 }
@@ -220,7 +228,7 @@ export function round(value: BsonNumber, mode: RoundingMode, places = 0): BsonNu
 const PLACES_QUICK_MAX = 15;
 const DOUBLE_QUICK_MAX = 1e15;
 
-/** Rounding as most ask for it, without decimals; undefined: it needs them. */
+/** Rounds common cases with doubles only. Returns undefined if decimal arithmetic is needed. */
 function roundQuickly(value: number, mode: RoundingMode, places: number): number | undefined {
   if (places === 0) {
     if (mode !== "even")
@@ -228,8 +236,8 @@ function roundQuickly(value: number, mode: RoundingMode, places: number): number
     return Math.abs(value % 1) === 0.5 ? 2 * Math.round(value / 2) : Math.round(value);
   }
   if (mode !== "even" || places < 0 || places > PLACES_QUICK_MAX) return undefined;
-  // toFixed() is exact but for values right between two others: only multiples of such a fraction
-  // can be that.
+  // toFixed() is correct except for exact ties, and only a multiple of 2^-(places + 1) can be a
+  // tie.
   const isBetween = Number.isInteger(value * 2 ** (places + 1));
   if (isBetween || Math.abs(value) > DOUBLE_QUICK_MAX) return undefined;
   return Number(value.toFixed(places));

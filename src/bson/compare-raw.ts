@@ -11,10 +11,13 @@ import type { RawValue } from "./read.ts";
 import { bsonTypes, typeOf } from "./types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "./types.ts";
 
-/** Decoding is faster than a loop for longer strings. */
+/** The longest string that is compared byte by byte. For longer strings, decoding is faster. */
 const SHORT_TEXT = 64;
 
-/** As compareValues(), except that a repeated field name counts each time. */
+/**
+ * Compares like compareValues(), except that every occurrence of a duplicate field name is
+ * compared.
+ */
 export function compareRaw(raw: RawValue, value: BsonValue, compareText?: CompareText): number {
   return compareClasses(raw, value) || compareInClass(raw, value, compareText);
 }

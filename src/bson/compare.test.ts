@@ -21,7 +21,7 @@ import type { BsonValue } from "./types.ts";
 
 const decimal = (text: string): BsonValue => parseDecimal(text) ?? assert.fail();
 
-/** In MongoDB's order; those of one line are equal. */
+/** Sample values in MongoDB's sort order. Values in the same row are equal. */
 const inOrder: readonly (readonly BsonValue[])[] = [
   [minKey],
   [undefinedValue],
@@ -62,7 +62,7 @@ const inOrder: readonly (readonly BsonValue[])[] = [
   [maxKey],
 ];
 
-test("compareValues() has MongoDB's order, which is that of orderedKey()", () => {
+test("compareValues() and orderedKey() both follow MongoDB's sort order", () => {
   const all = inOrder.flatMap((line, at) => line.map((value) => ({ value, at })));
   for (const a of all) {
     for (const b of all) {
@@ -83,7 +83,7 @@ test("compareValues() uses a collation for texts, also within documents", () => 
   assert.ok(!areEqual(documentOf({ A: 1 }), documentOf({ a: 1 }), compare));
 });
 
-test("compareUtf8() has the order of the bytes", () => {
+test("compareUtf8() sorts by UTF-8 bytes", () => {
   const text = fc.string({ unit: "binary" });
   const property = fc.property(text, text, (a, b) => {
     assert.equal(Math.sign(compareUtf8(a, b)), Buffer.from(a).compare(Buffer.from(b)));

@@ -1,6 +1,6 @@
 /**
- * MongoDB's order of values, without making keys of them. It is that of ordered-key.ts, except that
- * strings may be compared by a collation.
+ * Compares values in MongoDB's sort order without encoding them as keys. The order matches
+ * ordered-key.ts, except that strings may be compared with a collation.
  */
 import { compareKeys } from "../base/key.ts";
 import { countBytes, countWork, workMeter } from "../base/work-meter.ts";
@@ -8,22 +8,31 @@ import { classOfType, orderedKey, typeClasses } from "./ordered-key.ts";
 import { BsonSymbol, Decimal128, Double, isArray, isDocument, typeOf } from "./types.ts";
 import type { Binary, BsonArray, BsonDate, BsonDocument, BsonValue, ObjectId } from "./types.ts";
 
-/** Compares strings: negative, 0 or positive. */
+/** A string comparator, which returns a negative number, 0 or a positive number. */
 export interface CompareText {
   (a: string, b: string): number;
-  /** Present if long strings are slow. It returns NaN for those that need inSteps(). */
+  /**
+   * A variant that returns NaN for strings so long that they need inSteps(). Only slow comparators
+   * have it.
+   */
   readonly unlessLong?: CompareText;
   readonly inSteps?: (a: string, b: string) => Generator<undefined, number, undefined>;
-  /** Present if one comparison has a limit. All calls of the result count as one comparison. */
+  /**
+   * Returns a comparator whose calls all share the work limit of one comparison. Absent if there is
+   * no limit.
+   */
   readonly forParts?: () => CompareText;
 }
 
-/** The function for the strings in one comparison of arrays or documents. */
+/** Returns the comparator to use for all strings within one comparison of arrays or documents. */
 export function forParts(compareText: CompareText): CompareText {
   return compareText.forParts?.() ?? compareText;
 }
 
-/** Negative, 0 or positive, as `a` is before, equal to or after `b`. A missing value is null. */
+/**
+ * Returns a negative number if a < b, 0 if equal, and a positive number if a > b. Missing equals
+ * null.
+ */
 export function compareValues(
   a: BsonValue | undefined,
   b: BsonValue | undefined,
@@ -34,12 +43,15 @@ export function compareValues(
   return compareAny(a ?? null, b ?? null, compareText);
 }
 
-/** Work after which compareUnlessLong() gives up. */
+/** The number of work units after which compareUnlessLong() gives up. */
 const SHORT_WORK = 8_192;
-/** Beyond this reading of the meter, comparisons of arrays and documents return NaN. */
+/** Comparisons of arrays and documents give up and return NaN once `workMeter` exceeds `stopAt`. */
 const limit = { stopAt: Number.POSITIVE_INFINITY };
 
-/** As compareValues(); undefined: they have a long common prefix, or long collated strings. */
+/**
+ * Compares like compareValues(), but returns undefined if that would be slow because of a long
+ * common prefix or long collated strings.
+ */
 export function compareUnlessLong(
   a: BsonValue,
   b: BsonValue,
@@ -94,7 +106,10 @@ function compareAny(a: BsonValue, b: BsonValue, compareText: CompareText): numbe
   }
 }
 
-/** By the bytes of UTF-8, which is the order of code points and not that of JavaScript. */
+/**
+ * Compares strings by their UTF-8 bytes. This is code point order, unlike JavaScript's UTF-16
+ * order.
+ */
 export function compareUtf8(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   countWork(length >> 5);
@@ -112,7 +127,9 @@ export function compareUtf8(a: string, b: string): number {
 
 const BLOCK_LENGTH = 1_024;
 
-/** The engine tests strings for equality many times faster than a loop does. */
+/**
+ * Skips the leading blocks that are equal. V8 tests string equality much faster than a loop does.
+ */
 function equalBlocksEnd(a: string, b: string, length: number): number {
   let at = 0;
   while (at < length && a.slice(at, at + BLOCK_LENGTH) === b.slice(at, at + BLOCK_LENGTH)) {
@@ -121,11 +138,11 @@ function equalBlocksEnd(a: string, b: string, length: number): number {
   return at;
 }
 
-/** JavaScript compares its two number types exactly. NaN is below all and equal to itself. */
+/** Compares numbers and bigints exactly. NaN sorts before every other number and equals itself. */
 function compareNumbers(a: number | bigint, b: number | bigint): number {
   if (a < b) return -1;
   if (a > b) return 1;
-  // Equal, or one of them is NaN.
+  // The numbers are equal, or at least one is NaN.
   return Number(Number.isNaN(b)) - Number(Number.isNaN(a));
 }
 
@@ -134,7 +151,10 @@ function plainNumber(value: BsonValue): number | bigint | undefined {
   return value instanceof Double ? value.value : undefined;
 }
 
-/** At least one of the numbers is a decimal, whose key is expensive. */
+/**
+ * Compares numbers of which at least one is a decimal. Identical decimals skip the costly key
+ * encoding.
+ */
 function compareDecimals(a: BsonValue, b: BsonValue): number {
   const isSame = a instanceof Decimal128 && b instanceof Decimal128 && a.bytes.equals(b.bytes);
   return isSame ? 0 : compareByKeys(a, b);
@@ -144,7 +164,7 @@ function compareByKeys(a: BsonValue, b: BsonValue): number {
   return compareKeys(orderedKey(a), orderedKey(b));
 }
 
-/** Of a string or a symbol. */
+/** Returns the text of a string or BSON symbol. */
 export function textOf(value: BsonValue): string {
   return value instanceof BsonSymbol ? value.text : (value as string);
 }
@@ -154,7 +174,9 @@ function compareBinary(a: Binary, b: Binary): number {
   return a.bytes.length - b.bytes.length || a.subtype - b.subtype || a.bytes.compare(b.bytes);
 }
 
-/** Field by field, in their order: the class of the value, the name, the value. */
+/**
+ * Compares documents field by field: first the value's type class, then the name, then the value.
+ */
 function compareDocuments(a: BsonDocument, b: BsonDocument, compareText: CompareText): number {
   const others = b.entries();
   for (const field of a) {
@@ -170,7 +192,9 @@ function compareDocuments(a: BsonDocument, b: BsonDocument, compareText: Compare
 
 type Field = readonly [name: string, value: BsonValue];
 
-/** The order of fields with different names; 0: the names are equal, and the values decide. */
+/**
+ * Orders two fields by type class and name. Returns 0 for equal names, so that the values decide.
+ */
 export function compareFieldHeads(a: Field, b: Field): number {
   if (a[0] === b[0]) return 0;
   return classOfType(typeOf(a[1])) - classOfType(typeOf(b[1])) || compareUtf8(a[0], b[0]);
@@ -186,7 +210,6 @@ function compareArrays(a: BsonArray, b: BsonArray, compareText: CompareText): nu
   return a.length - b.length;
 }
 
-/** Whether it is a document or an array. */
 export function isNested(value: BsonValue | undefined): value is BsonDocument | BsonArray {
   return isDocument(value) || isArray(value);
 }

@@ -44,7 +44,7 @@ test("results keep the exponent of their operands, or have 34 digits", () => {
   }
 });
 
-test("quantizeDecimal() rounds in four ways", () => {
+test("quantizeDecimal() supports four rounding modes", () => {
   const rounded = (text: string) => {
     return (["even", "cut", "floor", "ceil"] as const).map((mode) => {
       return printDecimal(writeDecimal(quantizeDecimal(decimal(text), 0, mode)));

@@ -1,6 +1,6 @@
 /**
- * Calculating with decimals as IEEE 754 says it: 34 digits, half to even. A result that is exact
- * keeps the exponent that its operands suggest (1.20 + 1.3 = 2.50); all others have 34 digits.
+ * IEEE 754 decimal arithmetic with 34 digits and half-to-even rounding. An exact result keeps the
+ * preferred exponent of its operands (1.20 + 1.3 = 2.50); an inexact result has 34 digits.
  */
 import { DIGITS_MAX, EXPONENT_MAX, EXPONENT_MIN } from "./decimal.ts";
 import type { Decimal, FiniteDecimal } from "./decimal.ts";
@@ -13,7 +13,7 @@ export function infiniteDecimal(isNegative: boolean): Decimal {
   return { kind: "infinity", isNegative };
 }
 
-/** value * 10^exponent, rounded to what a decimal can hold. */
+/** Returns value * 10^exponent, rounded to fit a decimal128. */
 export function decimalOf(value: bigint, exponent = 0): Decimal {
   const isNegative = value < 0n;
   return roundedDecimal({ isNegative, coefficient: isNegative ? -value : value, exponent });
@@ -21,7 +21,7 @@ export function decimalOf(value: bigint, exponent = 0): Decimal {
 
 type Parts = Omit<FiniteDecimal, "kind">;
 
-/** The nearest decimal128, half to even. A number that is too large becomes infinite. */
+/** Rounds half to even to the nearest decimal128. A number that is too large becomes infinite. */
 export function roundedDecimal({ isNegative, coefficient, exponent }: Parts): Decimal {
   const digits = countDigits(coefficient);
   const extra = Math.max(digits - DIGITS_MAX, EXPONENT_MIN - exponent, 0);
@@ -48,14 +48,14 @@ export function countDigits(coefficient: bigint): number {
   return coefficient === 0n ? 0 : String(coefficient).length;
 }
 
-/** Both are at least 0. */
+/** Divides and rounds half to even. Neither operand may be negative. */
 export function divideToEven(value: bigint, by: bigint): bigint {
   const quotient = value / by;
   const twice = 2n * (value - quotient * by);
   return twice > by || (twice === by && (quotient & 1n) === 1n) ? quotient + 1n : quotient;
 }
 
-/** The same number with as many digits as there can be. */
+/** Pads the coefficient with zeros to the maximum number of digits, without changing the value. */
 export function fullDecimal(value: Decimal): Decimal {
   if (value.kind !== "finite" || value.coefficient === 0n) return value;
   const more = Math.min(DIGITS_MAX - countDigits(value.coefficient), value.exponent - EXPONENT_MIN);
@@ -68,7 +68,10 @@ export function negateDecimal(value: Decimal): Decimal {
   return value.kind === "nan" ? value : { ...value, isNegative: !value.isNegative };
 }
 
-/** A value this far below another one only says on which side of it the sum is. */
+/**
+ * If two exponents differ by more than this, the smaller addend affects only the rounding
+ * direction.
+ */
 const FAR_BELOW = 80;
 
 export function addDecimals(a: Decimal, b: Decimal): Decimal {
@@ -133,7 +136,7 @@ export function divideDecimals(a: Decimal, b: Decimal): Decimal {
   let coefficient = dividend / b.coefficient;
   let exponent = best - shift;
   if (coefficient * b.coefficient !== dividend) {
-    // One more digit stands for all that follow, so that a half is none.
+    // Append a sticky digit for the remainder, so that an inexact quotient is not rounded as a tie.
     coefficient = 10n * coefficient + 1n;
     return roundedDecimal({ isNegative, coefficient, exponent: exponent - 1 });
   }
@@ -144,7 +147,7 @@ export function divideDecimals(a: Decimal, b: Decimal): Decimal {
   return roundedDecimal({ isNegative, coefficient, exponent });
 }
 
-/** The rest of a division that is cut to a whole number; it has the sign of `a`. */
+/** Returns the remainder of a truncating division, which has the sign of `a`. */
 export function remainderOfDecimals(a: Decimal, b: Decimal): Decimal {
   if (a.kind !== "finite" || b.kind === "nan" || isZeroDecimal(b)) return decimalNaN;
   if (b.kind === "infinity") return a;
@@ -156,7 +159,7 @@ export function remainderOfDecimals(a: Decimal, b: Decimal): Decimal {
 
 export type RoundingMode = "even" | "cut" | "floor" | "ceil";
 
-/** The multiple of 10^exponent next to a value; NaN if it has more than 34 digits. */
+/** Rounds to a multiple of 10^exponent. Returns NaN if the result needs more than 34 digits. */
 export function quantizeDecimal(value: Decimal, exponent: number, mode: RoundingMode): Decimal {
   if (value.kind !== "finite") return value;
   const { isNegative, coefficient } = value;
@@ -174,7 +177,7 @@ export function quantizeDecimal(value: Decimal, exponent: number, mode: Rounding
   return { kind: "finite", isNegative, coefficient: rounded, exponent };
 }
 
-/** The square root; NaN of what is negative. */
+/** Returns the square root, or NaN for a negative number. */
 export function rootOfDecimal(value: Decimal): Decimal {
   if (value.kind === "nan" || isZeroDecimal(value)) return value;
   if (value.isNegative) return decimalNaN;
@@ -196,7 +199,7 @@ export function rootOfDecimal(value: Decimal): Decimal {
   return roundedDecimal({ isNegative: false, coefficient: root, exponent: power });
 }
 
-/** The largest whole number whose square is not above `value`, by Newton's method. */
+/** Returns the integer square root, rounded down, using Newton's method. */
 function wholeRoot(value: bigint): bigint {
   let root = 1n << BigInt(Math.ceil(value.toString(2).length / 2));
   for (;;) {

@@ -4,7 +4,7 @@ import { parseDecimal, printDecimal } from "./decimal-text.ts";
 
 const nines = "9".repeat(34);
 
-/** A text and what it is printed as; none: it is no number. */
+/** Each case has an input and its printed form. A case without a printed form is invalid input. */
 const cases: readonly (readonly [string, string | undefined])[] = [
   ["0", "0"],
   ["-0", "-0"],
@@ -29,12 +29,12 @@ const cases: readonly (readonly [string, string | undefined])[] = [
   [nines, nines],
   [`${nines}5`, "1.000000000000000000000000000000000E+35"],
   [`${nines}4`, `9.${nines.slice(1)}E+34`],
-  // Half goes to the even digit, unless there is a little more.
+  // An exact tie rounds to the even digit; anything above the tie rounds up.
   ["10000000000000000000000000000000005", "1.000000000000000000000000000000000E+34"],
   ["10000000000000000000000000000000015", "1.000000000000000000000000000000002E+34"],
   ["10000000000000000000000000000000005.000000000001", "1.000000000000000000000000000000001E+34"],
   [`1${"0".repeat(33)}5${"0".repeat(5000)}1`, "1.000000000000000000000000000000001E+5035"],
-  // The largest exponent is 6111: a larger one becomes digits, if there is place.
+  // An exponent above the maximum of 6111 is converted to trailing zeros if they fit.
   ["1E+6112", "1.0E+6112"],
   ["1E+6144", "1.000000000000000000000000000000000E+6144"],
   ["1E+6145", "Infinity"],
@@ -61,7 +61,7 @@ test("parseDecimal() and printDecimal() follow the standard", () => {
   }
 });
 
-test("parseDecimal() reads a million digits at once", () => {
+test("parseDecimal() handles a million digits quickly", () => {
   const value = parseDecimal(`0.${"7".repeat(1_000_000)}`);
   assert.equal(value && printDecimal(value), `0.${"7".repeat(33)}8`);
 });

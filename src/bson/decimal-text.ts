@@ -1,12 +1,13 @@
 /**
- * Decimal128 as text, by the rules of IEEE 754 and BSON: "1.20" and "1.2" are different texts of
- * equal values, and both are kept. Large and small ones are in scientific form: "1.2E+10".
+ * Parses and prints Decimal128 by the rules of IEEE 754 and BSON. Trailing zeros are preserved, so
+ * "1.20" and "1.2" are equal but print differently. Large and small numbers use scientific
+ * notation, such as "1.2E+10".
  */
 import { roundedDecimal } from "./decimal-arithmetic.ts";
 import { DIGITS_MAX, readDecimal, writeDecimal } from "./decimal.ts";
 import type { Decimal128 } from "./types.ts";
 
-/** Plain text is for numbers from 0.000001 on. */
+/** Numbers smaller than 0.000001 are printed in scientific notation. */
 const PLAIN_EXPONENT_MIN = -6;
 /** Exponents beyond this mean zero or infinity, whatever the digits are. */
 const EXPONENT_BOUND = 1e9;
@@ -16,7 +17,7 @@ export const finitePattern = /^([+-]?)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 const infinityPattern = /^([+-]?)inf(?:inity)?$/i;
 const nanPattern = /^[+-]?nan$/i;
 
-/** The number in a text; undefined: there is none. More than 34 digits are rounded. */
+/** Parses a decimal, rounding to 34 digits. Returns undefined if the text is not a number. */
 export function parseDecimal(text: string): Decimal128 | undefined {
   const match = finitePattern.exec(text);
   if (match === null) {
@@ -34,8 +35,8 @@ export function parseDecimal(text: string): Decimal128 | undefined {
 }
 
 /**
- * Keeps what rounding needs of many digits: reading a million of them as one number takes long. A
- * last digit 1 stands for all that are left out, if one is not zero.
+ * Keeps only the digits that affect rounding, because parsing a million digits as a bigint is slow.
+ * A final sticky digit of 1 records that a dropped digit was not zero.
  */
 function shortened(
   digits: string,
@@ -48,7 +49,7 @@ function shortened(
   return { coefficient: BigInt(digits.slice(0, kept) + rest), exponent: exponent + left };
 }
 
-/** The text that parseDecimal() reads as exactly this number. */
+/** Formats a decimal so that parseDecimal() reads it back exactly. */
 export function printDecimal(value: Decimal128): string {
   const decimal = readDecimal(value);
   if (decimal.kind === "nan") return "NaN";
@@ -60,14 +61,14 @@ export function printDecimal(value: Decimal128): string {
   return sign + (isPlain ? plainNotation(digits, exponent) : scientificNotation(digits, exponent));
 }
 
-/** digits * 10^exponent without an exponent: "0.050", "1500". */
+/** Formats digits * 10^exponent without an exponent, as in "0.050" or "1500". */
 export function plainNotation(digits: string, exponent: number): string {
   if (exponent >= 0) return digits === "0" ? digits : digits + "0".repeat(exponent);
   const padded = digits.padStart(1 - exponent, "0");
   return `${padded.slice(0, exponent)}.${padded.slice(exponent)}`;
 }
 
-/** digits * 10^exponent with one digit before the point: "1.25E+10". */
+/** Formats digits * 10^exponent with one digit before the point, as in "1.25E+10". */
 export function scientificNotation(digits: string, exponent: number): string {
   const fraction = digits.length > 1 ? `.${digits.slice(1)}` : "";
   const power = exponent + digits.length - 1;

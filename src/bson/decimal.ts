@@ -10,7 +10,9 @@
 import { countWork } from "../base/work-meter.ts";
 import { Decimal128 } from "./types.ts";
 
-/** Its share of an operation on decimals, which takes microseconds. */
+/**
+ * The work units counted for each decode or encode, since a decimal operation takes microseconds.
+ */
 const DECIMAL_WORK = 100;
 
 export const DIGITS_MAX = 34;
@@ -21,7 +23,7 @@ const COEFFICIENT_BITS = 113n;
 const coefficientMax = 10n ** BigInt(DIGITS_MAX) - 1n;
 const coefficientMask = (1n << COEFFICIENT_BITS) - 1n;
 
-/** coefficient * 10^exponent; the coefficient has no sign. */
+/** The number coefficient * 10^exponent. The coefficient is never negative. */
 export interface FiniteDecimal {
   readonly kind: "finite";
   readonly isNegative: boolean;
@@ -34,7 +36,7 @@ export type Decimal =
   | { readonly kind: "infinity"; readonly isNegative: boolean }
   | { readonly kind: "nan" };
 
-/** Decodes the 16 bytes. */
+/** Decodes a Decimal128 into its sign, coefficient and exponent. */
 export function readDecimal({ bytes }: Decimal128): Decimal {
   countWork(DECIMAL_WORK);
   const bits = (bytes.readBigUInt64LE(8) << 64n) | bytes.readBigUInt64LE(0);
@@ -66,7 +68,7 @@ export function writeDecimal(decimal: Decimal): Decimal128 {
   return new Decimal128(bytes);
 }
 
-/** The nearest double. */
+/** Converts a decimal to the nearest double. */
 export function decimalToDouble(value: Decimal128): number {
   const decimal = readDecimal(value);
   if (decimal.kind === "nan") return Number.NaN;

@@ -6,7 +6,7 @@ import { bsonDocuments } from "../../test/support/bson-values.ts";
 import { printExtendedJson } from "./extended-json.ts";
 import { encodeDocument } from "./write.ts";
 
-/** The driver reads these deprecated types as others, so it cannot print them. */
+/** MongoDB's driver converts these deprecated types to other types, so it cannot print them. */
 const unknownToDriver = /\{"\$(?:undefined|dbPointer)":/;
 
 for (const isCanonical of [true, false]) {
@@ -18,7 +18,7 @@ for (const isCanonical of [true, false]) {
         fc.pre(!unknownToDriver.test(text));
         const values = BSON.deserialize(bytes, { promoteValues: false, bsonRegExp: true });
         const expected = BSON.EJSON.stringify(values, { relaxed: !isCanonical });
-        // The driver has no -0 in relaxed text; neither has JSON.stringify().
+        // The driver, like JSON.stringify(), prints -0 as 0 in relaxed mode.
         assert.equal(JSON.stringify(JSON.parse(text)), JSON.stringify(JSON.parse(expected)));
       }),
       { numRuns: 5_000 },

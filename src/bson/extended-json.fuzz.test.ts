@@ -8,7 +8,7 @@ import { parseExtendedJson, printExtendedJson } from "./extended-json.ts";
 import { Decimal128 } from "./types.ts";
 import { encodeDocument } from "./write.ts";
 
-test("canonical text keeps a document exactly", () => {
+test("documents round-trip exactly through canonical text", () => {
   fc.assert(
     fc.property(bsonDocuments(3), fc.boolean(), (document, isSpaced) => {
       const text = printExtendedJson(document, { isCanonical: true, isSpaced });
@@ -29,7 +29,7 @@ test("relaxed text is the same after it was read and printed", () => {
   );
 });
 
-test("parseExtendedJson() takes what JSON.parse() takes, and nothing else", () => {
+test("parseExtendedJson() accepts the same input as JSON.parse()", () => {
   const pieces = fc.constantFrom(
     ...Array.from('{}[],:"\\-.0123eE \n'),
     ...Array.of("true", "null", '"a"', '"b":', "1.5", '{"a":1}', "[1]", '"\\u0041"', "\u0001", "é"),
@@ -51,7 +51,7 @@ test("parseExtendedJson() takes what JSON.parse() takes, and nothing else", () =
         assert.ok(isJson);
       } catch (error) {
         assert.ok(isCronosError(error, "INVALID_ARGUMENT"), String(error));
-        // Names with a zero and halves of surrogate pairs are JSON, but no BSON.
+        // Names with a NUL character and lone surrogates are valid in JSON but not in BSON.
         assert.ok(!isJson || /zero character|surrogate/.test(error.message), error.message);
       }
     }),

@@ -29,7 +29,7 @@ const id = new ObjectId(hex);
 const uuid = Buffer.from("c8edabc3f7384ca3b68dab92a91478a3", "hex");
 const decimal = parseDecimal("1.20") as BsonValue;
 
-/** A value, its relaxed text, and the canonical one if it differs. */
+/** Each case has a value, its relaxed text, and its canonical text if that differs. */
 const values: readonly (readonly [BsonValue, string, string?])[] = [
   [null, "null"],
   [true, "true"],
@@ -72,7 +72,7 @@ const values: readonly (readonly [BsonValue, string, string?])[] = [
   [new Map(), "{}"],
 ];
 
-test("each type has its text", () => {
+test("every BSON type has the expected Extended JSON form", () => {
   for (const [value, relaxed, canonical = relaxed] of values) {
     assert.equal(printExtendedValue(value), relaxed);
     assert.deepEqual(parseExtendedJson(relaxed), value, relaxed);
@@ -95,7 +95,7 @@ test("parseExtendedJson() leaves $regex as an operator in a query, except in arr
   assert.deepEqual(filter.get("b"), [new BsonRegex("^a", "i")]);
 });
 
-test("printExtendedJson() writes blanks and a bare _id if that is asked for", () => {
+test("printExtendedJson() optionally writes spaces and a bare _id", () => {
   const inner = new Map<string, BsonValue>([["_id", id]]);
   const document = new Map<string, BsonValue>([
     ["_id", id],
@@ -109,7 +109,7 @@ test("printExtendedJson() writes blanks and a bare _id if that is asked for", ()
   assert.equal(printExtendedJson(inner), `{"_id":{"$oid":"${hex}"}}`);
 });
 
-test("parseExtendedDocument() wants an object", () => {
+test("parseExtendedDocument() requires an object", () => {
   assert.throws(() => parseExtendedDocument("[]", { what: "Filter" }), {
     code: "INVALID_ARGUMENT",
     message: 'Filter must be an object, such as {"name": "Ann"}: it is another value',

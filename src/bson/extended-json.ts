@@ -1,5 +1,5 @@
 /**
- * MongoDB's Extended JSON, version 2: documents as text.
+ * Parses and prints MongoDB's Extended JSON, version 2.
  *
  *            relaxed, for people            canonical, which keeps every type
  *   int32    5                              {"$numberInt": "5"}
@@ -7,7 +7,7 @@
  *   double   5.0                            {"$numberDouble": "5.0"}
  *   date     {"$date": "2024-01-31T…Z"}     {"$date": {"$numberLong": "1706702400000"}}
  *
- * All other types have one form: see printRare(). Both are read, and those of version 1.
+ * All other types have a single form; see printRare(). The parser accepts both modes and version 1.
  */
 import { CronosError } from "../base/errors.ts";
 import { printDecimal } from "./decimal-text.ts";
@@ -30,15 +30,15 @@ import type { BsonDocument, BsonValue, Single } from "./types.ts";
 import { encodeDocument, encodeValue } from "./write.ts";
 
 export interface ParseOptions {
-  /** The text in error messages, such as "Filter". */
+  /** The label of the input in error messages, such as "Filter". */
   readonly what?: string;
   /** In a query {"$regex": …, "$options": …} is an operator, except in an array. */
   readonly isQuery?: boolean;
-  /** The number of its first line, for errors; default: 1. */
+  /** The number of the input's first line, for error messages. Default: 1. */
   readonly line?: number;
 }
 
-/** The value in a text. Throws INVALID_ARGUMENT with the place and what was expected. */
+/** Parses any value. Throws INVALID_ARGUMENT with the position and what was expected there. */
 export function parseExtendedJson(
   text: string,
   { what = "Value", isQuery = false, line }: ParseOptions = {},
@@ -49,7 +49,7 @@ export function parseExtendedJson(
   return parser.parse();
 }
 
-/** The same for a text that must be a document. */
+/** Parses Extended JSON, and throws INVALID_ARGUMENT unless the value is a document. */
 export function parseExtendedDocument(text: string, options: ParseOptions = {}): BsonDocument {
   const { what = "Document" } = options;
   const value = parseExtendedJson(text, { ...options, what });
@@ -59,15 +59,15 @@ export function parseExtendedDocument(text: string, options: ParseOptions = {}):
 }
 
 export interface JsonStyle {
-  /** Default: relaxed. */
+  /** Whether to print canonical instead of relaxed Extended JSON. */
   readonly isCanonical?: boolean;
-  /** With ", " and ": " between; default: no blanks. */
+  /** Whether to print a space after each comma and colon. Default: false. */
   readonly isSpaced?: boolean;
-  /** The _id of the document is hexadecimal text, if it is an ObjectId. */
+  /** Whether to print a top-level ObjectId `_id` as a plain hexadecimal string. */
   readonly hasBareId?: boolean;
 }
 
-/** What is written between values. */
+/** The separators and flags that are derived from a `JsonStyle`. */
 interface Marks {
   readonly comma: string;
   readonly colon: string;
@@ -80,7 +80,7 @@ function marksOf(style: JsonStyle): Marks {
   return { comma: isSpaced ? ", " : ",", colon: isSpaced ? ": " : ":", isCanonical, hasBareId };
 }
 
-/** A document as text: in BSON, as it is stored, or as values. */
+/** Prints a document, given either as BSON bytes or decoded, as Extended JSON. */
 export function printExtendedJson(document: Buffer | BsonDocument, style: JsonStyle = {}): string {
   const bytes = isDocument(document as BsonDocument)
     ? encodeDocument(document as BsonDocument)
@@ -99,7 +99,7 @@ export function printExtendedJson(document: Buffer | BsonDocument, style: JsonSt
   return `${text}}`;
 }
 
-/** Any value as text. */
+/** Prints any BSON value as Extended JSON. */
 export function printExtendedValue(value: BsonValue, style: JsonStyle = {}): string {
   return printValue(encodeValue(value), marksOf(style));
 }
@@ -107,7 +107,7 @@ export function printExtendedValue(value: BsonValue, style: JsonStyle = {}): str
 const idName = Buffer.from("_id");
 const SHORT_TEXT = 24;
 
-/** Text in UTF-8 as a JSON string. Most texts are short and have nothing to escape. */
+/** Converts UTF-8 bytes to a JSON string, with a fast path for short text that needs no escapes. */
 function quoted(bytes: Buffer, at: number, end: number): string {
   if (end - at > SHORT_TEXT) return JSON.stringify(bytes.toString("utf8", at, end));
   let text = '"';
@@ -187,11 +187,11 @@ function hexOf({ bytes, at, end }: RawValue): string {
   return `"${bytes.toString("hex", at, end)}"`;
 }
 
-/** A double always has a point, an exponent or a name: so it is read as one. */
+/** Formats a double so that it is never parsed back as an integer: 5 becomes "5.0". */
 function doubleText(value: number): string {
   if (Number.isInteger(value) && Math.abs(value) < 1e21) {
     if (Object.is(value, -0)) return "-0.0";
-    // All digits, as MongoDB's drivers print them; JavaScript ends large numbers with zeros.
+    // Print the exact digits like MongoDB's drivers. JavaScript would pad large numbers with zeros.
     return `${Number.isSafeInteger(value) ? value : BigInt(value)}.0`;
   }
   return String(value);
@@ -199,7 +199,10 @@ function doubleText(value: number): string {
 
 const lastYearEnd = BigInt(Date.UTC(10_000, 0));
 
-/** ISO 8601 has four digits for the year, and the standard wants it from 1970 on. */
+/**
+ * Formats a date. The specification allows ISO 8601 only in relaxed mode, for the years 1970 to
+ * 9999.
+ */
 function dateText(ms: bigint, marks: Marks): string {
   if (marks.isCanonical || ms < 0n || ms >= lastYearEnd) {
     return wrapped("$numberLong", `"${ms}"`, marks);

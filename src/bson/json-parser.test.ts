@@ -19,7 +19,7 @@ const values: readonly (readonly [string, BsonValue])[] = [
   ['"\\u00e9\\ud83d\\ude00"', "é\u{1f600}"],
 ];
 
-test("JsonParser tells the types of numbers by their text", () => {
+test("JsonParser infers the type of a number from its notation", () => {
   for (const [text, value] of values) assert.deepEqual(parsed(text), value, text);
 });
 
@@ -29,7 +29,7 @@ test("JsonParser keeps the order of names", () => {
   assert.equal(document.get("b"), 5);
 });
 
-test("JsonParser takes names without quotes", () => {
+test("JsonParser accepts unquoted names", () => {
   const document = parsed("{ age: {$gt: 5}, _id: 1 }") as BsonDocument;
   assert.deepEqual(
     [...document],
@@ -76,7 +76,7 @@ const faults: readonly (readonly [string, string])[] = [
   ],
 ];
 
-test("JsonParser names the place, the cause and what was expected", () => {
+test("JsonParser reports the position, the cause and what was expected", () => {
   for (const [text, message] of faults) {
     assert.throws(() => parsed(text), {
       code: "INVALID_ARGUMENT",

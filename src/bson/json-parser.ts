@@ -1,12 +1,13 @@
 /**
- * Parses JSON into BSON's values. JSON.parse() cannot: it puts names such as "10" first, and 5.0 is
- * 5 to it. What an object means is left to the caller, who may make another value of it.
+ * Parses JSON into BSON values. JSON.parse() is unsuitable because it moves names such as "10" to
+ * the front and does not distinguish 5.0 from 5. A callback can convert objects such as {"$oid": …}
+ * to other values.
  *
- *   whole number   int32, or int64, or a double if that is too small as well
+ *   integer        int32 if it fits, otherwise int64 if it fits, otherwise double
  *   5.0, 1e3, -0   double
  *
- * Of several members with one name the last value counts, in the place of the first. Names may be
- * without quotes, as in MongoDB's shell: {age: {$gt: 5}}.
+ * A duplicate name keeps its first position and its last value. Names may be unquoted, as in
+ * MongoDB's shell: {age: {$gt: 5}}.
  */
 import { isInt64 } from "../base/bigints.ts";
 import { CronosError } from "../base/errors.ts";
@@ -16,24 +17,26 @@ import { DEPTH_MAX } from "./read.ts";
 import { doubleOf, isInt32 } from "./types.ts";
 import type { BsonDocument, BsonValue } from "./types.ts";
 
-/** What the value of an object is; `isElement`: it is directly in an array. */
+/**
+ * Converts an object whose first name starts with "$". `isElement` is true for an array element.
+ */
 export type ObjectReader = (object: BsonDocument, isElement: boolean) => BsonValue;
 
-/** An error of a reader: the parser adds the place. */
+/** An error thrown by an `ObjectReader`. The parser adds the position to the message. */
 export class MeaningError extends Error {}
 
-/** Whole numbers with fewer characters are exact in JavaScript. */
+/** Integers with at most this many characters are exact as JavaScript numbers. */
 const SAFE_DIGITS = 15;
 
 const numberPattern = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 
-/** The value of a number in a text. */
+/** Converts a JSON number literal to an int32, an int64 or a double. */
 export function numberIn(digits: string): BsonValue {
   const value = Number(digits);
   if (/[.eE]/.test(digits)) return doubleOf(value);
   if (isInt32(value) || Object.is(value, -0)) return value;
   if (digits.length <= SAFE_DIGITS) return BigInt(value);
-  // A number of a million digits is none that BigInt() should read.
+  // Rule out huge numbers first, because BigInt() would be slow on a million digits.
   if (!Number.isFinite(value) || Math.abs(value) > 2 ** 63) return value;
   const whole = BigInt(digits);
   return isInt64(whole) ? whole : value;
@@ -56,14 +59,14 @@ const characters = {
   closeBrace: 0x7d,
 } as const;
 
-/** Thrown within the parser only: parsePart() finds the place and the cause. */
+/** Signals a syntax error inside the parser. parsePart() then finds the position and the cause. */
 const notJson = new Error("No JSON");
 
-/** What errors say about the text. */
+/** Describes the input in error messages. */
 export interface TextPlace {
-  /** Its name, such as "Filter". */
+  /** The label of the input, such as "Filter". */
   readonly what: string;
-  /** The number of its first line, if it is a part of a larger text. */
+  /** The number of the input's first line, if the input is part of a larger text. */
   readonly line?: number | undefined;
 }
 
@@ -82,7 +85,9 @@ export class JsonParser {
     this.#readObject = readObject;
   }
 
-  /** The value that is the whole text. Throws INVALID_ARGUMENT with the place and the cause. */
+  /**
+   * Parses the whole text as one value. Throws INVALID_ARGUMENT with the position and the cause.
+   */
   parse(): BsonValue {
     try {
       const value = this.#value(false);
@@ -96,7 +101,9 @@ export class JsonParser {
     }
   }
 
-  /** The next character that is not blank; it stays the next one. NaN at the end. */
+  /**
+   * Skips white space and returns the next character code without consuming it, or NaN at the end.
+   */
   #next(): number {
     const text = this.#text;
     for (;;) {

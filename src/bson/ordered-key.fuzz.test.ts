@@ -16,7 +16,7 @@ test("orderedKey() has the order of compareValues()", () => {
       const order = x === y ? 0 : x < y ? -1 : 1;
       assert.equal(order, Math.sign(compareValues(a, b)));
       assert.equal(areEqual(a, b), order === 0);
-      // One key is never the beginning of another one: so the inverted ones are in opposite order.
+      // No key is a prefix of another, so inverting the keys reverses their order.
       const u = invertedKey(x);
       const v = invertedKey(y);
       assert.equal(u === v ? 0 : u < v ? 1 : -1, order);
@@ -26,7 +26,7 @@ test("orderedKey() has the order of compareValues()", () => {
   );
 });
 
-test("orderedKeyOf() is the same for the bytes of a value", () => {
+test("orderedKeyOf() on an encoded value equals orderedKey() on the decoded value", () => {
   fc.assert(
     fc.property(values, (value) => {
       assert.equal(orderedKeyOf(encodeValue(value)), orderedKey(value));

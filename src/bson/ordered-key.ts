@@ -1,24 +1,24 @@
 /**
- * Values as keys whose order is MongoDB's order of values. Indexes, sorting, grouping and distinct
- * values all use it, so that an answer does not depend on which of them produced it.
+ * Encodes BSON values as keys whose byte order is MongoDB's sort order. Indexes, sorting, grouping
+ * and distinct all use this encoding, so their results agree.
  *
- *   key   class of the type (one byte), and what depends on it:
+ * A key is one byte for the type class, followed by:
  *
  *   04 undefined, 05 null, 7f maxKey, 02 minKey   nothing
- *   10 numbers      the largest double that is not above the value, 8 bytes in order; then 00, or,
- *                   if the value is above that double, 01 and its decimal digits
- *   15 strings      UTF-8, escaped and ended as keyBytes() does
+ *   10 numbers      the largest double that is not above the value, as 8 sortable bytes; then 00,
+ *                   or, if the value is above that double, 01 and its decimal digits
+ *   15 strings      UTF-8, escaped and terminated as by keyBytes()
  *   20 documents    for each field the class of its value, its name, the rest of the value; 00
  *   25 arrays       for each element its key; 00
  *   30 binary       length u32, subtype, bytes
  *   35 ObjectId     12 bytes
  *   40 booleans     00 or 01
- *   45 dates        64 bits in order
+ *   45 dates        8 sortable bytes
  *   47 timestamps   seconds u32, increment u32
  *   50 regex · 55 DBPointer · 60 code · 65 code with scope
  *
- * No key is the beginning of another one, so keys can be joined; invertedKey() turns the order
- * around. Equal values have equal keys: 5, 5.0 and Decimal 5.00 are the same.
+ * No key is a prefix of another, so keys can be concatenated, and invertedKey() reverses their
+ * order. Equal values, such as 5, 5.0 and Decimal 5.00, have equal keys.
  */
 import type { Key } from "../base/key.ts";
 import { keyBytes, keyFromBytes, keyText, keyU32, keyU8 } from "../base/key.ts";
@@ -44,7 +44,9 @@ import {
 } from "./types.ts";
 import type { BsonArray, BsonDocument, BsonValue, DbPointer } from "./types.ts";
 
-/** The classes of types, in their order. Types of one class are compared by value. */
+/**
+ * The type classes in sort order. Types in the same class, such as all numbers, compare by value.
+ */
 export const typeClasses = {
   minKey: 0x02,
   undefined: 0x04,
@@ -89,7 +91,7 @@ const classesByType: ReadonlyMap<number, number> = new Map([
   [bsonTypes.maxKey, typeClasses.maxKey],
 ]);
 
-/** The class of a BSON type: only values of one class are compared by ranges in filters. */
+/** Returns the class of a BSON type. A range filter matches only values in its operand's class. */
 export function classOfType(type: number): number {
   return classesByType.get(type) ?? typeClasses.undefined;
 }
@@ -97,7 +99,7 @@ export function classOfType(type: number): number {
 const numberStart = keyU8(typeClasses.number);
 const stringStart = keyU8(typeClasses.string);
 const objectIdStart = keyU8(typeClasses.objectId);
-/** The key of an ObjectId is put together here. */
+/** A scratch buffer for building the key of an ObjectId. */
 const idBytes = Buffer.alloc(13, typeClasses.objectId);
 const arrayStart = keyU8(typeClasses.array);
 const documentStart = keyU8(typeClasses.document);
@@ -105,10 +107,10 @@ const exact = keyU8(0);
 const above = keyU8(1);
 const end = keyU8(0);
 
-/** The key of a missing value: that of null. */
+/** The key of a missing value, which sorts like null. */
 export const missingKey: Key = keyU8(typeClasses.null);
 
-/** The key of a value where it lies in a document. */
+/** Returns the sort key of a BSON-encoded value, without decoding the common types. */
 export function orderedKeyOf(raw: RawValue): Key {
   const { bytes, type, at } = raw;
   switch (type) {
@@ -125,7 +127,7 @@ export function orderedKeyOf(raw: RawValue): Key {
   }
 }
 
-/** The key of a value. */
+/** Returns the sort key of a decoded value. */
 export function orderedKey(value: BsonValue): Key {
   switch (typeof value) {
     case "number":
@@ -185,12 +187,12 @@ function documentKey(document: BsonDocument): Key {
   return key + end;
 }
 
-/** The part of a document's key for one field, from the key of the field's value. */
+/** Builds one field's part of a document key from the field's name and the key of its value. */
 export function fieldKey(name: string, valueKey: Key): Key {
   return valueKey.slice(0, 1) + keyText(name) + valueKey.slice(1);
 }
 
-/** The key of an array or a document, from the keys of its elements or fields. */
+/** Builds the key of an array or document from the keys of its elements or fields. */
 export function nestedKey(value: BsonArray | BsonDocument, parts: readonly Key[]): Key {
   return [isArray(value) ? arrayStart : documentStart, ...parts, end].join("");
 }
@@ -204,7 +206,7 @@ function arrayKey(array: BsonArray): Key {
 
 const scratch = new DataView(new ArrayBuffer(8));
 
-/** 8 bytes in the order of doubles; NaN is the smallest, and -0 is 0. */
+/** Encodes a double as 8 sortable bytes. NaN sorts first, and -0 equals 0. */
 function doubleKey(value: number): Key {
   if (Number.isNaN(value)) return "\0\0\0\0\0\0\0\0";
   scratch.setFloat64(0, value === 0 ? 0 : value);
@@ -248,8 +250,8 @@ function decimalKey(value: Decimal128): Key {
 }
 
 /**
- * Digits in the order of the values that they mean, for values between the same two doubles: the
- * power of ten above the first digit, u16, then a byte for each digit.
+ * Encodes decimal digits to order values that lie between the same two doubles. The layout is the
+ * biased power of ten above the first digit (u16), then one byte per digit.
  */
 function digitsKey({
   isNegative,
@@ -264,7 +266,7 @@ function digitsKey({
   return isNegative ? invertedKey(key) : key;
 }
 
-/** Compares exactly: more than 0 if the decimal is larger. */
+/** Compares a decimal with a double exactly. The result is positive if the decimal is larger. */
 function compareToDouble(
   { isNegative, coefficient, exponent }: FiniteDecimal,
   double: number,
@@ -274,7 +276,7 @@ function compareToDouble(
   let right = 0n;
   const { mantissa, power } = partsOf(double);
   right = mantissa;
-  // left * 10^exponent against right * 2^power, both made whole.
+  // Scale left * 10^exponent and right * 2^power so that both are integers.
   if (exponent > 0) left *= 10n ** BigInt(exponent);
   else right *= 10n ** BigInt(-exponent);
   if (power > 0) right <<= BigInt(power);
@@ -292,7 +294,7 @@ function partsOf(double: number): { readonly mantissa: bigint; readonly power: n
   return { mantissa, power: (biased === 0 ? 1 : biased) - 1075 };
 }
 
-/** The largest double below one. */
+/** Returns the largest double that is less than the argument. */
 function nextBelow(double: number): number {
   if (double === 0) return -Number.MIN_VALUE;
   if (double === Number.NEGATIVE_INFINITY) return double;
@@ -302,7 +304,7 @@ function nextBelow(double: number): number {
   return scratch.getFloat64(0);
 }
 
-/** A key in the opposite order, for the descending fields of an index. */
+/** Inverts every byte so that keys sort in reverse, for the descending fields of an index. */
 export function invertedKey(key: Key): Key {
   countWork(key.length >> 5);
   const bytes = Buffer.from(key, "latin1");

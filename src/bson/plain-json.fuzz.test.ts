@@ -7,7 +7,7 @@ import { plainJsonDocument } from "./plain-json.ts";
 import { isDocument } from "./types.ts";
 import { encodeDocument } from "./write.ts";
 
-/** What the other way makes of a text; undefined: no document. */
+/** Converts text with the full parser. Returns undefined if the text is not a document. */
 function slowly(text: string): Buffer | undefined {
   try {
     const value = parseExtendedJson(text);
@@ -23,7 +23,7 @@ function check(text: string): boolean {
   return found !== undefined;
 }
 
-test("plainJsonDocument() makes what parseExtendedJson() does, or leaves the text to it", () => {
+test("plainJsonDocument() agrees with parseExtendedJson() or returns undefined", () => {
   const numbers = fc.constantFrom(..."0 -0 01 12345678901 -9007199254740993 1.0 1e3".split(" "));
   const odd = fc.constantFrom("-", ".", "}", "]", ",", '"', "\\n", '{"$oid":1}', "nul", "é", "\0");
   const texts = fc.tuple(fc.json(), fc.nat(), fc.oneof(numbers, odd)).map(([json, at, piece]) => {

@@ -6,7 +6,7 @@ import { encodeDocument } from "./write.ts";
 
 const bytesOf = (text: string): Buffer | undefined => plainJsonDocument(Buffer.from(text));
 
-test("plainJsonDocument() understands what most documents are", () => {
+test("plainJsonDocument() converts typical documents", () => {
   const texts = [
     "{}",
     ' { "a" : "é", "b": [ ], "c": {"a": [1, -2, 3.5, 1e3, true, false, null]} } ',

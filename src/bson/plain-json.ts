@@ -1,20 +1,20 @@
 /**
- * JSON that is nothing special, from its bytes to BSON without values in between: that takes less
- * than half the time, and most documents are so. Whatever else a text may hold, such as escapes,
- * types that begin with "$", names without quotes or a mistake, makes it undefined: then
- * extended-json.ts reads it, with the same result for what both understand.
+ * A fast path that converts simple JSON bytes directly to BSON. It handles most documents in less
+ * than half the time of the full parser. For escapes, names that start with "$", unquoted names and
+ * syntax errors it returns undefined, and the caller falls back to extended-json.ts. Both produce
+ * the same result for input that both accept.
  */
 import { numberIn } from "./json-parser.ts";
 import { bsonTypes, Double, isInt32 } from "./types.ts";
 import type { BsonValue } from "./types.ts";
 
-/** Longer texts are left to the other way. */
+/** The maximum input size of the fast path. Longer input goes to the full parser. */
 const TEXT_BYTES_MAX = 64 * 1024;
-/** An element needs at most so many times its text: "[]," in a long array is the worst. */
+/** The maximum ratio of BSON size to JSON size. The worst case is "[]," in a long array. */
 const GROWTH_MAX = 6;
 const DEPTH_MAX = 32;
 const NAMES_MAX = 64;
-/** Whole numbers of fewer digits are int32. */
+/** Integers with at most this many digits always fit in an int32. */
 const INT32_DIGITS = 9;
 
 const quote = 0x22;
@@ -32,19 +32,21 @@ const nine = 0x39;
 
 const plainNumber = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 
-/** The document in a text, which must be UTF-8. */
+/** Converts valid UTF-8 JSON to a BSON document. Returns undefined if the full parser is needed. */
 export function plainJsonDocument(text: Buffer): Buffer | undefined {
   return text.length > TEXT_BYTES_MAX ? undefined : converter.document(text);
 }
 
 class Converter {
   #text: Buffer = Buffer.alloc(0);
-  /** Where the next byte of the text is read, and that of the document is written. */
+  /** The read position in the JSON text. `#to` is the write position in the BSON output. */
   #at = 0;
   #to = 0;
   #bytes: Buffer = Buffer.alloc(0);
   #depth = 0;
-  /** Where the names of the open objects are in the document, one object behind the other. */
+  /**
+   * A stack with the output offsets of the field names of all open objects, to detect duplicates.
+   */
   readonly #names: number[] = [];
 
   document(text: Buffer): Buffer | undefined {
@@ -60,7 +62,7 @@ class Converter {
     return this.#at < text.length ? undefined : Buffer.from(this.#bytes.subarray(0, this.#to));
   }
 
-  /** The next byte that is not blank; it stays the next one. */
+  /** Skips white space and returns the next byte without consuming it. */
   #next(): number | undefined {
     const text = this.#text;
     for (;;) {
@@ -71,7 +73,10 @@ class Converter {
     }
   }
 
-  /** False, here and below: it is not plain. */
+  /**
+   * Converts an object. Like the other conversion methods, it returns false if the full parser is
+   * needed.
+   */
   #object(): boolean {
     if (++this.#depth > DEPTH_MAX) return false;
     const names = this.#names;
@@ -129,7 +134,7 @@ class Converter {
     return true;
   }
 
-  /** Whether the object has a name already that is the same as the last one. */
+  /** Returns whether the name at `nameAt` duplicates an earlier name in the current object. */
   #isKnown(first: number, nameAt: number): boolean {
     const bytes = this.#bytes;
     const names = this.#names;
@@ -145,7 +150,7 @@ class Converter {
     return false;
   }
 
-  /** Copies what is between quotes. */
+  /** Copies the contents of a quoted string to the output. */
   #characters(): boolean {
     const text = this.#text;
     const bytes = this.#bytes;
@@ -154,7 +159,7 @@ class Converter {
     for (;;) {
       const byte = text[at++];
       if (byte === quote) break;
-      // No byte is smaller than 0x20 either at the end of the text, where it is undefined.
+      // Give up at the end of the input, at a control character or at an escape.
       if (byte === undefined || byte < 0x20 || byte === backslash) return false;
       bytes[to++] = byte;
     }
@@ -214,7 +219,7 @@ class Converter {
       byte = text[++at];
     }
     const digits = at - first;
-    // A point, an exponent, a zero with more digits, or letters.
+    // A decimal point or an exponent means that the number is not an int32.
     const isMore = byte === 0x2e || byte === 0x65 || byte === 0x45;
     const isShort = digits > 0 && digits <= INT32_DIGITS && (digits === 1 || text[first] !== zero);
     if (isMore || !isShort || (isNegative && value === 0)) return this.#longNumber(typeAt);
@@ -252,7 +257,7 @@ class Converter {
     }
   }
 
-  /** Writes the name of an element. */
+  /** Writes an array index as an element name. */
   #digits(index: number): void {
     const bytes = this.#bytes;
     if (index < 10) bytes[this.#to++] = zero + index;
@@ -274,5 +279,5 @@ function isOfNumber(byte: number): boolean {
   return byte === minus || byte === 0x2b || byte === 0x2e || byte === 0x65 || byte === 0x45;
 }
 
-/** One for all: a text is converted in one go. */
+/** A single instance is enough, because each conversion is synchronous. */
 const converter = new Converter();

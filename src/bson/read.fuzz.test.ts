@@ -22,7 +22,7 @@ test("documents are the same after they were written and read", () => {
   );
 });
 
-test("checkDocument() throws for damaged bytes, or they can be read", () => {
+test("damaged bytes either fail checkDocument() or can be read", () => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { maxLength: 3 });
   fc.assert(
     fc.property(bsonDocuments(3), changes, fc.nat(5), (document, changed, cut) => {

@@ -1,10 +1,10 @@
 /**
- * Reading BSON: documents are walked where they lie, and only what is needed is decoded.
+ * Reads BSON documents in place, decoding only the values that are needed.
  *
- *   document   i32 length of all, elements, 00
+ *   document   i32 total length, elements, 00
  *   element    type, name, 00, value
  *
- * Integers are little-endian. All but checkDocument() take documents that are valid.
+ * Integers are little-endian. Every function except checkDocument() assumes a valid document.
  */
 import { CronosError } from "../base/errors.ts";
 import { countBytes, countWork } from "../base/work-meter.ts";
@@ -32,7 +32,7 @@ export const DEPTH_MAX = 200;
 const SHORTEST_DOCUMENT = 5;
 const OBJECT_ID_BYTES = 12;
 
-/** A value in a document: its type, and the bytes from `at` to before `end`. */
+/** An undecoded BSON value: its type, and its bytes from `at` to `end` (exclusive). */
 export interface RawValue {
   readonly bytes: Buffer;
   readonly type: number;
@@ -41,13 +41,13 @@ export interface RawValue {
 }
 
 /**
- * Goes through the elements of a document or array. One object is reused for all of them: what it
- * shows is valid until next().
+ * A cursor over the elements of a document or array. Its fields describe the current element and
+ * are overwritten by next().
  */
 export class Elements implements RawValue {
   readonly bytes: Buffer;
   type = 0;
-  /** The name without its end. */
+  /** The offset of the element's name. `nameEnd` is the offset of the terminating zero byte. */
   nameAt = 0;
   nameEnd = 0;
   at = 0;
@@ -59,7 +59,7 @@ export class Elements implements RawValue {
     this.end = at + 4;
   }
 
-  /** Moves to the next element; false: there is none. */
+  /** Moves to the next element. Returns false at the end of the document. */
   next(): boolean {
     const { bytes } = this;
     let at = this.end;
@@ -92,7 +92,7 @@ export class Elements implements RawValue {
     return true;
   }
 
-  /** What it shows, to be kept. */
+  /** Returns a reference to the current value that stays valid after next(). */
   keep(): RawValue {
     const { bytes, type, at, end } = this;
     return { bytes, type, at, end };
@@ -101,7 +101,9 @@ export class Elements implements RawValue {
 
 const SHORT_NAME_BYTES = 16;
 
-/** Names are nearly always short ASCII: then this is faster than a call out of the VM. */
+/**
+ * Decodes a field name. Most names are short ASCII, for which a loop is faster than a native call.
+ */
 function nameAt(bytes: Buffer, at: number, end: number): string {
   if (end - at > SHORT_NAME_BYTES) return bytes.toString("utf8", at, end);
   let name = "";
@@ -113,20 +115,20 @@ function nameAt(bytes: Buffer, at: number, end: number): string {
   return name;
 }
 
-/** The element of this name in the document at `at`; the name is UTF-8. */
+/** Finds the element with the UTF-8 `name` in the document that starts at `at`. */
 export function findElement(bytes: Buffer, at: number, name: Uint8Array): Elements | undefined {
   const elements = new Elements(bytes, at);
   while (elements.next()) if (elements.isNamed(name)) return elements;
   return undefined;
 }
 
-/** The value of a field of a document; undefined: it has none. */
+/** Decodes one top-level field. Returns undefined if the document lacks the field. */
 export function readField(bytes: Buffer, name: string): BsonValue | undefined {
   const found = findElement(bytes, 0, Buffer.from(name, "utf8"));
   return found === undefined ? undefined : readValue(found);
 }
 
-/** The document at `at`. Of fields with one name the last value counts. */
+/** Decodes the document at `at`. If a field name is repeated, the last value wins. */
 export function readDocument(bytes: Buffer, at = 0): BsonDocument {
   const document = new Map<string, BsonValue>();
   const elements = new Elements(bytes, at);
@@ -135,7 +137,7 @@ export function readDocument(bytes: Buffer, at = 0): BsonDocument {
   return document;
 }
 
-/** The values of the array at `at`, whatever its indexes say. */
+/** Decodes the array at `at` in stored order, ignoring the element names. */
 export function readArray(bytes: Buffer, at: number): BsonValue[] {
   const array: BsonValue[] = [];
   const elements = new Elements(bytes, at);
@@ -144,7 +146,7 @@ export function readArray(bytes: Buffer, at: number): BsonValue[] {
   return array;
 }
 
-/** Decodes a value. What it returns does not depend on the bytes staying as they are. */
+/** Decodes a value. The result shares no memory with the input. */
 export function readValue({ bytes, type, at, end }: RawValue): BsonValue {
   switch (type) {
     case bsonTypes.double:
@@ -209,7 +211,7 @@ function readRareValue({ bytes, type, at, end }: RawValue): BsonValue {
   }
 }
 
-/** Subtype 2, an old one, has its length twice. */
+/** The deprecated binary subtype 2, which stores its length twice. */
 const OLD_BINARY = 2;
 
 function readBinary({ bytes, at, end }: RawValue): Binary {
@@ -227,12 +229,12 @@ export function int32At(bytes: Buffer, at: number): number {
   );
 }
 
-/** An int64 as a number: exact up to 2^53. */
+/** Reads an int64 as a number, which is exact up to 2^53. */
 export function int64NumberAt(bytes: Buffer, at: number): number {
   return int32At(bytes, at + 4) * 0x100000000 + (int32At(bytes, at) >>> 0);
 }
 
-/** Where the value of this type that begins at `at` ends. */
+/** Returns the end offset of the value that starts at `at`. */
 export function endOfValue(bytes: Buffer, type: number, at: number): number {
   switch (type) {
     case bsonTypes.int32:
@@ -269,7 +271,7 @@ export function endOfValue(bytes: Buffer, type: number, at: number): number {
 
 const knownTypes: ReadonlySet<number> = new Set(Object.values(bsonTypes));
 
-/** The smallest number of bytes that a value of a type has; its own length is in the first four. */
+/** The minimum size in bytes of each type that starts with a four-byte length. */
 const sizedTypes: ReadonlyMap<number, number> = new Map([
   [bsonTypes.string, 5],
   [bsonTypes.code, 5],

@@ -1,4 +1,4 @@
-/** Takes apart keys that are joined from several ordered keys (ordered-key.ts). */
+/** Splits and decodes compound keys, which are concatenated sort keys (see ordered-key.ts). */
 import type { Key } from "../base/key.ts";
 import { readKeyText, readKeyU32 } from "../base/key.ts";
 import { typeClasses } from "./ordered-key.ts";
@@ -7,7 +7,10 @@ import type { BsonValue } from "./types.ts";
 const OBJECT_ID_BYTES = 12;
 const NUMBER_BYTES = 8;
 
-/** Where the key that begins at `at` ends. `isInverted`: it went through invertedKey(). */
+/**
+ * Returns the end of the sort key that starts at `at`. Set `isInverted` for a key from
+ * invertedKey().
+ */
 export function endOfKey(key: Key, at: number, isInverted: boolean): number {
   const reader = new KeyReader(key, isInverted);
   return reader.afterValue(reader.byteAt(at), at + 1);
@@ -22,12 +25,12 @@ class KeyReader {
     this.#mask = isInverted ? 0xff : 0;
   }
 
-  /** 0 beyond the end, which ends every loop. */
+  /** Returns the byte at `at`, or 0 past the end of the key, so that every loop terminates. */
   byteAt(at: number): number {
     return at < this.#key.length ? this.#key.charCodeAt(at) ^ this.#mask : 0;
   }
 
-  /** `at` is behind the byte of the class. */
+  /** Returns the position after a value. `at` is the position after its type class byte. */
   afterValue(typeClass: number, at: number): number {
     switch (typeClass) {
       case typeClasses.number:
@@ -85,8 +88,8 @@ class KeyReader {
 const scratch = new DataView(new ArrayBuffer(NUMBER_BYTES));
 
 /**
- * A value that has this key, if it is null, a string, a boolean or a number that a double holds.
- * Its type may differ from the original: a key does not distinguish 5 from 5.0.
+ * Decodes the key of null, a string, a boolean or a number that is exact as a double. Returns
+ * undefined for other keys. The number type is lost, because 5 and 5.0 have the same key.
  */
 export function valueOfKey(key: Key): BsonValue | undefined {
   switch (key.charCodeAt(0)) {

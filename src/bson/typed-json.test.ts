@@ -7,7 +7,7 @@ import type { BsonValue } from "./types.ts";
 const hex = "6a13b1f0c2d4e5f6a7b8c9d0";
 const uuid = Buffer.from("c8edabc3f7384ca3b68dab92a91478a3", "hex");
 
-/** Forms that are read and never written. */
+/** These forms are accepted as input but never printed. */
 const otherForms: readonly (readonly [string, BsonValue])[] = [
   ['{"$uuid":"c8edabc3-f738-4ca3-b68d-ab92a91478a3"}', new Binary(4, uuid)],
   ['{"$binary":"AQI=","$type":"80"}', new Binary(128, Buffer.from([1, 2]))],
@@ -20,7 +20,7 @@ const otherForms: readonly (readonly [string, BsonValue])[] = [
   ['{"$regex":"^a","$options":"mi"}', new BsonRegex("^a", "im")],
   ['{"$options":"","$regex":"^a"}', new BsonRegex("^a", "")],
   [`{"$oid":"${hex.toUpperCase()}"}`, new ObjectId(hex)],
-  // Operators stay what they are.
+  // Query operators are left unchanged.
   ['{"$regex":"^a"}', new Map([["$regex", "^a"]])],
   ['{"$type":"string"}', new Map([["$type", "string"]])],
   [

@@ -1,6 +1,6 @@
 /**
- * The objects that stand for values in MongoDB's Extended JSON, such as {"$oid": "6a13…"}: those of
- * version 2, canonical and relaxed, and the forms of version 1:
+ * Converts Extended JSON type wrappers, such as {"$oid": "6a13…"}, to BSON values. It accepts the
+ * canonical and relaxed forms of version 2, and these forms of version 1:
  *
  *   {"$date": 5}   {"$binary": "AA==", "$type": "00"}   {"$regex": "^a", "$options": "i"}
  */
@@ -26,9 +26,9 @@ import type { BsonDocument, BsonValue, Single } from "./types.ts";
 
 interface TypeForm {
   readonly expected: string;
-  /** A second member that the object may have. */
+  /** The name of an optional second member of the wrapper, such as "$scope" beside "$code". */
   readonly companion?: string;
-  /** Undefined: the value is not valid. */
+  /** Converts the wrapped value. Returns undefined if it is invalid. */
   read(value: BsonValue, object: BsonDocument): BsonValue | undefined;
 }
 
@@ -72,8 +72,8 @@ const forms: ReadonlyMap<string, TypeForm> = new Map<string, TypeForm>([
 const companions: ReadonlySet<string> = new Set(["$type", "$scope", "$options"]);
 
 /**
- * The value that an object stands for, or the object. `isOperator`: {"$regex": …} is an operator of
- * a query and no value. Throws a MeaningError for a known form with a wrong value.
+ * Converts a type wrapper to its BSON value, and returns other objects unchanged. If `isOperator`
+ * is set, {"$regex": …} is kept as a query operator. Throws a MeaningError for a malformed wrapper.
  */
 export function typedValue(object: BsonDocument, isOperator: boolean): BsonValue {
   for (const [name, value] of object) {
@@ -96,7 +96,10 @@ function valueOf(object: BsonDocument, name: string, form: TypeForm): BsonValue 
   throw new MeaningError(`a wrong ${name}: expected ${form.expected}`);
 }
 
-/** {"$regex": "^a"} alone is the operator: $options makes it a value. */
+/**
+ * Reads a version 1 regular expression. Without $options, {"$regex": "^a"} remains a query
+ * operator.
+ */
 function oldRegex(object: BsonDocument, pattern: BsonValue): BsonValue {
   const options = object.get("$options");
   if (!isText(pattern) || !isText(options) || object.size !== 2) return object;
@@ -111,7 +114,7 @@ function singleFor(isValid: boolean, value: Single): Single | undefined {
   return isValid ? value : undefined;
 }
 
-/** Whole numbers in an object: int32 or int64. */
+/** Returns the value if it is an int32 or int64 from 0 to `max`, and otherwise undefined. */
 function unsigned(value: BsonValue | undefined, max: number): number | undefined {
   const number = typeof value === "bigint" ? Number(value) : value;
   const isWhole = typeof number === "number" && (isInt32(number) || typeof value === "bigint");
@@ -153,7 +156,7 @@ function readDate(value: BsonValue): BsonValue | undefined {
   const match = isText(value) ? datePattern.exec(value) : null;
   if (match === null) return undefined;
   const [text, year, month, day] = match;
-  // JavaScript takes February 30 for March 1.
+  // Check the day explicitly, because Date.parse() rolls February 30 over into March.
   const lastDay = new Date(Date.UTC(Number(year), Number(month), 0)).getUTCDate();
   const ms = Date.parse(text.replace(/([+-]\d\d)(\d\d)$/, "$1:$2"));
   return Number(day) > lastDay || Number.isNaN(ms) ? undefined : new BsonDate(ms);
@@ -197,7 +200,10 @@ function readRegex(value: BsonValue): BsonValue | undefined {
   return isText(pattern) && isText(options) ? regexOf(pattern, options) : undefined;
 }
 
-/** BSON ends both texts with a zero byte, so they can have none. */
+/**
+ * Returns undefined if the pattern or options contain a zero byte, which BSON uses as their
+ * terminator.
+ */
 function regexOf(pattern: string, options: string): BsonRegex | undefined {
   if (pattern.includes("\0") || options.includes("\0")) return undefined;
   return new BsonRegex(pattern, Array.from(options).sort().join(""));

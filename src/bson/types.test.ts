@@ -17,7 +17,7 @@ import {
 } from "./types.ts";
 import type { BsonValue } from "./types.ts";
 
-test("typeOf() tells a value's type in BSON", () => {
+test("typeOf() returns a value's BSON type", () => {
   const cases: readonly (readonly [BsonValue, string])[] = [
     [5, "int"],
     [-0, "double"],
@@ -41,7 +41,7 @@ test("typeOf() tells a value's type in BSON", () => {
   assert.equal(typeOf(5), bsonTypes.int32);
 });
 
-test("types are found by their names, and named by their numbers", () => {
+test("type names and type codes convert in both directions", () => {
   for (const type of Object.values(bsonTypes)) assert.equal(typeNamed(nameOfType(type)), type);
   assert.equal(typeNamed("int64"), undefined);
   assert.equal(nameOfType(99), "unknown");

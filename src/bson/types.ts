@@ -1,20 +1,20 @@
 /**
- * The types of BSON, and how their values look in memory.
+ * Defines the BSON types and their in-memory representation.
  *
- *   BSON                      here
- *   double                    number, unless it is a whole number of 32 bits: then a Double
+ *   BSON                      JavaScript
+ *   double                    number, or a Double if the value would be mistaken for an int32
  *   int32                     number
  *   int64                     bigint
- *   document                  Map, in the order of its fields
+ *   document                  Map, in field order
  *   array                     array
- *   string, boolean, null     the same
+ *   string, boolean, null     string, boolean, null
  *   all others                the classes below
  *
- * A missing value is undefined; BSON's deprecated type "undefined" is `undefinedValue`.
- * Values are never changed once they are part of another one.
+ * A missing value is undefined; BSON's deprecated type "undefined" is `undefinedValue`. A value is
+ * never modified once it is part of a document or array.
  */
 
-/** The numbers that stand for types in BSON. */
+/** The type codes of the BSON specification. */
 export const bsonTypes = {
   double: 0x01,
   string: 0x02,
@@ -39,7 +39,7 @@ export const bsonTypes = {
   maxKey: 0x7f,
 } as const;
 
-/** A double that is a whole number of 32 bits, such as 5.0. See doubleOf(). */
+/** Wraps a double such as 5.0, which would be treated as an int32 if it were a plain number. */
 export class Double {
   readonly value: number;
 
@@ -48,7 +48,7 @@ export class Double {
   }
 }
 
-/** 16 bytes, little-endian, with a binary coefficient: see decimal.ts. */
+/** A 128-bit decimal, kept in its 16-byte BSON encoding (see decimal.ts). */
 export class Decimal128 {
   readonly bytes: Buffer;
 
@@ -57,7 +57,7 @@ export class Decimal128 {
   }
 }
 
-/** Milliseconds since 1970, UTC. */
+/** A BSON date, in Unix milliseconds. */
 export class BsonDate {
   readonly ms: number;
 
@@ -66,7 +66,7 @@ export class BsonDate {
   }
 }
 
-/** 12 bytes, as 24 hexadecimal digits in small letters. */
+/** A 12-byte ObjectId, kept as 24 lowercase hexadecimal digits. */
 export class ObjectId {
   readonly hex: string;
 
@@ -85,7 +85,9 @@ export class Binary {
   }
 }
 
-/** Seconds since 1970, and a number within the second; both unsigned, 32 bits. */
+/**
+ * A BSON timestamp: Unix seconds and a counter within the second, both unsigned 32-bit integers.
+ */
 export class Timestamp {
   readonly seconds: number;
   readonly increment: number;
@@ -96,7 +98,7 @@ export class Timestamp {
   }
 }
 
-/** Options are letters in alphabetical order. */
+/** A regular expression. Its option letters are in alphabetical order. */
 export class BsonRegex {
   readonly pattern: string;
   readonly options: string;
@@ -107,7 +109,10 @@ export class BsonRegex {
   }
 }
 
-/** JavaScript code, which is never run; with a scope it is BSON's older type. */
+/**
+ * JavaScript code, which is stored but never run. A `scope` selects the deprecated code-with-scope
+ * type.
+ */
 export class Code {
   readonly code: string;
   readonly scope: BsonDocument | undefined;
@@ -118,7 +123,7 @@ export class Code {
   }
 }
 
-/** Deprecated: compares as the string. */
+/** BSON's deprecated symbol type, which compares like a string. */
 export class BsonSymbol {
   readonly text: string;
 
@@ -127,7 +132,7 @@ export class BsonSymbol {
   }
 }
 
-/** Deprecated. */
+/** BSON's deprecated reference to a document in another collection. */
 export class DbPointer {
   readonly collection: string;
   readonly id: ObjectId;
@@ -138,7 +143,7 @@ export class DbPointer {
   }
 }
 
-/** A type with a single value. */
+/** Represents the BSON types that have only one value: MinKey, MaxKey and undefined. */
 export class Single {
   readonly name: "minKey" | "maxKey" | "undefined";
 
@@ -174,12 +179,12 @@ export type BsonValue =
   | BsonDocument
   | BsonArray;
 
-/** Whether a number is an int32; else it is a double. */
+/** Returns whether a plain number is stored as an int32 rather than as a double. */
 export function isInt32(value: number): boolean {
   return (value | 0) === value && (value !== 0 || 1 / value > 0);
 }
 
-/** A number as a double, whatever it is. */
+/** Returns the number as a BSON double, wrapping it if it would otherwise be an int32. */
 export function doubleOf(value: number): number | Double {
   return isInt32(value) ? new Double(value) : value;
 }
@@ -192,7 +197,7 @@ export function isArray(value: BsonValue | undefined): value is BsonArray {
   return Array.isArray(value);
 }
 
-/** Whether it is a number of any type. */
+/** Returns whether the value has one of the four BSON number types. */
 export function isNumeric(
   value: BsonValue | undefined,
 ): value is number | bigint | Double | Decimal128 {
@@ -200,7 +205,7 @@ export function isNumeric(
   return value instanceof Double || value instanceof Decimal128;
 }
 
-/** The number of a value's type. */
+/** Returns the BSON type code of a value. */
 export function typeOf(value: BsonValue): number {
   switch (typeof value) {
     case "number":
@@ -235,7 +240,7 @@ function typeOfObject(value: Exclude<BsonValue, number | string | boolean | bigi
   return bsonTypes[(value as Single).name];
 }
 
-/** Types as $type and error messages name them. */
+/** The type names that $type and error messages use. */
 const typeNames: ReadonlyMap<number, string> = new Map([
   [bsonTypes.double, "double"],
   [bsonTypes.string, "string"],
@@ -260,17 +265,17 @@ const typeNames: ReadonlyMap<number, string> = new Map([
   [bsonTypes.maxKey, "maxKey"],
 ]);
 
-/** MongoDB's name of a type; "missing" for undefined. */
+/** Returns MongoDB's name for the value's type, or "missing" for undefined. */
 export function typeName(value: BsonValue | undefined): string {
   return value === undefined ? "missing" : nameOfType(typeOf(value));
 }
 
-/** MongoDB's name of a type, by its number. */
+/** Returns MongoDB's name for a type code. */
 export function nameOfType(type: number): string {
   return typeNames.get(type) ?? "unknown";
 }
 
-/** The number of a type by MongoDB's name. */
+/** Returns the type code for a MongoDB type name, or undefined if the name is unknown. */
 export function typeNamed(name: string): number | undefined {
   for (const [type, known] of typeNames) if (known === name) return type;
   return undefined;
@@ -279,7 +284,7 @@ export function typeNamed(name: string): number | undefined {
 /** Fields for documentOf(). */
 export type NamedValues = Readonly<Record<string, BsonValue | undefined>>;
 
-/** A document with the fields that are not undefined. */
+/** Builds a document from an object, omitting undefined fields. */
 export function documentOf(fields: NamedValues): BsonDocument {
   const document = new Map<string, BsonValue>();
   for (const [name, value] of Object.entries(fields)) {

@@ -15,7 +15,7 @@ test("sizeOf() and ValueMeter count the bytes that a document has", () => {
   assert.equal(new ValueMeter().sizeOf(document), length);
 });
 
-test("values that contain themselves many times are measured at once", () => {
+test("values with many shared parts are measured quickly", () => {
   let value: BsonValue = "x";
   for (let at = 0; at < 100; at++) value = [value, value];
   assert.ok(sizeOf(value) > BYTES_MAX);

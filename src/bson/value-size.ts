@@ -1,4 +1,4 @@
-/** How large values are in BSON, without writing them. */
+/** Estimates the BSON size of values without encoding them. */
 import { countWork } from "../base/work-meter.ts";
 import {
   Binary,
@@ -13,19 +13,19 @@ import {
 } from "./types.ts";
 import type { BsonValue } from "./types.ts";
 
-/** What is worked with may be larger than a document, which has 16 MB, but not much. */
+/** The maximum size of an intermediate value, which may exceed the 16 MB limit of a document. */
 export const BYTES_MAX = 64 * 1024 * 1024;
 
 const DOCUMENT_BYTES = 5;
-/** A type, and the end of the name. */
+/** The overhead of an element: the type byte and the name's terminator. */
 const ELEMENT_BYTES = 2;
 
-/** Deeper values are larger than any limit. */
+/** Values nested more deeply than this count as infinitely large. */
 const DEPTH_MAX = 200;
 
 /**
- * About the number of bytes: a character counts as one. Stops soon after BYTES_MAX, so that values
- * that share their parts take no time.
+ * Returns the approximate BSON size, counting one byte per character. Counting stops soon after
+ * BYTES_MAX, which bounds the time spent on values that reference the same parts many times.
  */
 export function sizeOf(value: BsonValue): number {
   return sizeWithin(value, BYTES_MAX, 0);
@@ -54,7 +54,7 @@ function sizeWithin(value: BsonValue, room: number, depth: number): number {
   return sizeOfScalar(value);
 }
 
-/** An element of an array has its index as its name. */
+/** Returns the overhead of an array element, whose name is its decimal index. */
 function indexBytes(index: number): number {
   return ELEMENT_BYTES + (index < 10 ? 1 : Math.trunc(Math.log10(index)) + 1);
 }
@@ -64,11 +64,11 @@ interface Measured {
   readonly depth: number;
 }
 
-/** Sizes of values that are made of each other: what they share is measured once. */
+/** Measures values with a cache, so that shared arrays and documents are measured only once. */
 export class ValueMeter {
   readonly #known = new WeakMap<object, Measured>();
 
-  /** As sizeOf(). */
+  /** Returns the approximate BSON size, or Infinity if the value is nested too deeply. */
   sizeOf(value: BsonValue): number {
     const { bytes, depth } = this.#measure(value, 0);
     return depth > DEPTH_MAX ? Number.POSITIVE_INFINITY : bytes;

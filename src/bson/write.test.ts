@@ -5,7 +5,7 @@ import { Elements, findElement, readDocument, readValue } from "./read.ts";
 import { BsonRegex } from "./types.ts";
 import { BsonWriter, encodeDocument, encodeValue, written } from "./write.ts";
 
-test("a writer makes documents of fields, and of parts of others", () => {
+test("BsonWriter builds documents from values and from parts of other documents", () => {
   const source = encodeDocument(documentOf({ a: 1, b: { c: "x" }, d: 3 }));
   const writer = new BsonWriter();
   writer.field("first", "é\u{1f600}");
@@ -23,13 +23,13 @@ test("a writer makes documents of fields, and of parts of others", () => {
   assert.deepEqual(writer.finish(), Buffer.from([5, 0, 0, 0, 0]));
 });
 
-test("documents that were written stay as they are when others are", () => {
+test("finished documents are not overwritten when the writer is reused", () => {
   const documents = [1, 300, 700, 5_000, 10].map((length) => documentOf({ a: "x".repeat(length) }));
   const bytes = documents.map(encodeDocument);
   for (const [at, each] of bytes.entries()) assert.deepEqual(readDocument(each), documents[at]);
 });
 
-test("written() begins anew after an error", () => {
+test("written() resets the writer after an error", () => {
   const fail = (): void => {
     written((writer) => {
       writer.beginDocument("a");
@@ -40,7 +40,7 @@ test("written() begins anew after an error", () => {
   assert.deepEqual(readDocument(encodeDocument(documentOf({ b: 1 }))), documentOf({ b: 1 }));
 });
 
-test("encodeValue() has any value where functions want it in a document", () => {
+test("encodeValue() converts any value to a RawValue", () => {
   for (const value of [5, "x", null, bson([1, { a: 2 }])]) {
     assert.deepEqual(readValue(encodeValue(value)), value);
   }
@@ -54,7 +54,7 @@ test("names with a zero byte are refused", () => {
   assert.equal(readDocument(encodeDocument(documentOf({ a: "x\0" }))).get("a"), "x\0");
 });
 
-test("item() writes what field() does with the place as its name", () => {
+test("item() writes the same bytes as field() with the index as the name", () => {
   for (const place of [0, 9, 10, 99, 100, 1_234_567]) {
     const expected = written((writer) => writer.field(String(place), "x"));
     assert.deepEqual(

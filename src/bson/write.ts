@@ -1,4 +1,4 @@
-/** Writing BSON: element by element, from values or from the bytes of other documents. */
+/** Writes BSON element by element, from decoded values or from the bytes of other documents. */
 import { CronosError } from "../base/errors.ts";
 import { countBytes, countWork } from "../base/work-meter.ts";
 import { int32At } from "./read.ts";
@@ -28,13 +28,13 @@ const SHORT_TEXT = 24;
 const DIGIT_ZERO = 0x30;
 
 /**
- * Writes one document after the other. Between begin…() and end() it writes into a nested one.
- * The bytes that finish() returns are the caller's.
+ * A reusable builder of BSON documents. Fields written between begin…() and end() go into a nested
+ * document or array. The caller owns the buffer that finish() returns.
  */
 export class BsonWriter {
   #bytes: Buffer = Buffer.allocUnsafe(FIRST_BYTES);
   #at = 4;
-  /** Where the documents begin that are not ended. */
+  /** The start offsets of the documents and arrays that are still open. */
   readonly #open: number[] = [0];
 
   /** Bytes written so far. */
@@ -48,7 +48,10 @@ export class BsonWriter {
     this.#value(value);
   }
 
-  /** Writes an element of an array. Making a text of its place would take most of the time. */
+  /**
+   * Writes an array element. The index is written digit by digit, because String() would dominate
+   * the cost.
+   */
   item(place: number, value: BsonValue): void {
     let digits = 1;
     for (let next = 10; next <= place; next *= 10) digits++;
@@ -74,7 +77,7 @@ export class BsonWriter {
     this.#copy(bytes, nameAt - 1, end);
   }
 
-  /** Copies elements that follow each other: bytes from `at` to before `end`. */
+  /** Copies consecutive encoded elements, from offset `at` to `end` (exclusive). */
   elements(bytes: Buffer, at: number, end: number): void {
     this.#copy(bytes, at, end);
   }
@@ -104,7 +107,8 @@ export class BsonWriter {
     this.end();
     countBytes(this.#at);
     const document = this.#bytes.subarray(0, this.#at);
-    // A large document keeps its buffer; a small one would waste most of it.
+    // Copy a small document, which would waste most of the buffer. A large document takes the
+    // buffer over.
     const isSmall = 2 * this.#at < this.#bytes.length;
     const result = isSmall ? Buffer.from(document) : document;
     if (!isSmall) this.#bytes = Buffer.allocUnsafe(FIRST_BYTES);
@@ -113,7 +117,7 @@ export class BsonWriter {
     return result;
   }
 
-  /** Forgets what was written of a document that is not finished. */
+  /** Discards the unfinished document. */
   reset(): void {
     this.#at = 4;
     this.#open.length = 0;
@@ -137,8 +141,8 @@ export class BsonWriter {
   }
 
   /**
-   * Writes a short text of ASCII without zero bytes, where there is room: a loop is faster then.
-   * False: it is another one.
+   * Writes short ASCII text without zero bytes in a loop, which is faster than Buffer.write().
+   * Returns false for any other text. The caller must have reserved the space.
    */
   #shortText(text: string): boolean {
     const { length } = text;
@@ -287,24 +291,30 @@ export class BsonWriter {
   }
 }
 
-/** Names, and patterns of expressions, end with a zero byte: what follows one would be lost. */
+/**
+ * Rejects a zero byte in a field name or regular expression, because BSON would truncate the text
+ * there.
+ */
 function checkName(name: string): void {
   if (!name.includes("\0")) return;
   const shown = JSON.stringify(name.slice(0, 100));
   throw new CronosError("INVALID_ARGUMENT", `Name ${shown} must not contain a zero byte`);
 }
 
-/** One writer for all that is written at once. */
+/** The writer that is shared by the synchronous functions below. */
 const shared = new BsonWriter();
 
-/** A document in BSON. */
+/** Encodes a document as BSON. */
 export function encodeDocument(document: BsonDocument): Buffer {
   return written((writer) => {
     for (const [name, value] of document) writer.field(name, value);
   });
 }
 
-/** The document that `write` writes. It must not call this, nor the functions beside it. */
+/**
+ * Returns the document that `write` builds. The writer is shared, so `write` must not call this
+ * function, encodeDocument() or encodeValue().
+ */
 export function written(write: (writer: BsonWriter) => void): Buffer {
   try {
     write(shared);
@@ -315,7 +325,7 @@ export function written(write: (writer: BsonWriter) => void): Buffer {
   }
 }
 
-/** A value in BSON, where functions want one that lies in a document. */
+/** Encodes a single value, for functions that expect a `RawValue`. */
 export function encodeValue(value: BsonValue): RawValue {
   const bytes = written((writer) => writer.field("", value));
   return { bytes, type: bytes[4] as number, at: 6, end: int32At(bytes, 0) - 1 };

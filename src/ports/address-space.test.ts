@@ -24,7 +24,7 @@ test("parseAddressSpace() takes the lower of ulimit and the top of the address s
   assert.equal(parseAddressSpace({ limits: "", status: "", stat: "" }).limit, Infinity);
 });
 
-test("addressSpace() finds room in this process", () => {
+test("addressSpace() reports free address space in this process", () => {
   const { limit, used } = addressSpace();
   assert.ok(limit > used);
 });

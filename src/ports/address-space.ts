@@ -3,14 +3,14 @@ import { readFileSync } from "node:fs";
 import { orUndefined } from "../base/or-undefined.ts";
 
 export interface AddressSpace {
-  /** Bytes; Infinity if it is unknown. */
+  /** The size of the address space in bytes, or Infinity if it is unknown. */
   readonly limit: number;
   /** Whether `ulimit -v` sets the limit, rather than the processor and the kernel. */
   readonly isAdjustable: boolean;
   readonly used: number;
 }
 
-/** The texts of the files with these names in /proc/PID; empty if one is missing. */
+/** The contents of these files in /proc/PID. A missing file is an empty string. */
 export interface ProcessFiles {
   readonly limits: string;
   readonly status: string;

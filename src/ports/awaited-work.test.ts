@@ -6,7 +6,7 @@ import { AwaitedWork } from "./awaited-work.ts";
 
 const forEver = 600_000;
 
-test("next() waits for handlers and writes that are under way, and for no others", async () => {
+test("next() waits only for handlers and writes that are in progress", async () => {
   const work = new AwaitedWork();
   assert.equal(work.next(forEver), undefined);
   assert.equal(
@@ -27,7 +27,7 @@ test("next() waits for handlers and writes that are under way, and for no others
   assert.equal(work.next(forEver), undefined);
 });
 
-test("a handler that waits for the clock is not waited for until it goes on", async () => {
+test("a handler that sleeps on the clock is not awaited until it resumes", async () => {
   const work = new AwaitedWork();
   const resumes: (() => void)[] = [];
   let end = (): void => {};
@@ -59,14 +59,14 @@ test("clocks share one AsyncLocalStorage, and each pauses only its own handler",
   assert.equal(new Set(run.mock.calls.map((call) => call.this)).size, 1);
 });
 
-test("handlers of which none ends are given up, writes are not", async () => {
+test("stalled handlers are abandoned after the timeout, but writes are not", async () => {
   const work = new AwaitedWork();
   void work.handle(() => new Promise(() => {}));
   await work.next(1);
   assert.equal(work.next(forEver), undefined);
   void work.handle(() => new Promise(() => {}));
   let isWritten = false;
-  // It takes longer than the patience.
+  // This work outlasts the timeout.
   work.write(scenarioPause(20).then(() => (isWritten = true)));
   await work.next(1);
   assert.equal(isWritten, true);

@@ -1,48 +1,49 @@
 /**
- * Work that takes real time and that simulated time waits for: event handlers, which may read files
- * or call other servers, and writes to a disk.
+ * Tracks real work that must finish before simulated time advances: disk writes, and event
+ * handlers, which may read files or call other servers. A handler has these states:
  *
- *   running ──(it waits for the clock)──▶ paused ──(the clock came)──▶ running ──▶ ended
- *      └──(nothing ended for the time of patience)──▶ given up: time goes on without it
+ *   running ──(sleeps on the clock)──▶ paused ──(its timer fires)──▶ running ──▶ ended
+ *      └──(nothing finishes within the timeout)──▶ abandoned: time advances without it
  *
- * Writes always end, so they are never given up.
+ * Writes always finish, so they are never abandoned.
  *
- * The end of one piece of work often starts the next a few turns of the event loop later: a write
- * ends, the dispatcher runs, a handler starts. So the work is done only when nothing is running and
- * nothing has happened for several turns.
+ * One piece of work often starts the next a few event loop ticks later: a write finishes, the
+ * dispatcher runs, and a handler starts. The work is therefore done only when nothing is running
+ * and nothing has happened for several ticks.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { nextTurn, sleep } from "./machine-time.ts";
 
 /**
- * Turns of the event loop in one round. Each turn also drains the promise queue, so one is enough
- * for code that awaits only promises; more are for code that yields with setImmediate.
+ * The number of event loop ticks in one round. Each tick drains the promise queue, so one would be
+ * enough for code that awaits only promises. The others are for code that yields with setImmediate.
  */
 const ROUND_TURNS = 8;
 /**
- * So many busy rounds without a handler mean that the program uses the database in a loop of its
- * own, which may never end.
+ * The number of busy rounds without handler activity after which idle() stops waiting. The program
+ * is then probably calling the database in a loop that may never end.
  */
 const BUSY_ROUNDS_MAX = 1_000;
 
 interface Handler {
-  /** Timers of the clock that it has set. */
+  /** The number of simulated timers that the handler is waiting for. */
   pauses: number;
   isGivenUp: boolean;
 }
 
 /**
- * The handler that code runs in, for each clock. All clocks share one storage: before Node 24 a
- * storage is never collected, and each one slows down every promise of the process.
+ * Holds the currently running handler for each clock. All clocks share one AsyncLocalStorage,
+ * because before Node 24 an instance is never collected and slows down every promise in the
+ * process.
  */
 const current = new AsyncLocalStorage<ReadonlyMap<AwaitedWork, Handler>>();
 
 export class AwaitedWork {
   readonly #handlers = new Set<Handler>();
   #writes = 0;
-  /** Counts everything that may start more work. */
+  /** A counter of activity that may start more work. idle() waits until it stops changing. */
   #steps = 0;
-  /** Consecutive rounds with a step but without the start or end of a handler. */
+  /** The number of consecutive rounds with activity in which no handler started or finished. */
   #busyRounds = 0;
   /** Called when some of the work may have ended. */
   #changed: () => void = () => {};
@@ -79,7 +80,10 @@ export class AwaitedWork {
     this.#steps++;
   }
 
-  /** The handler that calls this, if one does, waits for the clock until it calls the result. */
+  /**
+   * Marks the current handler, if any, as sleeping on the clock. Returns a function that resumes
+   * it.
+   */
   pause(): () => void {
     const handler = current.getStore()?.get(this);
     if (handler === undefined) return () => {};
@@ -92,7 +96,7 @@ export class AwaitedWork {
     };
   }
 
-  /** Resolves when all work is done or given up. */
+  /** Resolves when all work has finished or been abandoned. */
   async idle(patienceMs: number): Promise<void> {
     for (;;) {
       const stepsBefore = this.#steps;
@@ -109,7 +113,10 @@ export class AwaitedWork {
     }
   }
 
-  /** Resolves when something has ended; undefined if there is nothing to wait for. */
+  /**
+   * Resolves when some work finishes, pauses or is abandoned. Returns undefined if nothing is
+   * running.
+   */
   next(patienceMs: number): Promise<void> | undefined {
     const running = [...this.#handlers].filter((each) => !each.isGivenUp && each.pauses === 0);
     if (this.#writes === 0 && running.length === 0) return undefined;
@@ -135,7 +142,7 @@ export class AwaitedWork {
   }
 }
 
-/** Lets the code run that is ready now, and what that wakes within a few turns. */
+/** Waits for several event loop ticks, so that pending callbacks and their follow-ups can run. */
 export function passRound(): Promise<void> {
   return new Promise((resolve) => {
     let turns = 0;

@@ -19,7 +19,7 @@ test("backoffMs() doubles up to the maximum, and is constant without one", () =>
   }
 });
 
-/** The fifth attempt succeeds; the others throw their number. */
+/** The fifth attempt succeeds. Earlier attempts throw their attempt number. */
 const rules: readonly (readonly [string, Partial<RetryRule>, string, readonly number[]])[] = [
   ["repeats a call until it succeeds", {}, "done", [0, 10, 30, 60, 90]],
   ["stops at a final error", { isTransient: (e) => String(e) === "Error: 0" }, "Error: 1", [0, 10]],

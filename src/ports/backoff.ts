@@ -5,18 +5,18 @@ import { sleep } from "./sleep.ts";
 /** A delay that doubles with each retry. */
 export interface Backoff {
   readonly firstMs: number;
-  /** Default: `firstMs`, which makes the delay constant. */
+  /** The longest delay. The default is `firstMs`, which makes the delay constant. */
   readonly maxMs?: number;
 }
 
 export interface RetryRule extends Backoff {
-  /** An error later than this after the start is final. Default: no limit. */
+  /** How long to keep retrying, measured from the first attempt. Default: no limit. */
   readonly forMs?: number;
   /** Whether another attempt may succeed. */
   readonly isTransient: (error: unknown) => boolean;
 }
 
-/** Keeps the factor finite: 0 × Infinity is NaN. */
+/** Caps the backoff factor. An infinite factor would turn a delay of 0 into NaN. */
 const DOUBLINGS_MAX = 40;
 
 /** The delay before the next retry, after `retries` earlier ones. */
@@ -24,7 +24,10 @@ export function backoffMs({ firstMs, maxMs = firstMs }: Backoff, retries: number
   return Math.min(firstMs * 2 ** Math.min(retries, DOUBLINGS_MAX), maxMs);
 }
 
-/** Calls `attempt` until it succeeds. Rejects with the first error that is final. */
+/**
+ * Calls `attempt` until it succeeds. Rejects if an error is not transient or the deadline has
+ * passed.
+ */
 export async function retry<T>(
   clock: Clock,
   rule: RetryRule,
