@@ -6,7 +6,7 @@
  *
  * An unclosed [ extends to the end of the pattern. The work is bounded by pattern length times text
  * length: the matcher backtracks only to the most recent *, which can skip any text that an earlier
- * * could.
+ * asterisk could.
  */
 
 const ASTERISK = 0x2a;

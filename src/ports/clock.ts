@@ -7,38 +7,44 @@ import type { WallTimeMs } from "../base/ids.ts";
 
 /** A timer that has not fired yet. */
 export interface Timer {
-  /** The timer will not fire any more. Harmless after it fired. */
+  /** Cancels the timer. Does nothing if the timer has already fired. */
   cancel(): void;
 }
 
 export interface Clock {
-  /** Wall-clock Unix ms, an integer. May step in both directions. */
+  /** Returns the wall-clock time in whole Unix ms. The time may jump in either direction. */
   now(): WallTimeMs;
-  /** Milliseconds with fractions from an arbitrary start; never goes back. For durations only. */
+  /**
+   * Returns fractional milliseconds from an arbitrary origin, for measuring durations. Never
+   * decreases.
+   */
   monotonic(): number;
   /**
-   * Runs `fire` once, as soon as possible after now() >= at, never before. The position comes from
-   * the wall clock: when it is stepped forward past `at`, the timer fires within 250 ms real time;
-   * when it is stepped back, the timer waits. Timers fire in order of `at`.
-   * An `at` that has passed fires in a later turn of the event loop, never inside this call.
-   * A timer does not keep the process alive.
+   * Runs `fire` once, as soon as now() >= at and never earlier. If the wall clock jumps forward
+   * past `at`, the timer fires within 250 ms of real time; if it jumps back, the timer waits.
+   * Timers fire in order of `at`. A timer that is already due fires in a later tick of the event
+   * loop, never inside this call. A timer does not keep the process alive.
    */
   at(at: number, fire: () => void): Timer;
   /**
-   * Runs `notice` each time the wall clock was set back by 100 ms or more, in a later turn of the
-   * event loop and within about a second. Does not keep the process alive.
+   * Runs `notice` asynchronously, within about a second, whenever the wall clock is set back by 100
+   * ms or more. Does not keep the process alive.
    */
   onSetBack(notice: () => void): Timer;
   /** Runs `run` once, after the current phase of the event loop; before any later timer. */
   soon(run: () => void): void;
-  /** Runs `run` once, when the microtask queue is empty; before anything else. */
+  /**
+   * Runs `run` once, as soon as the microtask queue is empty and before any timer or I/O callback.
+   */
   afterPromises(run: () => void): void;
-  /** Keeps the process alive until it is cancelled, for callers that wait for a timer. */
+  /** Keeps the process alive until the result is cancelled, for callers that wait for a timer. */
   keepAlive(): Timer;
   /** Runs `fire` once after `delayMs` of monotonic time. Does not keep the process alive. */
   after(delayMs: number, fire: () => void): Timer;
-  /** Calls a handler, which may take real time: simulated time waits for it. */
+  /** Calls an application's handler. A simulated clock waits for the handler before it advances. */
   handle<T>(run: () => T): T;
-  /** Registers a write in progress: simulated time waits for it, too. */
+  /**
+   * Registers a disk write in progress. A simulated clock waits for the write before it advances.
+   */
   write(written: Promise<unknown>): void;
 }

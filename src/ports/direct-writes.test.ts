@@ -17,7 +17,7 @@ test("small writes are direct once the disk has proved to be fast", () => {
   assert.equal(after(...fast).allows(20_000), false);
 });
 
-test("the write behind a large one is not direct", () => {
+test("the write after a large one is not direct", () => {
   const writes = after(...fast);
   writes.took(0.2, 20_000);
   assert.equal(writes.allows(400), false);

@@ -1,28 +1,34 @@
 /**
- * Decides whether a durable write is made on the event loop. Handing it to the thread pool and back
- * takes as long as a fast disk needs for the write, and a lone caller waits for both. But the loop
- * stands still meanwhile, so it is done only for small writes, and only while the disk is fast.
+ * Decides whether a durable write runs directly on the event loop. On a fast disk, the round trip
+ * to the thread pool takes as long as the write itself, which doubles a single caller's latency. A
+ * direct write blocks the event loop, so it is used only for small writes and only while the disk
+ * is fast.
  */
 
-/** A few events or keys. More means many callers, whose next requests can be read meanwhile. */
+/**
+ * The largest direct write, enough for a few events or keys. A larger write suggests many callers,
+ * whose next requests the event loop should read in the meantime.
+ */
 const DIRECT_BYTES_MAX = 2048;
 const FAST_MS = 0.5;
-/** So many fast writes are needed first, and so many more slow than fast ones end it. */
+/**
+ * Direct writes start after this many net fast writes, and stop after this many net slow writes.
+ */
 const TRUST_MAX = 8;
-/** One write that takes this long ends it at once. */
+/** A single write that takes this long disables direct writes immediately. */
 const STALL_MS = 10;
 
 export class DirectWrites {
   #trust = 0;
   #isOn = false;
-  /** A small write behind a large one belongs to the same many callers. */
+  /** Whether the previous write was large, which suggests that many callers are still active. */
   #wasLarge = false;
 
   allows(byteLength: number): boolean {
     return this.#isOn && !this.#wasLarge && byteLength <= DIRECT_BYTES_MAX;
   }
 
-  /** To be called after each write, wherever it was made. */
+  /** Records the duration of a write. Must be called after every write, direct or not. */
   took(durationMs: number, byteLength: number): void {
     this.#wasLarge = byteLength > DIRECT_BYTES_MAX;
     if (this.#wasLarge) return;

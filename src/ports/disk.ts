@@ -8,13 +8,16 @@
 
 /** How a file is opened. */
 export interface OpenOptions {
-  /** "read": must exist. "write": read and write, created if missing. */
+  /** With "read", the file must exist. "write" also allows reading, and creates a missing file. */
   readonly mode: "read" | "write";
-  /** Each write is durable (data and size) when it resolves, as O_DSYNC. */
+  /**
+   * Whether each write's data and the file size are durable when the write resolves, as with
+   * O_DSYNC.
+   */
   readonly durableWrites?: boolean;
 }
 
-/** Changes only the speed of later writes. */
+/** A performance hint about how the written range will be used. It does not affect the result. */
 export interface WriteHint {
   /**
    * The range will be overwritten in pieces of about this size. Linux caches a large write in large
@@ -36,7 +39,9 @@ export interface DiskFile {
   close(): Promise<void>;
 }
 
-/** A file that is read at once, on the event loop: for reads that cannot wait (base trees). */
+/**
+ * A file for synchronous reads on the event loop, for callers such as base trees that cannot await.
+ */
 export interface FileReader {
   /** Reads up to `into.length` bytes at `position`; returns how many, fewer only at the end. */
   read(into: Uint8Array, position: number): number;
@@ -44,8 +49,8 @@ export interface FileReader {
 }
 
 /**
- * A file that is written at once, on the event loop: for data that must survive a crash of the
- * process right afterwards. It need not survive power loss.
+ * A file for synchronous writes on the event loop. The data survives an immediate crash of the
+ * process, but not necessarily a power loss.
  */
 export interface FileWriter extends FileReader {
   /** Writes all the bytes at `position`. Throws CLOSED after close(). */
@@ -63,29 +68,29 @@ export interface Disk {
    * when this resolves.
    */
   makeDirectory(path: string): Promise<void>;
-  /** Names in the directory, sorted. */
+  /** Returns the sorted names of the directory's entries. */
   list(path: string): Promise<string[]>;
   exists(path: string): Promise<boolean>;
   remove(path: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   /** Names created, renamed and removed in the directory survive power loss when this resolves. */
   syncDirectory(path: string): Promise<void>;
-  /** Free bytes on the file system that holds `path`. */
+  /** Returns the free bytes on the file system that holds `path`. */
   freeBytes(path: string): Promise<number>;
-  /** Size of that file system in bytes. */
+  /** Returns the size in bytes of the file system that holds `path`. */
   totalBytes(path: string): Promise<number>;
-  /** Both figures at once, on the event loop: for writers that cannot wait. */
+  /** Returns the free and total bytes synchronously, for writers that cannot await. */
   spaceNow(path: string): { readonly freeBytes: number; readonly totalBytes: number };
   /**
-   * Removes the permissions of other accounts (neither owner nor group) from a file or directory;
-   * false if there were none, or it does not exist. Rejects if this process may not change it.
+   * Removes the "other" permission bits from a file or directory, like chmod o-rwx. Returns false
+   * if none were set or the path does not exist. Rejects if this process may not change the mode.
    */
   takeFromOthers(path: string): Promise<boolean>;
   /**
-   * Takes the exclusive lock of the directory, or throws LOCKED naming who holds it. The lock of a
-   * process, or worker thread, that has ended does not count, nor one that was copied with its
-   * directory. The returned function releases it. `warn` is called if not every holder would be
-   * noticed.
+   * Locks the directory exclusively and returns a function that releases the lock. Throws LOCKED,
+   * naming the holder, if the directory is in use. Stale locks of exited processes or worker
+   * threads are ignored, as is a lock that was copied with its directory. `warn` is called if the
+   * lock cannot exclude every other process.
    */
   lockDirectory(path: string, warn?: (message: string) => void): Promise<() => Promise<void>>;
 }

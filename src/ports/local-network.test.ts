@@ -6,7 +6,7 @@ import { LocalNetwork } from "./local-network.ts";
 import type { Channel } from "./network.ts";
 import { RealClock } from "./real-clock.ts";
 
-test("LocalNetwork delivers later and in order, and tells both ends of the end once", async () => {
+test("LocalNetwork delivers asynchronously and in order, and notifies both ends once on close", async () => {
   const network = new LocalNetwork(new RealClock());
   const accepted: Channel[] = [];
   const heard: string[] = [];

@@ -1,4 +1,6 @@
-/** Channels between shards that are open in one process. Bytes arrive in the next turn. */
+/**
+ * Connects shards that run in the same process. Bytes arrive in the next tick of the event loop.
+ */
 import type { Clock } from "./clock.ts";
 import type { Channel, ChannelReader, Listening, Network } from "./network.ts";
 
@@ -36,7 +38,7 @@ function channelOf(coming: Pipe, going: Pipe): Channel {
   };
 }
 
-/** One direction. */
+/** One direction of a channel. */
 class Pipe {
   waitingBytes = 0;
   readonly #clock: Clock;

@@ -5,10 +5,16 @@ import { join, resolve } from "node:path";
 import { currentPlatform } from "./platform.ts";
 import { privateDirectory, removeDirectory } from "./real-directories.ts";
 
-/** A socket's path has 103 bytes on macOS, 107 on Linux; Node silently cuts off the rest. */
+/**
+ * Socket paths are limited to 103 bytes on macOS and 107 on Linux. Node silently truncates longer
+ * ones.
+ */
 const pathBytesMax = 100;
 
-/** The address for listen() and connect() of a socket in a privateDirectory(). */
+/**
+ * Returns the listen() and connect() address for a socket whose path is in a private temporary
+ * directory.
+ */
 export function socketAddress(path: string): string {
   return currentPlatform().hasNamedPipes ? pipeName(path) : path;
 }
@@ -38,7 +44,9 @@ export async function withSocketAddress<T>(
   return withAlias(directory, (alias) => use(`${alias}/${name}`));
 }
 
-/** Needs no writable place, so it also works on a full disk. */
+/**
+ * Shortens the path through /proc/self/fd. This writes nothing, so it also works on a full disk.
+ */
 async function withDescriptorAlias<T>(
   directory: string,
   use: (alias: string) => Promise<T>,

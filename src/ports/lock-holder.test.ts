@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import { test } from "node:test";
 import { ownLockText, parseLockHolder, refuseIfAlive } from "./lock-holder.ts";
 
-test("parseLockHolder() takes what holders of all versions write, and nothing else", async () => {
+test("parseLockHolder() accepts the lock files of all versions, and nothing else", async () => {
   const first = { pid: 4711, started: "boot 1" };
   const socket = "LOCK.0123abcd";
   const cases: [string, unknown][] = [
@@ -33,6 +33,6 @@ test("refuseIfAlive() names directory and holder, and says what to do", async ()
       "Directory data cannot be locked: held by this process. Close it there, or use another " +
       "directory; a copy opens once the file LOCK in it is removed",
   });
-  // Nothing listens on that socket, though the process runs.
+  // The process is running, but nothing listens on its socket.
   await refuseIfAlive("data", await ownLockText("LOCK.0123abcd"));
 });

@@ -1,14 +1,15 @@
 /**
- * The holder of a directory's lock, as described by its file LOCK:
+ * Reads and writes the contents of the LOCK file, which identifies the holder of a directory's
+ * lock:
  *
  *   pid      process id, as the holder itself sees it
  *   started  boot id and start time of that process in clock ticks; empty where unknown
  *   host     name of its machine or container
  *   socket   name of the socket in the directory on which it listens (lock-socket.ts)
- *   owner    id of the process that would start it again: that is the one to stop
+ *   owner    id of the supervisor that would restart the holder; users must stop this process
  *
- * The socket shows whether the holder is alive. Without one, and in files of versions that wrote
- * only the first two, the process id and its start time decide, because ids are reused.
+ * The socket shows whether the holder is alive. If there is no socket, as in the files of old
+ * versions, both the process id and the start time are checked, because process ids are reused.
  */
 import * as fs from "node:fs/promises";
 import { hostname } from "node:os";
@@ -27,15 +28,15 @@ export interface LockHolder {
 
 let ownOwner: Pick<LockHolder, "owner"> = {};
 
-/** This process takes its locks for another one from now on. */
+/** Records the supervising process `owner` in all locks that this process takes from now on. */
 export function holdLocksFor(owner: number): void {
   ownOwner = { owner };
 }
 
-/** Nothing else that the file may say is connected to, or removed. */
+/** The valid socket names. Any other name in a LOCK file is never connected to or removed. */
 const socketNames = /^LOCK\.[0-9a-f]{8}$/;
 
-/** The text of LOCK for this process. */
+/** Returns the contents of the LOCK file for this process. */
 export async function ownLockText(socket: string | undefined): Promise<string> {
   const { pid } = process;
   const started = (await startOf(pid)) ?? "";
@@ -44,15 +45,15 @@ export async function ownLockText(socket: string | undefined): Promise<string> {
 }
 
 /**
- * A form of the text that is short enough for a symbolic link without a block of its own (59 bytes
- * on ext4). The socket is all that matters.
+ * Shortens the lock text so that it fits into a symbolic link that needs no disk block (59 bytes on
+ * ext4). The socket name is enough to check whether the holder is alive.
  */
 export function shortLockText(text: string): string {
   const { pid, socket } = parseLockHolder(text) ?? {};
   return socket === undefined ? text : JSON.stringify({ pid, started: "", socket });
 }
 
-/** Undefined for an invalid or incomplete text. */
+/** Parses a LOCK file. Returns undefined if the text is invalid or incomplete. */
 export function parseLockHolder(text: string): LockHolder | undefined {
   const parsed = orUndefined(() => JSON.parse(text) as Readonly<Record<string, unknown>> | null);
   const { pid, started, host, socket, owner } = parsed ?? {};
@@ -87,12 +88,14 @@ export async function refuseIfAlive(directory: string, text: string): Promise<vo
   );
 }
 
-/** Whether the process is there, as far as this one can see: not into other containers. */
+/**
+ * Returns whether the holder's process is running. Processes in other containers are not visible.
+ */
 async function isRunning(holder: LockHolder): Promise<boolean> {
   try {
     process.kill(holder.pid, 0);
   } catch (error) {
-    // EPERM: it is alive, under another user.
+    // EPERM means that the process exists but belongs to another user.
     if (systemCode(error) !== "EPERM") return false;
   }
   const started = await startOf(holder.pid);
@@ -104,12 +107,16 @@ async function startOf(pid: number): Promise<string | undefined> {
   const bootId = await readIfThere("/proc/sys/kernel/random/boot_id");
   const stat = await readIfThere(`/proc/${pid}/stat`);
   if (bootId === undefined || stat === undefined) return undefined;
-  // Field 22; the name in field 2 may hold spaces and parentheses, so count from its end.
+  // The start time is field 22. Count from the end of field 2, which may contain spaces and
+  // parentheses.
   const startTicks = stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19];
   return startTicks === undefined ? undefined : `${bootId.trim()} ${startTicks}`;
 }
 
-/** The text of a file, or of a link that leads nowhere; undefined when there is none. */
+/**
+ * Returns a file's contents or a dangling symbolic link's target, or undefined if the path is
+ * missing.
+ */
 export async function readIfThere(path: string): Promise<string | undefined> {
   try {
     return await fs.readFile(path, "utf8");

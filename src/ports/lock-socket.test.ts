@@ -28,7 +28,7 @@ test("isListening() is true until the listener closes, whatever the path's lengt
   }
 });
 
-test("isListening() is false for what is no socket", async (t) => {
+test("isListening() is false for a path that is not a socket", async (t) => {
   const directory = await directoryFor(t);
   await writeFile(join(directory, "s"), "");
   assert.equal(await isListening(directory, "s"), false);
@@ -52,7 +52,7 @@ test("isListening() is true while the listener is busy, not once its thread ende
   assert.equal(await isListening(directory, "s"), false);
 });
 
-test("listenIn() rejects where no socket can be", async (t) => {
+test("listenIn() rejects if the socket cannot be created", async (t) => {
   const directory = await directoryFor(t);
   await assert.rejects(listenIn(join(directory, "none"), "s"));
 });

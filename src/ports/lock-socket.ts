@@ -16,7 +16,7 @@ import { withTrueTicks } from "./machine-time.ts";
 import { isOutOfDescriptors } from "./open-files.ts";
 import { privateFile } from "./real-disk-modes.ts";
 
-/** Errors that show that no process listens. After any other error this is unknown. */
+/** The error codes which prove that no process is listening. Other errors are inconclusive. */
 const deadCodes: ReadonlySet<string | undefined> = new Set(["ECONNREFUSED", "ENOENT", "ENOTSOCK"]);
 
 /**
@@ -31,7 +31,7 @@ export function listenIn(directory: string, name: string): Promise<() => Promise
 }
 
 async function listen(directory: string, name: string): Promise<() => Promise<void>> {
-  // Connecting successfully is all that the other side needs.
+  // A successful connection already proves that the holder is alive, so close it immediately.
   const server = createServer((connection) => connection.destroy());
   const close = async (): Promise<void> => {
     await new Promise<void>((resolve) => server.close(() => resolve()));
@@ -39,10 +39,11 @@ async function listen(directory: string, name: string): Promise<() => Promise<vo
   };
   await withSocketAddress(directory, name, async (path) => {
     await new Promise<void>((resolve, reject) => {
-      // Stays for later errors: even a connection that cannot be accepted shows that the holder is
-      // alive.
+      // This listener also swallows later accept errors, which are harmless: the peer has already
+      // connected.
       server.on("error", reject);
-      // Exclusive: in a worker of node:cluster, its primary process would listen, and live on.
+      // Without `exclusive`, node:cluster would listen in the primary process, which outlives this
+      // worker.
       server.listen({ path, exclusive: true }, resolve);
     });
     // A process without permission to connect assumes that the holder is alive. Some file systems
@@ -59,7 +60,7 @@ async function listen(directory: string, name: string): Promise<() => Promise<vo
   throw new Error("sockets in it cannot be reached");
 }
 
-/** Whether a process listens on the socket; also true when that is unknown. Rejects with EMFILE. */
+/** Returns false only if it is certain that no process listens on the socket. Rejects on EMFILE. */
 export async function isListening(directory: string, name: string): Promise<boolean> {
   return withTrueTicks(() => withSocketAddress(directory, name, canConnect));
 }

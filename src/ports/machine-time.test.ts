@@ -1,4 +1,7 @@
-/** Time is the machine's though timers are fake, whether they were so at its load or not. */
+/**
+ * Checks that the module uses real time, whether fake timers were installed before or after it
+ * loaded.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as loadedBefore from "./machine-time.ts";
@@ -9,7 +12,7 @@ const source = import.meta.resolve("./machine-time.js");
 const trueNextTick = process.nextTick;
 const trueSetImmediate = globalThis.setImmediate;
 
-/** Looks as if Jest had made it. A fake that does nothing would stop the test runner. */
+/** Imitate Jest's fake. It must still run callbacks, or the test runner would hang. */
 function fakeNextTick(): void {
   process.nextTick = Object.assign(trueNextTick.bind(process), { clock: {} });
 }
@@ -33,7 +36,7 @@ async function checkTime(time: MachineTime): Promise<void> {
   assert.ok(time.monotonicTime() - start >= 19);
 }
 
-/** As lmdb-js does: looks for the function when it is called, and again in what it has planned. */
+/** Like lmdb-js, look up the global function at call time and again in the scheduled callback. */
 async function checkTrueTimers(time: MachineTime): Promise<void> {
   const fake = globalThis.setImmediate;
   const done: string[] = [];
@@ -50,7 +53,7 @@ async function checkTrueTimers(time: MachineTime): Promise<void> {
   assert.equal(globalThis.setImmediate, fake);
 }
 
-test("withTrueTicks() puts the fake process.nextTick back, unless it is gone", async (t) => {
+test("withTrueTicks() reinstalls the fake process.nextTick unless the program removed it", async (t) => {
   t.after(() => {
     process.nextTick = trueNextTick;
   });
@@ -65,13 +68,13 @@ test("withTrueTicks() puts the fake process.nextTick back, unless it is gone", a
   assert.equal(process.nextTick, trueNextTick);
 });
 
-test("time and turns are the machine's without fake timers", async () => {
+test("time and ticks are real without fake timers", async () => {
   await checkTime(loadedBefore);
   await checkTrueTimers(loadedBefore);
 });
 
 for (const when of ["before", "after"] as const) {
-  test(`time and turns are the machine's with fake timers, loaded ${when} them`, async (t) => {
+  test(`time and ticks are real with fake timers, loaded ${when} them`, async (t) => {
     t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "setImmediate", "Date"], now: 0 });
     fakeNextTick();
     t.after(() => {
@@ -79,7 +82,7 @@ for (const when of ["before", "after"] as const) {
     });
     assert.notEqual(globalThis.setImmediate, trueSetImmediate);
     const isBefore = when === "before";
-    // Another address is another module.
+    // A different URL loads a fresh instance of the module.
     const time = isBefore ? loadedBefore : ((await import(`${source}?fake`)) as MachineTime);
     await checkTime(time);
     await checkTrueTimers(time);

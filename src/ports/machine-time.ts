@@ -1,11 +1,10 @@
 /**
- * The machine's time and the turns of its event loop, taken once, when this module is loaded: tests
- * may install fake timers in their program (node:test, Jest, Vitest, Sinon), and an embedded
- * database must still work. All library code in src/ takes them from here; tools/check-layers
- * enforces it.
+ * Captures the real time and timer functions when this module loads. Applications' tests may
+ * install fake timers (node:test, Jest, Vitest, Sinon), and an embedded database must still work.
+ * All library code in src/ gets these functions from here; tools/check-layers enforces that.
  *
- * If fake ones are there already at that moment, the true ones are reached in ways that fakes leave
- * alone: methods of prototypes, and the Date of a new realm.
+ * If fakes are already installed at load time, the real functions are obtained from sources that
+ * fakes do not patch: prototype methods, and the Date of a new realm.
  */
 import { performance } from "node:perf_hooks";
 import * as timers from "node:timers";
@@ -13,9 +12,9 @@ import * as promises from "node:timers/promises";
 import { promisify } from "node:util";
 import { runInNewContext } from "node:vm";
 
-/** Something that will wake up. */
+/** A handle for a pending sleep. */
 export interface Sleep {
-  /** It will not wake up any more. Harmless after it did. */
+  /** Cancels the wake-up. Does nothing if it has already happened. */
   cancel(): void;
 }
 
@@ -28,11 +27,17 @@ const { wait, yield: yieldTurn } = Object.getPrototypeOf(scheduler) as Scheduler
 const { now: performanceNow } = Object.getPrototypeOf(performance) as typeof performance;
 const resolved = Promise.resolve();
 
-/** The true ones know their siblings that return promises. */
+/**
+ * Node's real timer functions link to their promise versions through promisify.custom; fakes do
+ * not.
+ */
 const areTimersTrue =
   Reflect.get(setTimeout, promisify.custom) === promises.setTimeout &&
   Reflect.get(setImmediate, promisify.custom) === promises.setImmediate;
-/** Unknown if it was fake at load and did not carry the true one, as those of Sinon's family do. */
+/**
+ * The real process.nextTick, or undefined if a fake was installed that does not expose the
+ * original.
+ */
 const nextTick = trueNextTick(process.nextTick);
 const isDateTrue =
   Function.prototype.toString.call(Date.now) === "function now() { [native code] }";
@@ -42,17 +47,17 @@ export const wallTime: () => number = isDateTrue
   ? Date.now
   : (runInNewContext("Date.now") as () => number);
 
-/** Milliseconds with fractions from an arbitrary start; never goes back. */
+/** Returns fractional milliseconds from an arbitrary origin. The value never decreases. */
 export function monotonicTime(): number {
   return performanceNow.call(performance);
 }
 
-/** Runs `run` when what the event loop has at hand now is done. */
+/** Runs `run` in the next tick of the event loop, like setImmediate(). */
 export const nextTurn: (run: Run) => void = areTimersTrue
   ? setImmediate
   : (run) => void yieldTurn.call(scheduler).then(run);
 
-/** Runs `run` when all that promises wake now is done; before anything else, as a rule. */
+/** Runs `run` once the microtask queue is empty, normally before any timer or I/O callback. */
 export function afterPromises(run: Run): void {
   void resolved.then(() => (nextTick === undefined ? nextTurn(run) : nextTick(run)));
 }
@@ -75,8 +80,9 @@ function sleepOnScheduler(ms: number, wake: Run, { keepsAlive } = { keepsAlive: 
 }
 
 /**
- * Calls a function of a package that looks for setImmediate among the globals, for itself and for
- * what it plans with it. For all other code the globals are unchanged.
+ * Runs `run` with a working global setImmediate, for dependencies that would otherwise pick up a
+ * fake. Callbacks that `run` schedules get the same treatment. Other code sees the globals
+ * unchanged.
  */
 export function withTrueTimers<T>(run: () => T): T {
   const { setImmediate: found, clearImmediate } = globalThis;
@@ -90,15 +96,14 @@ export function withTrueTimers<T>(run: () => T): T {
 }
 
 /**
- * The number of running calls that need the true process.nextTick, and the fake one that it
- * replaces.
+ * The number of withTrueTicks() calls in progress. `standIn` remembers the fake that they replaced.
  */
 let tickingCount = 0;
 let standIn: Readonly<Record<"tick" | "fake", typeof process.nextTick>> | undefined;
 
 /**
- * Runs code that uses Node's sockets, which depend on process.nextTick. Sinon replaces that by
- * default, even for Node itself: the true one is restored for the duration of this call.
+ * Runs `run` with the real process.nextTick, which Node's sockets depend on. By default, Sinon
+ * fakes that function even for Node's own code.
  */
 export async function withTrueTicks<T>(run: () => Promise<T>): Promise<T> {
   if (tickingCount++ === 0 && nextTick !== undefined) {
@@ -109,7 +114,7 @@ export async function withTrueTicks<T>(run: () => Promise<T>): Promise<T> {
     return await run();
   } finally {
     tickingCount--;
-    // Unless the program has put another one there meanwhile.
+    // Reinstall the fake, unless the program has replaced process.nextTick in the meantime.
     if (tickingCount === 0 && process.nextTick === standIn?.tick) process.nextTick = standIn.fake;
   }
 }

@@ -4,31 +4,34 @@
  */
 
 export interface ChannelReader {
-  /** The next bytes, cut anywhere. They stay valid. */
+  /**
+   * Receives the next chunk of the stream. Chunk boundaries are arbitrary, and the buffer may be
+   * kept.
+   */
   data(bytes: Buffer): void;
-  /** Called once, whoever has closed it. What was written last may not have arrived. */
+  /** Called once when either side closes the channel. The last bytes written may have been lost. */
   closed(): void;
 }
 
-/** Bytes in both directions, in order. */
+/** An ordered, bidirectional byte stream. */
 export interface Channel {
-  /** Written, and not taken by the other end yet. */
+  /** The number of bytes that have been written but not yet delivered to the other end. */
   readonly waitingBytes: number;
-  /** To be called once. */
+  /** Starts delivering incoming bytes to `reader`. Must be called only once. */
   read(reader: ChannelReader): void;
-  /** The bytes must not change afterwards. */
+  /** Sends the bytes. The caller must not modify the buffer afterwards. */
   write(bytes: Buffer): void;
   close(): void;
 }
 
 export interface Listening {
-  /** Accepts no more channels. Those that are open stay so. */
+  /** Stops accepting channels. Existing channels stay open. */
   close(): void;
 }
 
 export interface Network {
-  /** Takes the address over from a process that has ended. */
+  /** Listens at `address`, replacing any socket that an exited process left there. */
   listen(address: string, accept: (channel: Channel) => void): Promise<Listening>;
-  /** Rejects if nobody listens there. */
+  /** Opens a channel. Rejects if no process listens at `address`. */
   connect(address: string): Promise<Channel>;
 }

@@ -1,10 +1,12 @@
-/** Why this process may not use a file: whose it is, and what helps. */
+/** Explains permission errors by naming the file's owner and suggesting a fix. */
 import { stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { systemCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 
-/** The error that names the owner; undefined if another account's file is not the reason. */
+/**
+ * Returns an error that names the file's owner, or undefined if ownership did not cause `thrown`.
+ */
 export async function noAccessError(
   thrown: unknown,
   directory: string,
@@ -23,7 +25,7 @@ export async function noAccessError(
   });
 }
 
-/** The owner of the path, or of the nearest directory above it that can be looked at. */
+/** Returns the owner of the path, or of its nearest ancestor on which stat() succeeds. */
 async function nearestOwner(path: string): Promise<{ at: string; owner: number | undefined }> {
   for (let at = path; ; at = dirname(at)) {
     const owner = await stat(at).then(

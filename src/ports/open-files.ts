@@ -1,4 +1,4 @@
-/** The limit on open files (descriptors) of this process. */
+/** Detects and explains failures that are caused by the limit on open file descriptors. */
 import { closeSync, openSync } from "node:fs";
 import { isError, systemCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
@@ -14,7 +14,10 @@ export function isOutOfDescriptors(thrown: unknown): boolean {
   return Object.hasOwn(advice, systemCode(thrown) ?? "");
 }
 
-/** OVERLOADED with the remedy; undefined if the limit did not cause `thrown`. */
+/**
+ * Returns an OVERLOADED error with advice, or undefined if the open-file limit did not cause
+ * `thrown`.
+ */
 export function openFilesError(thrown: unknown, attempt: string): CronosError | undefined {
   if (!isError(thrown)) return undefined;
   const state = advice[systemCode(thrown) ?? ""];
@@ -28,7 +31,8 @@ export function checkFreeDescriptors(count: number, attempt: string): void {
   try {
     while (descriptors.length < count) descriptors.push(openSync(process.execPath, "r"));
   } catch (thrown) {
-    // Any file will do, and a chroot may have no /dev/null. Other errors do not concern the limit.
+    // The probe opens the executable because a chroot may lack /dev/null. Unrelated errors are
+    // ignored.
     const error = openFilesError(thrown, attempt);
     if (error !== undefined) throw error;
   } finally {

@@ -1,4 +1,7 @@
-/** The code for other systems, in a process that has their name and some of their limits. */
+/**
+ * Tests the code for other operating systems in a process that fakes their name and some of their
+ * limits.
+ */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";

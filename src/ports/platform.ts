@@ -1,6 +1,6 @@
 /**
- * What differs between operating systems. Other code asks for a property, never for the name of
- * the system, so tests can run the code for macOS and Windows on Linux.
+ * Describes the differences between operating systems. Other code checks these properties instead
+ * of the system's name, so tests can run the macOS and Windows code on Linux.
  */
 
 export interface Platform {
@@ -9,10 +9,13 @@ export interface Platform {
    * which only F_FULLFSYNC empties; Node's fdatasync() uses that. Windows has no such flag.
    */
   readonly hasDurableWrites: boolean;
-  /** Windows cannot sync a directory. NTFS journals changes of names in their order. */
+  /**
+   * Whether directories can be synced. On Windows they cannot, but NTFS journals name changes in
+   * order.
+   */
   readonly canSyncDirectories: boolean;
   readonly hasFileModes: boolean;
-  /** Whether local sockets are named pipes, which have no place in the file system. */
+  /** Whether local sockets are named pipes, which are not part of the file system. */
   readonly hasNamedPipes: boolean;
   /** Whether /proc describes processes and their open files. */
   readonly hasProc: boolean;
@@ -20,7 +23,7 @@ export interface Platform {
   readonly hasSignals: boolean;
   /** Whether /bin/sh, vi and job control exist. */
   readonly hasUnixShell: boolean;
-  /** What the file name of a program ends with. */
+  /** The file name extension of executables. */
   readonly programSuffix: string;
 }
 

@@ -3,10 +3,10 @@
  * replays a whole run.
  */
 export interface Random {
-  /** A number in [0, 1). */
+  /** Returns a random number in [0, 1). */
   next(): number;
-  /** An integer in [0, bound). */
+  /** Returns a random integer in [0, bound). */
   below(bound: number): number;
-  /** `count` bytes. */
+  /** Returns `count` random bytes. */
   bytes(count: number): Uint8Array;
 }

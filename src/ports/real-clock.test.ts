@@ -5,8 +5,8 @@ import { scenarioPause } from "../../test/support/scenario-pause.ts";
 import { RealClock } from "./real-clock.ts";
 
 /**
- * Node runs timers in the order in which they are due, however late it is. After this pause, all
- * that were due earlier have run, so the load of the machine does not count as lateness.
+ * Node runs timers in order of due time, even when they are late. All earlier timers have therefore
+ * run after this pause, so machine load is not mistaken for lateness.
  */
 async function passTimers(ms: number): Promise<void> {
   await scenarioPause(ms);
@@ -37,8 +37,8 @@ test("at() waits when the wall clock is stepped back", async () => {
   assert.equal(fired, false);
 });
 
-// In a process of its own, because the test runner takes every uncaught exception as a failure.
-test("at() keeps the other timers when one throws, and none keeps the process alive", () => {
+// Use a child process, because the test runner treats every uncaught exception as a failure.
+test("at() keeps the other timers when one throws, and timers do not keep the process alive", () => {
   const script = `
     const { RealClock } = await import(${JSON.stringify(import.meta.resolve("./real-clock.js"))});
     process.on("uncaughtException", (error) => console.log(error.message));

@@ -1,18 +1,18 @@
 /**
- * The machine's clock.
+ * Implements the Clock port with the machine's clock.
  *
- * Wall-clock timers wait in one queue behind one sleep. A sleep is never longer than `sleepMsMax`,
- * so that a wall clock that is stepped is noticed soon (the contract allows 250 ms); each wake
- * looks at now() and fires only what is due, so a sleep that ends early never fires a timer early.
- * With nothing waiting nothing is armed; otherwise the idle cost is four wakes a second.
+ * All wall-clock timers share one queue and one sleep. A sleep lasts at most `sleepMsMax`, so that
+ * a jump of the wall clock is noticed within the contract's 250 ms. Each wake-up checks now() and
+ * fires only due timers, so a sleep that ends early never fires a timer early. The clock wakes four
+ * times a second while timers are pending, and never otherwise.
  *
- *   idle ── at() ──> sleeping ── wake ──> firing ── nothing waits ──> idle
- *                        └──────────────────┴── something waits ──> sleeping
+ *   idle ── at() ──> sleeping ── wake ──> firing ── queue is empty ──> idle
+ *                        └──────────────────┴── timers remain ──> sleeping
  *
- * The last part of a sleep is handed to the timer of the event loop, whose unit is 1 ms: a timer
- * fires typically within 1 ms of its time when the loop is free.
+ * Sleeps use the event loop's timers, whose resolution is 1 ms, so a timer typically fires within 1
+ * ms of its due time when the loop is idle.
  *
- * What the clock calls is part of no trace; a request that awaits it goes on in its own.
+ * Callbacks run outside of any trace. A request that awaits a timer continues in its own trace.
  */
 import { wallTimeMs } from "../base/ids.ts";
 import type { WallTimeMs } from "../base/ids.ts";
@@ -22,13 +22,16 @@ import type { Sleep } from "./machine-time.ts";
 import { TimerQueue } from "./timer-queue.ts";
 import { untraced } from "./tracing.ts";
 
-/** Below the 250 ms of the contract by what a wake may be late itself. */
+/** The longest sleep: the 250 ms that Clock.at() promises, minus a margin for late wake-ups. */
 const sleepMsMax = 240;
 /** How often the wall clock is compared with monotonic time while a caller needs it. */
 const compareIntervalMs = 1000;
-/** By how much it must have been set back. Less may be a process that was not running just then. */
+/**
+ * The smallest backward jump that is reported. A smaller one may just mean that the process was
+ * paused.
+ */
 const setBackMsMin = 100;
-/** The longest that one sleep can be. */
+/** The longest delay that setTimeout() supports. */
 const sleepMsLimit = 0x7fffffff;
 
 export class RealClock implements Clock {
@@ -36,7 +39,7 @@ export class RealClock implements Clock {
   readonly #waiting = new TimerQueue();
   #sleep: (Sleep & { readonly wakeAt: number }) | undefined;
 
-  /** `machineTime`: the wall clock, for tests that set it. */
+  /** Tests can pass `machineTime` to control the wall clock. */
   constructor(machineTime = wallTime) {
     this.#wallTime = machineTime;
   }
@@ -88,7 +91,7 @@ export class RealClock implements Clock {
     const now = this.#wallTime();
     const wake = untraced(() => this.#wake());
     if (due <= now) {
-      // Keeps the process alive, but for one turn only.
+      // This keeps the process alive, but only for one tick.
       let isCancelled = false;
       nextTurn(() => {
         if (!isCancelled) wake();
@@ -110,8 +113,8 @@ export class RealClock implements Clock {
     this.#sleep = undefined;
     const now = this.#wallTime();
     try {
-      // Only what is due at this one reading, so that timers which set new ones cannot keep the
-      // event loop here.
+      // Read the time only once, so that timers which schedule new timers cannot block the event
+      // loop.
       for (;;) {
         const fire = this.#waiting.takeDue(now);
         if (fire === undefined) break;
@@ -124,7 +127,10 @@ export class RealClock implements Clock {
   }
 }
 
-/** A delay on monotonic time; checks on waking, because a sleep may end up to 1 ms early. */
+/**
+ * A timer on monotonic time. It rechecks the time on waking, because a sleep may end up to 1 ms
+ * early.
+ */
 class DelayTimer implements Timer {
   readonly #due: number;
   readonly #fire: () => void;
@@ -163,11 +169,11 @@ class KeptAlive implements Timer {
   }
 }
 
-/** Notices that the wall clock lost time against monotonic time. */
+/** Detects backward jumps of the wall clock by comparing it with monotonic time. */
 class SetBackWatch implements Timer {
   readonly #wallTime: () => number;
   readonly #notice: () => void;
-  /** Wall clock less monotonic time, the most that was seen since it was last set back. */
+  /** The largest value of wall time minus monotonic time since the last backward jump. */
   #lead: number;
   #sleep = this.#arm();
 

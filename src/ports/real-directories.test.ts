@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { privateDirectory, removeDirectory } from "./real-directories.ts";
 
-test("privateDirectory() uses the first place that works, or names causes and remedy", (t) => {
+test("privateDirectory() uses the first writable parent, or reports the causes and a fix", (t) => {
   const usable = privateDirectory();
   t.after(() => removeDirectory(usable));
   const missing = join(usable, "missing");

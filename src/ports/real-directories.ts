@@ -6,10 +6,13 @@ import { systemCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import { currentPlatform } from "./platform.ts";
 
-/** macOS takes 103 bytes for the path of a socket; names below this directory need 35. */
+/** macOS limits socket paths to 103 bytes, and the names below the temporary directory need 35. */
 const TEMPORARY_BYTES_MAX = 64;
 
-/** A new one that only this user may enter, with a path that is short enough for sockets. */
+/**
+ * Creates a temporary directory that only this user can enter, with a path short enough for
+ * sockets.
+ */
 export function privateDirectory(parents = temporaryPlaces()): string {
   const failures: string[] = [];
   for (const parent of new Set(parents)) {
@@ -34,7 +37,7 @@ function temporaryPlaces(): string[] {
   return places.filter((place) => Buffer.byteLength(place) <= TEMPORARY_BYTES_MAX);
 }
 
-/** With all that is in it. Harmless if it is missing. */
+/** Removes a directory recursively. Does nothing if the directory is missing. */
 export function removeDirectory(path: string): void {
   rmSync(path, { recursive: true, force: true });
 }

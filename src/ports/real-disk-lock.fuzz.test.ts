@@ -26,7 +26,7 @@ test("lockDirectory() has one holder at a time, however many take over", async (
       assert.equal(++holders, 1);
       await readdir(directory);
       assert.equal(holders--, 1);
-      // As a process that is killed: the file LOCK stays.
+      // Simulate a killed process, which leaves its LOCK file behind.
       await die();
     }
   };

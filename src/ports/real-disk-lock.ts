@@ -1,19 +1,20 @@
 /**
- * The exclusive lock of a directory: a file LOCK that names its holder (lock-holder.ts).
+ * Locks a directory exclusively with a LOCK file that names the holder (lock-holder.ts).
  *
- * Node has no flock(2), so the file outlives a process that is killed. The lock of a dead holder is
- * taken over; its socket shows whether it is dead (lock-socket.ts).
+ * Node has no flock(2), so the file outlives a killed process. The holder's socket shows whether it
+ * is still alive (lock-socket.ts), and a dead holder's lock is taken over.
  *
- * The file appears whole or not at all (written beside, then link(2), which refuses to replace).
- * By the time it does, its holder listens. A full disk has no block for it: there it is a symbolic
- * link to a short form of the text.
+ * The file is created atomically: it is written under a temporary name and then published with
+ * link(2), which fails if LOCK exists. The holder is already listening by then. On a full disk,
+ * LOCK is instead a symbolic link whose target is a short form of the text.
  *
- * A stale lock is replaced by one process only. Otherwise the second of two that found it could
- * replace the lock of the first. The process that creates the file LOCK.after-<hash of the stale
- * text> may, if LOCK still has that text then, and does so by renaming that file to LOCK. If it
- * died before, the file is a stale lock itself, and the next one succeeds to it in the same way.
+ * Only one process may replace a stale lock, or a second process could overwrite the first one's
+ * new lock. The winner is the process that creates LOCK.after-<hash of the stale text>. If LOCK
+ * still has the stale text, the winner renames its file to LOCK. If the winner dies first, its file
+ * is itself a stale lock, which the next process takes over in the same way.
  *
- * Known limit: other machines that share the directory over a network look dead.
+ * Known limitation: a holder on another machine, which shares the directory over a network, appears
+ * dead.
  */
 import { createHash, randomUUID } from "node:crypto";
 import * as fs from "node:fs/promises";
@@ -40,14 +41,14 @@ export interface LockOptions {
 /** The properties that identify the holder of a lock. */
 interface Sign {
   readonly text: string;
-  /** Why there is no socket. */
+  /** The reason why the socket could not be created, if it is missing. */
   readonly missing?: string;
   readonly end: () => Promise<void>;
 }
 
 /**
- * A lock may just be released or replaced at the first attempts; after more of them other processes
- * compete for it.
+ * The maximum number of attempts. A few can fail because the lock is just being released or
+ * replaced; more failures mean that other processes are competing for it.
  */
 const attemptsMax = 10;
 
@@ -58,7 +59,8 @@ export async function lockDirectory(
 ): Promise<() => Promise<void>> {
   // The program may change its working directory before it releases the lock.
   const path = join(resolve(directory), "LOCK");
-  // Before anything is written, so that a live holder is reported even on a read-only or full disk.
+  // Check before writing anything, so that a live holder is reported even on a read-only or full
+  // disk.
   let stale = await staleLock(directory, path);
   const sign = await signIn(resolve(directory), listen);
   try {
@@ -92,7 +94,7 @@ async function signIn(directory: string, listen: typeof listenIn): Promise<Sign>
   try {
     return { text, end: await listen(directory, socket) };
   } catch (error) {
-    // A temporary shortage is no reason for a weaker lock.
+    // Running out of file descriptors is temporary, so do not fall back to a lock without a socket.
     if (isOutOfDescriptors(error)) throw error;
     const missing = isError(error) ? error.message : String(error);
     return { text: await ownLockText(undefined), missing, end: none };
@@ -106,14 +108,17 @@ function warningOf(directory: string, reason: string): string {
   );
 }
 
-/** The text of a lock whose holder is dead; undefined when there is none. */
+/**
+ * Returns the text of a stale lock, or undefined if there is no lock. Throws if the holder is
+ * alive.
+ */
 async function staleLock(directory: string, path: string): Promise<string | undefined> {
   const found = await readIfThere(path);
   if (found !== undefined) await refuseIfAlive(directory, found);
   return found;
 }
 
-/** Creates the file with all its text; false if it exists. */
+/** Atomically creates the file with its contents. Returns false if the file already exists. */
 async function createWhole(path: string, text: string): Promise<boolean> {
   const draft = `${path}.${randomUUID()}`;
   try {
@@ -140,7 +145,7 @@ async function createLink(path: string, text: string): Promise<boolean> {
   }
 }
 
-/** Replaces a stale lock with `text`; false if another process was faster. */
+/** Replaces a stale lock with `text`. Returns false if another process won the race. */
 async function takeOver(
   directory: string,
   { path, stale, text }: { readonly path: string; readonly stale: string; readonly text: string },
@@ -181,7 +186,7 @@ async function release(path: string, { text, end }: Sign): Promise<void> {
     const found = await readIfThere(path);
     if (found === text || found === shortLockText(text)) await fs.unlink(path);
   } finally {
-    // If the file stays, as at the limit of open files, it is stale without its socket.
+    // Closing the socket makes the lock stale even if the file could not be removed, as on EMFILE.
     await end();
   }
 }

@@ -8,7 +8,7 @@ export const privateDirectory = 0o700;
 /** The permission bits of accounts that are neither owner nor group. */
 const others = 0o007;
 
-/** See Disk.takeFromOthers. */
+/** Removes the "other" permission bits, like chmod o-rwx. Returns whether the mode changed. */
 export async function takeFromOthers(path: string): Promise<boolean> {
   if (!currentPlatform().hasFileModes) return false;
   try {

@@ -27,7 +27,7 @@ test("lockDirectory() takes over the lock of a process that died", async (contex
   assert.deepEqual(await readdir(directory), []);
 });
 
-test("lockDirectory() takes over a lock whose process id was given to another", async (context) => {
+test("lockDirectory() takes over a lock whose process id was reused", async (context) => {
   const directory = await directoryFor(context);
   const holder = { pid: process.ppid, started: "another boot 1" };
   await writeFile(join(directory, "LOCK"), JSON.stringify(holder));
@@ -45,21 +45,21 @@ test("lockDirectory() respects a live process and names it", async (context) => 
   });
 });
 
-test("lockDirectory() lets one of many win", async (context) => {
+test("lockDirectory() grants the lock to exactly one of many contenders", async (context) => {
   const directory = await directoryFor(context);
   await writeFile(join(directory, "LOCK"), "not JSON");
   const disk = new RealDisk();
   const tries = Array.from({ length: 10 }, () => disk.lockDirectory(directory));
   const won = (await Promise.allSettled(tries)).filter((each) => each.status === "fulfilled");
   assert.equal(won.length, 1);
-  // The lock and the winner's socket: the others have left nothing.
+  // Only the lock and the winner's socket remain. The losers have cleaned up their files.
   const [lock, socket, ...more] = await readdir(directory);
   assert.equal(lock, "LOCK");
   assert.match(socket ?? "", /^LOCK\.[0-9a-f]{8}$/);
   assert.deepEqual(more, []);
 });
 
-test("lockDirectory() goes on where a process died that was taking over", async (t) => {
+test("lockDirectory() recovers from a process that died during a takeover", async (t) => {
   const directory = await directoryFor(t);
   const dead = (pid: number) => JSON.stringify({ pid, started: "another boot 1" });
   const after = (text: string) => {
@@ -74,7 +74,7 @@ test("lockDirectory() goes on where a process died that was taking over", async 
   assert.deepEqual(await readdir(directory), []);
 });
 
-test("lockDirectory() says so where there are no sockets, and goes by process ids", async (t) => {
+test("lockDirectory() warns and uses process ids where sockets are unavailable", async (t) => {
   const directory = await directoryFor(t);
   const listen = () => Promise.reject(new Error("listen ENOTSUP"));
   const warnings: string[] = [];
@@ -87,7 +87,7 @@ test("lockDirectory() says so where there are no sockets, and goes by process id
   assert.deepEqual(await readdir(directory), []);
 });
 
-test("lockDirectory() tells of a living holder where nothing can be written", async (t) => {
+test("lockDirectory() reports a live holder even if the directory is not writable", async (t) => {
   const directory = await directoryFor(t);
   const unlock = await lockDirectory(directory);
   const listen = () => assert.fail("Nothing is written before the holder is known");
@@ -105,7 +105,7 @@ test("lockDirectory() needs no space on the disk", async (context) => {
     const listen: typeof listenIn = async (...where) => (die = await listenIn(...where));
     await lockDirectory(directory, { listen });
     await assert.rejects(lockDirectory(directory), (error) => isCronosError(error, "LOCKED"));
-    // As a process that is killed: LOCK stays.
+    // Simulate a killed process, which leaves its LOCK file behind.
     await die();
     await (
       await lockDirectory(directory)
@@ -116,7 +116,7 @@ test("lockDirectory() needs no space on the disk", async (context) => {
   }
 });
 
-test("makeDirectory() syncs all that it made, and the directory above", async (context) => {
+test("makeDirectory() syncs every directory that it created, and their parent", async (context) => {
   const parent = await directoryFor(context);
   const cases: [path: string, synced: string[]][] = [
     ["a/b/c", ["a/b/c", "a/b", "a", ""]],
@@ -135,7 +135,7 @@ test("makeDirectory() syncs all that it made, and the directory above", async (c
   }
 });
 
-test("makeDirectory() gives up where nothing can be made", async (context) => {
+test("makeDirectory() fails where directories cannot be created", async (context) => {
   const disk = new RealDisk();
   await assert.rejects(disk.makeDirectory("/proc/cronosdb/data"), { code: "ENOENT" });
   const parent = await directoryFor(context);
@@ -145,7 +145,7 @@ test("makeDirectory() gives up where nothing can be made", async (context) => {
   await assert.rejects(disk.makeDirectory(`${parent}/file/a`), { code: "ENOTDIR" });
 });
 
-test("makeDirectory() does without syncing what it may not read", async (context) => {
+test("makeDirectory() skips syncing directories that it may not read", async (context) => {
   const parent = await directoryFor(context);
   const disk = new RealDisk();
   const refuse = (code: string) => async () => {

@@ -1,8 +1,9 @@
 /**
- * The machine's files. Callback fs instead of fs/promises: half the overhead per operation.
+ * Implements the Disk port with real files. It uses the callback API of node:fs, which has half the
+ * overhead of fs/promises.
  *
- * A file keeps a count of what is in flight, and close() waits for it: otherwise a write that
- * starts late could land in another file that was given the same descriptor.
+ * Each file counts its operations in flight, and close() waits for them. Otherwise a late write
+ * could land in another file that has reused the descriptor.
  */
 import * as fs from "node:fs";
 import * as paths from "node:path";
@@ -15,7 +16,7 @@ import { currentPlatform } from "./platform.ts";
 import { lockDirectory } from "./real-disk-lock.ts";
 import { privateDirectory, privateFile, takeFromOthers } from "./real-disk-modes.ts";
 
-/** Buffers that one writev call takes (IOV_MAX on Linux and macOS). */
+/** The maximum number of buffers in one writev call (IOV_MAX on Linux and macOS). */
 const chunksPerCallMax = 1024;
 
 export class RealDisk implements Disk {
@@ -34,7 +35,7 @@ export class RealDisk implements Disk {
     return {
       read: (into, position) => readAllNow(descriptor, into, position),
       write: (bytes, position) => {
-        // Another file may have the descriptor by now.
+        // After close(), another file may have reused the descriptor.
         if (isClosed) throw closedError(path);
         writeAllNow(descriptor, bytes, position);
       },
@@ -73,7 +74,8 @@ export class RealDisk implements Disk {
     return fs.promises.access(path).then(
       () => true,
       (error: unknown) => {
-        // It is unknown whether it exists: the directory above belongs to another account.
+        // EACCES means that a parent directory is inaccessible, so it is unknown whether the path
+        // exists.
         if (systemCode(error) === "EACCES") throw error;
         return false;
       },
@@ -129,13 +131,15 @@ class RealFile implements DiskFile {
   readonly path: string;
   readonly #descriptor: number;
   readonly #syncEachWrite: boolean;
-  /** Absent: writes are not durable by themselves, or need a second call for that. */
+  /**
+   * The policy for writing on the event loop. It is set only if the file was opened with O_DSYNC.
+   */
   readonly #direct: DirectWrites | undefined;
   #inFlight = 0;
   #closing: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
 
-  /** `hasFlag`: it was opened with O_DSYNC. */
+  /** `hasFlag` is true if the file was opened with O_DSYNC. */
   constructor(
     path: string,
     options: { descriptor: number; durableWrites: boolean; hasFlag: boolean },
@@ -167,7 +171,7 @@ class RealFile implements DiskFile {
   ): Promise<void> {
     const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
     const start = monotonicTime();
-    // Another operation on the file may hold its lock.
+    // Do not block the event loop while another operation may hold the kernel's lock on the file.
     if (this.#inFlight === 1 && direct.allows(length)) {
       writeAllNow(this.#descriptor, Buffer.concat(chunks, length), position);
     } else await writeAll(this.#descriptor, chunks, position);
@@ -275,7 +279,7 @@ function writeAllNow(descriptor: number, bytes: Uint8Array, position: number): v
   }
 }
 
-/** Fills the cache piece by piece, through a descriptor that does not sync each of them. */
+/** Writes small pieces through a descriptor without O_DSYNC, then syncs once. See `WriteHint`. */
 async function writeInPieces(
   path: string,
   bytes: Uint8Array,
@@ -315,7 +319,7 @@ async function writeAll(
   }
 }
 
-/** The chunks that a write of `count` bytes leaves to be written (a call may write less). */
+/** Returns the chunks that remain after a partial write of `count` bytes. */
 function withoutFirstBytes(chunks: Uint8Array[], count: number): Uint8Array[] {
   let skipped = 0;
   let bytes = count;
@@ -356,7 +360,7 @@ async function makeMissing(path: string): Promise<string | undefined> {
     if (isThere) break;
     missing.unshift(each);
   }
-  // What is there must be a directory.
+  // The path exists. This call throws if it is not a directory.
   if (missing.length === 0) await mkdir(path, { recursive: true });
   for (const each of missing) {
     try {

@@ -21,7 +21,7 @@ export class RealNetwork implements Network {
 }
 
 function channelOf(socket: Socket): Channel {
-  // The reason does not matter: "close" follows.
+  // Ignore socket errors, because a "close" event always follows.
   socket.on("error", () => {});
   return {
     get waitingBytes() {

@@ -12,7 +12,7 @@ export class RealRandom implements Random {
     const at = this.#draw(8);
     const high = this.#block.readUInt32LE(at);
     const low = this.#block.readUInt32LE(at + 4);
-    // 53 bits: what a double can hold.
+    // Use 53 random bits, which is the precision of a double.
     return (high * 0x200000 + (low >>> 11)) / 2 ** 53;
   }
 
@@ -28,7 +28,7 @@ export class RealRandom implements Random {
     return bytes;
   }
 
-  /** Where `count` unused bytes are in the block. */
+  /** Reserves `count` unused random bytes and returns their offset in the block. */
   #draw(count: number): number {
     if (this.#used + count > blockBytes) {
       randomFillSync(this.#block);

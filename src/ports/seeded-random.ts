@@ -1,12 +1,12 @@
 /**
- * Randomness that a seed replays: xoshiro128** 1.1 (Blackman and Vigna, prng.di.unimi.it), its four
- * words of state filled from the seed by splitmix32, as its authors advise.
+ * A reproducible random generator: xoshiro128** 1.1 (Blackman and Vigna, prng.di.unimi.it). As its
+ * authors advise, splitmix32 derives the four state words from the seed.
  */
 import { mixBits } from "../base/mix-bits.ts";
 import type { Random } from "./random.ts";
 
 export class SeededRandom implements Random {
-  /** What replays this generator; print it when a test fails. */
+  /** The seed that reproduces this generator's sequence. Print it when a test fails. */
   readonly seed: number;
   #s0: number;
   #s1: number;
@@ -25,7 +25,7 @@ export class SeededRandom implements Random {
   next(): number {
     const high = this.#nextU32();
     const low = this.#nextU32();
-    // 53 bits: what a double can hold.
+    // Use 53 random bits, which is the precision of a double.
     return (high * 0x200000 + (low >>> 11)) / 2 ** 53;
   }
 

@@ -4,7 +4,7 @@ import { SimulatedClock } from "./simulated-clock.ts";
 
 const hourMs = 3_600_000;
 
-test("advance() shows each timer its own time", async () => {
+test("advance() runs each timer at its due time", async () => {
   const clock = new SimulatedClock(1000);
   const seen: number[] = [];
   for (const at of [1500, hourMs, 1001]) clock.at(at, () => seen.push(clock.now()));
@@ -13,7 +13,7 @@ test("advance() shows each timer its own time", async () => {
   assert.equal(clock.now(), 1000 + 2 * hourMs);
 });
 
-test("advance() lets the code that a timer woke run before time goes on", async () => {
+test("advance() runs the code that a timer woke before advancing further", async () => {
   const clock = new SimulatedClock(0);
   const seen: number[] = [];
   clock.at(10, () => {
@@ -88,7 +88,7 @@ test("advance() waits for a long task that yields between its slices", async () 
   assert.deepEqual(times, Array(500).fill(10));
 });
 
-test("advance() ends beside a loop that never does", async () => {
+test("advance() finishes even while an endless loop is running", async () => {
   const clock = new SimulatedClock(0);
   let isOver = false;
   const loop = (): void => void (isOver || clock.soon(loop));

@@ -1,17 +1,17 @@
 /**
  * A clock that moves only on command, for tests and for open(":memory:").
  *
- * Time stands still except inside advance(), which goes from one due timer to the next and lets the
- * code that a timer woke run before time goes on. Wall time is monotonic time plus an offset that
- * step() changes, so clock steps can be played too.
+ * Time stands still except inside advance(), which moves from one due timer to the next and lets
+ * the woken code run before continuing. Wall time is monotonic time plus an offset, which step()
+ * changes to simulate clock jumps.
  *
- *            start    step(+ms) moves only the wall
+ *            start    step(+ms) moves only the wall clock
  *   wall       ├─────────┐
  *              │         └─────────┤
  *   monotonic  0──────────────────>  advance(ms) moves both
  *
- * A timer whose time has come already (a passed `at`, a step over it, a delay of 0) fires in a
- * later turn of the event loop without advance(), as the contract wants it.
+ * A timer that is already due (its time has passed, the clock jumped over it, or its delay is 0)
+ * fires in a later tick of the event loop without advance(), as the Clock contract requires.
  */
 import { assert } from "../base/assert.ts";
 import { wallTimeMs } from "../base/ids.ts";
@@ -21,7 +21,7 @@ import type { Clock, Timer } from "./clock.ts";
 import { afterPromises, nextTurn } from "./machine-time.ts";
 import { TimerQueue } from "./timer-queue.ts";
 
-/** More timers than this at one instant are timers that re-arm themselves forever. */
+/** If this many timers fire at one instant, they are assumed to be re-arming themselves forever. */
 const firesAtOneInstantMax = 1_000_000;
 
 export class SimulatedClock implements Clock {
@@ -34,7 +34,7 @@ export class SimulatedClock implements Clock {
   #dueRunPlanned = false;
   #lastAdvance: Promise<void> = Promise.resolve();
 
-  /** `start`: the wall clock at the beginning, Unix ms. */
+  /** `start` is the initial wall-clock time in Unix ms. */
   constructor(start = Date.UTC(2030, 0, 1)) {
     assert(Number.isSafeInteger(start), "Start of a simulated clock must be an integer");
     this.#wallOffset = start;
@@ -91,7 +91,10 @@ export class SimulatedClock implements Clock {
     this.#work.write(written);
   }
 
-  /** after() for code that is not ours: a handler that calls it may wait for that. */
+  /**
+   * Works like after() for application code. The calling handler counts as paused until the timer
+   * fires, so that advance() does not wait for it.
+   */
   afterInHandler(delayMs: number, fire: () => void): Timer {
     const resume = this.#work.pause();
     const timer = this.after(delayMs, () => {
@@ -107,9 +110,9 @@ export class SimulatedClock implements Clock {
   }
 
   /**
-   * Moves time by `ms`, stopping at each due timer to run it and what it woke. Resolves when time
-   * has arrived. Calls that overlap run one after another. With `patienceMs` it also waits for
-   * handlers and writes, and gives the handlers up if none ends within that time.
+   * Advances time by `ms`, stopping at each due timer to run it and the code that it wakes.
+   * Overlapping calls run one after another. With `patienceMs`, it also waits for handlers and
+   * writes, and abandons the handlers if none finishes within that much real time.
    */
   advance(ms: number, { patienceMs = 0 } = {}): Promise<void> {
     assert(ms >= 0, "Simulated time cannot be advanced backwards; step() moves the wall clock");
@@ -118,7 +121,10 @@ export class SimulatedClock implements Clock {
     return run;
   }
 
-  /** advance() for code that is not ours: a handler that calls it waits for that. */
+  /**
+   * Works like advance() for application code. The calling handler is paused, so it does not wait
+   * for itself.
+   */
   async advanceInHandler(ms: number, options: { readonly patienceMs: number }): Promise<void> {
     const resume = this.#work.pause();
     await this.advance(ms, options).finally(resume);
@@ -162,7 +168,10 @@ export class SimulatedClock implements Clock {
     return delayDue === undefined ? wallDueMonotonic : Math.min(wallDueMonotonic, delayDue);
   }
 
-  /** Runs what is due right now, except what that arms anew; returns how many timers fired. */
+  /**
+   * Fires the timers that are due now, but not the new timers that they add. Returns how many
+   * fired.
+   */
   #fireDue(): number {
     return fireDue(this.#wallTimers, this.now()) + fireDue(this.#delayTimers, this.#monotonic);
   }
@@ -184,7 +193,8 @@ export class SimulatedClock implements Clock {
 }
 
 function fireDue(queue: TimerQueue, time: number): number {
-  // Bounded by what waits now: a timer that arms one in the past must not spin here.
+  // Bound the loop by the current size, so that a timer which re-arms itself in the past cannot
+  // spin here.
   const waiting = queue.size;
   for (let count = 0; count < waiting; count++) {
     const fire = queue.takeDue(time);

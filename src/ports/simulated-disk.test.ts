@@ -60,7 +60,7 @@ test("crash() may lose names that were not synced", async () => {
   assert.deepEqual([...seen].sort(), ["file", "file,new", "new,renamed", "renamed"]);
 });
 
-test("kill() keeps what was written and lets the unsynced be lost later", async () => {
+test("kill() keeps written data, and a later crash can still lose unsynced data", async () => {
   const seen = await fates(30, async (seed) => {
     const { disk, file } = await openDisk(seed);
     await file.write([Buffer.from("abc")], 0);
@@ -71,7 +71,7 @@ test("kill() keeps what was written and lets the unsynced be lost later", async 
   assert.ok(seen.has("abc") && seen.has(""));
 });
 
-test("what a writer wrote outlives the process, and may be lost with the power", async () => {
+test("FileWriter data survives the process, but may be lost in a power loss", async () => {
   const seen = await fates(30, async (seed) => {
     const { disk } = await openDisk(seed);
     const writer = disk.openWriter(path);
@@ -84,7 +84,7 @@ test("what a writer wrote outlives the process, and may be lost with the power",
   assert.ok(seen.has("abc") && seen.has(""));
 });
 
-test("a writer fails as told, and writes into a full disk what fits", async () => {
+test("FileWriter honors failNext(), and writes partially on a full disk", async () => {
   const { disk } = await openDisk(1);
   const writer = disk.openWriter(path);
   disk.failNext("write", "EIO");
@@ -94,7 +94,7 @@ test("a writer fails as told, and writes into a full disk what fits", async () =
   assert.equal((await contentOf(disk)).toString(), "ab");
 });
 
-test("crash() ends the old disk: its files, locks and operations", async () => {
+test("crash() invalidates the old disk's files, locks and operations", async () => {
   const { disk, file } = await openDisk(1);
   await disk.lockDirectory("/data");
   const inFlight = file.write([Buffer.from("abc")], 0);
@@ -119,7 +119,7 @@ test("powerOffAfter() stops in the middle of the last change", async () => {
   assert.ok([...seen].every((text) => text.startsWith("a") && !text.includes("c")));
 });
 
-test("failNext() fails operations in turn, and a failed sync loses what it covered", async () => {
+test("failNext() fails operations in order, and a failed sync loses unsynced data", async () => {
   const seen = await fates(30, async (seed) => {
     const { disk, file } = await openDisk(seed);
     disk.failNext("write", "EIO");
@@ -131,11 +131,11 @@ test("failNext() fails operations in turn, and a failed sync loses what it cover
     await file.sync();
     return (await contentOf(disk.crash())).toString();
   });
-  // It may have reached the disk nevertheless.
+  // The data may have reached the disk despite the error.
   assert.deepEqual([...seen].sort(), ["", "lost"]);
 });
 
-test("a durable write that fails may be seen, and is lost with the power or not", async () => {
+test("a failed durable write may be visible, and may or may not survive a power loss", async () => {
   const seen = await fates(60, async (seed) => {
     const { disk } = await openDisk(seed);
     const durable = await disk.open(path, { mode: "write", durableWrites: true });
@@ -149,7 +149,7 @@ test("a durable write that fails may be seen, and is lost with the power or not"
   assert.deepEqual([...seen].sort(), [" ", "a ", "a a"]);
 });
 
-test("kill() leaves nothing to the dead process that reaches the next one's disk", async () => {
+test("after kill(), the dead process cannot affect the next process's disk", async () => {
   await fates(40, async (seed) => {
     const { disk } = await openDisk(seed);
     const late = disk.open("/data/late", { mode: "write" }).catch(() => undefined);
@@ -163,7 +163,7 @@ test("kill() leaves nothing to the dead process that reaches the next one's disk
   });
 });
 
-test("flipBit() turns over one bit for good", async () => {
+test("flipBit() flips one bit permanently", async () => {
   const { disk, file } = await openDisk(1);
   await file.write([Buffer.from("abc")], 0);
   await file.sync();
@@ -172,7 +172,7 @@ test("flipBit() turns over one bit for good", async () => {
   assert.equal((await contentOf(disk.crash())).toString(), "acc");
 });
 
-test("setCapacity() makes writes behind it fail with ENOSPC after writing what fits", async () => {
+test("setCapacity() makes writes beyond the capacity fail with ENOSPC after a partial write", async () => {
   const { disk, file } = await openDisk(1);
   await file.write([Buffer.alloc(100, "a")], 0);
   disk.setCapacity(120);

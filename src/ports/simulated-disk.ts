@@ -1,25 +1,24 @@
 /**
- * A disk in memory that simulates the faults of real disks, controlled by a seed.
+ * An in-memory disk that simulates the faults of real disks, controlled by a seed.
  *
- * Each file is two images, what programs see and what a power loss leaves, and the list of changes
- * between them; each directory entry likewise:
+ * Each file has a visible image, a durable image that survives a power loss, and a list of the
+ * changes between the two. Directory entries work the same way.
  *
- *   write() ──> seen image
+ *   write() ──> visible image
  *          └──> unsynced changes ── sync(), or write() with durableWrites ──> durable image
  *
- * crash() is a power loss: of every unsynced change the seed decides whether it is lost, kept or
- * (a write) torn at sectors of 512 bytes; a write in flight is an unsynced one. Names created,
- * renamed or removed since syncDirectory() are kept or lost one by one. kill() is the death of the
- * process: what was written stays. Both return the disk as the next process finds it, and end this
- * one: code of the dead process that still runs (its timers, its promises) gets errors and can do
- * no harm to its successor's files.
+ * crash() simulates a power loss. Each unsynced change, including a write in flight, is randomly
+ * lost, kept or torn at 512-byte sectors. Names that were created, renamed or removed since
+ * syncDirectory() are kept or lost individually. kill() simulates the death of the process, which
+ * keeps all written data. Both return a new disk for the next process and stop the old one, so that
+ * leftover timers and promises of the dead process get errors and cannot harm the files.
  *
- * A sync that fails loses unsynced writes for good, whole or by sectors (they are seen until the
- * crash, but no later sync makes them durable), as Linux does; so may a write with durableWrites.
- * Nothing is durable but the bytes that were written: a local disk would write all of their page,
- * network file systems do not. A write into a full disk writes what fits, then fails. Operations
- * take effect in the order they are called and settle after a few turns of the promise queue.
- * Directories themselves are durable at once.
+ * As on Linux, a failed sync permanently loses unsynced writes, in whole or by sector: they stay
+ * visible until a crash, but no later sync makes them durable. A failed write with durableWrites
+ * may do the same. Only the bytes that were written become durable, as on network file systems; a
+ * local disk would write their whole page. A write to a full disk writes as much as fits and then
+ * fails. Operations take effect in call order and settle a few microtasks later. Directories
+ * themselves are durable immediately.
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -43,19 +42,21 @@ export type DiskOperation =
 
 /** A change of directory entries that syncDirectory() has not made durable yet. */
 interface NameChange {
-  /** The entry that appears (undefined: none, a removal). */
+  /** The entry that is added, or undefined if the change is a removal. */
   readonly added: { readonly path: string; readonly data: SimulatedFileData } | undefined;
-  /** The entry that goes away. */
+  /** The path of the entry that is removed, if any. */
   readonly removed: string | undefined;
 }
 
-/** What a disk holds; handed on from a crashed disk to its successor. */
+/** The files and directories that a crashed disk passes to its successor. */
 interface Contents {
   readonly directories: Set<string>;
   readonly names: Map<string, SimulatedFileData>;
 }
 
-/** Promise turns that an operation takes at most, so that crashes fall between its call and end. */
+/**
+ * The maximum number of microtasks that an operation takes. The delay lets crashes interrupt it.
+ */
 const operationTurnsMax = 3;
 
 export class SimulatedDisk implements Disk {
@@ -77,9 +78,9 @@ export class SimulatedDisk implements Disk {
     this.#durableNames = new Map(this.#names);
   }
 
-  // --- What happens to disks -----------------------------------------------------------------
+  // --- Fault injection -----------------------------------------------------------------------
 
-  /** Power loss. Returns the disk as it is after the restart; this one is dead. */
+  /** Simulates a power loss. Stops this disk and returns the disk as it is after the restart. */
   crash(): SimulatedDisk {
     this.#state = "stopped";
     const survivors = new Map(this.#durableNames);
@@ -92,48 +93,52 @@ export class SimulatedDisk implements Disk {
     return this.#successor(survivors);
   }
 
-  /** Death of the process (kill -9). Returns the disk that the next process finds. */
+  /** Simulates kill -9. Stops this disk and returns the disk that the next process finds. */
   kill(): SimulatedDisk {
     this.#state = "stopped";
     const next = this.#successor(this.#names);
     next.#durableNames.clear();
     for (const [path, data] of this.#durableNames) next.#durableNames.set(path, data);
-    // Its own list: an operation of this process that ends late must not reach the next one's disk.
+    // Copy the list, so that a late operation of the dead process cannot affect the new disk.
     next.#nameChanges = [...this.#nameChanges];
     return next;
   }
 
   /**
-   * The power goes after `changes` more writes, syncs, truncates or changes of names: the last of
-   * them is still in flight then, and everything fails from there. crash() gives the next disk.
+   * Cuts the power after `changes` more writes, syncs, truncates or name changes. The last change
+   * is still in flight at that moment, and all later operations fail. Call crash() to get the next
+   * disk.
    */
   powerOffAfter(changes: number): void {
     this.#changesUntilPowerOff = changes;
   }
 
-  /** After a power loss, or the end of the process: every operation fails. */
+  /** Whether a power loss or kill() has stopped this disk, so that every operation fails. */
   get isStopped(): boolean {
     return this.#state === "stopped";
   }
 
-  /** The next operation of this kind fails with the system error `code` ("EIO"). Calls add up. */
+  /**
+   * Makes the next operation of this kind fail with `code`, such as "EIO". Each call queues one
+   * failure.
+   */
   failNext(operation: DiskOperation, code: string): void {
     pushTo(this.#failures, operation, code);
   }
 
-  /** Turns over one bit, silently, in what is seen and in what is durable. */
+  /** Silently flips one bit in both the visible and the durable contents of a file. */
   flipBit(path: string, offset: number, bit: number): void {
     const data = this.#names.get(normal(path));
     assert(data !== undefined, `No file ${path} to flip a bit in`);
     data.flipBit(offset, bit);
   }
 
-  /** From now on files may take up this many bytes together; more is ENOSPC. */
+  /** Limits the total size of all files. Writes beyond the limit fail with ENOSPC. */
   setCapacity(bytes: number): void {
     this.#capacity = bytes;
   }
 
-  /** Bytes that the files take up together. */
+  /** The total size of all files in bytes. */
   get usedBytes(): number {
     let bytes = 0;
     for (const data of new Set(this.#names.values())) bytes += data.size;
@@ -281,9 +286,12 @@ export class SimulatedDisk implements Disk {
     };
   }
 
-  // --- For its files -------------------------------------------------------------------------
+  // --- Methods for SimulatedFile -------------------------------------------------------------
 
-  /** The start of every operation: fails on a dead disk, and after failNext(). */
+  /**
+   * Starts an asynchronous operation. Rejects if the disk is stopped or failNext() has queued a
+   * failure.
+   */
   async enter(operation: DiskOperation | undefined, path: string): Promise<void> {
     this.refuseIfStopped(operation, path);
     const code = operation === undefined ? undefined : this.#failures.get(operation)?.shift();
@@ -293,7 +301,10 @@ export class SimulatedDisk implements Disk {
     this.refuseIfStopped(operation, path);
   }
 
-  /** As enter(), for operations that take effect when called: throws instead of rejecting. */
+  /**
+   * Starts a change synchronously. Throws if the disk is stopped, and returns any code from
+   * failNext().
+   */
   enterNow(operation: DiskOperation, path: string): string | undefined {
     this.refuseIfStopped(operation, path);
     this.#countChange();
@@ -305,7 +316,7 @@ export class SimulatedDisk implements Disk {
     throw systemError("EIO", `${operation ?? "access"} on a stopped machine`, path);
   }
 
-  /** Making changes of a file durable failed. */
+  /** Simulates a failed sync of `changes`, which leaves a random part of them durable. */
   fail(data: SimulatedFileData, changes: readonly FileChange[]): void {
     data.fail(changes, this.#random);
   }
@@ -324,7 +335,7 @@ export class SimulatedDisk implements Disk {
     return this.#capacity - this.usedBytes;
   }
 
-  /** The file's bytes; for writing it is created if it is missing. */
+  /** Returns the file's data. In "write" mode, a missing file is created. */
   #dataOf(path: string, mode: OpenOptions["mode"]): SimulatedFileData {
     const name = normal(path);
     const known = this.#names.get(name);
@@ -385,7 +396,7 @@ class SimulatedFile implements DiskFile {
   async write(chunks: readonly Uint8Array[], position: number): Promise<void> {
     this.#requireWritable("write");
     const failure = this.#disk.enterNow("write", this.path);
-    // Either the write itself fails, or only making it durable.
+    // An injected failure hits either the write itself or only the sync that follows it.
     const isWritten = failure === undefined || (this.#durableWrites && this.#disk.flipCoin());
     const bytes = isWritten ? Buffer.concat(chunks) : Buffer.alloc(0);
     const endMax = this.#data.size + Math.max(0, this.#disk.roomBytes());
@@ -457,7 +468,7 @@ function isChange(operation: DiskOperation): boolean {
   return operation === "remove" || operation === "rename" || operation === "syncDirectory";
 }
 
-/** One spelling for each path: no doubled slashes, none at the end, no leading "./". */
+/** Normalizes a path by removing repeated slashes, a trailing slash and "." components. */
 function normal(path: string): string {
   const parts = path.split("/").filter((part) => part !== "" && part !== ".");
   return (path.startsWith("/") ? "/" : "") + parts.join("/");
@@ -468,7 +479,7 @@ function parentOf(name: string): string {
   return slash === 0 ? "/" : slash < 0 ? "" : name.slice(0, slash);
 }
 
-/** An error as node:fs throws it; `operation` says what was attempted. */
+/** Builds an error that looks like one from node:fs. */
 function systemError(
   code: string,
   operation: string | undefined,

@@ -1,6 +1,6 @@
 /**
- * The bytes of one simulated file: what is seen, what is durable, and the changes between the two.
- * Part of simulated-disk.ts, which says what happens when.
+ * Holds the contents of one simulated file: the visible bytes, the durable bytes, and the changes
+ * between them. simulated-disk.ts describes the fault model.
  */
 import { assert } from "../base/assert.ts";
 import type { Random } from "./random.ts";
@@ -9,12 +9,13 @@ import type { Random } from "./random.ts";
 const sectorBytes = 512;
 
 /**
- * A change that is seen. A sync makes it settled, and it is durable once all before it are; or it
- * failed: parts of it may be durable, and the rest never will be.
+ * A change that is already visible to readers. A sync marks it "settled", and it moves to the
+ * durable image once all earlier changes have. If it is "failed", some parts may be durable but the
+ * rest never will be.
  */
 export interface FileChange {
   readonly kind: "write" | "truncate";
-  /** Position of a write, new size of a truncate. */
+  /** The offset of a write, or the new size for a truncate. */
   readonly position: number;
   readonly bytes: Buffer;
   state: "unsynced" | "settled" | "failed";
@@ -48,7 +49,10 @@ class Image {
 export class SimulatedFileData {
   readonly #seen = new Image();
   #durable = new Image();
-  /** In the order they were made. Starts with an unsynced one: settled ones move to #durable. */
+  /**
+   * The pending changes, oldest first. The first is always unsynced, as settled ones move to
+   * #durable.
+   */
   #changes: FileChange[] = [];
 
   get size(): number {
@@ -62,7 +66,7 @@ export class SimulatedFileData {
     return end - position;
   }
 
-  /** The bytes become the file's: the caller must not change them any more. */
+  /** Writes to the visible image. The file keeps the buffer, so the caller must not modify it. */
   write(bytes: Buffer, position: number): FileChange {
     return this.#change({ kind: "write", position, bytes, state: "unsynced" });
   }
@@ -71,12 +75,12 @@ export class SimulatedFileData {
     return this.#change({ kind: "truncate", position: size, bytes: noBytes, state: "unsynced" });
   }
 
-  /** The changes that a sync which starts now covers. */
+  /** Returns the changes that a sync starting now would cover. */
   unsynced(): readonly FileChange[] {
     return this.#changes.filter(({ state }) => state === "unsynced");
   }
 
-  /** The change survives power loss from now on, unless it failed before. */
+  /** Marks a change as synced so that it survives a power loss, unless it has already failed. */
   settle(change: FileChange): void {
     if (change.state === "unsynced") change.state = "settled";
     this.#applySettled();
@@ -93,9 +97,9 @@ export class SimulatedFileData {
   }
 
   /**
-   * Making the changes durable failed. They are seen as before, but of a write only what `random`
-   * leaves of it is durable, and no later sync covers the rest. A size that was set stays unsynced:
-   * file systems keep it for their journal, and write nothing at all any more when that fails.
+   * Simulates a failed sync. The changes stay visible, but only a random part of each write is
+   * durable, and no later sync covers the rest. A truncate stays unsynced, because file systems
+   * record it in their journal and stop writing altogether if that fails.
    */
   fail(changes: readonly FileChange[], random: Random): void {
     for (const change of changes) {
@@ -117,7 +121,7 @@ export class SimulatedFileData {
     }
   }
 
-  /** What is seen becomes what a power loss leaves: `random` decides on every unsynced change. */
+  /** Simulates a power loss: each unsynced change is randomly kept, torn or lost. */
   losePower(random: Random): void {
     for (const change of this.#changes) {
       if (change.state === "settled") apply(this.#durable, change);
@@ -145,12 +149,14 @@ function apply(image: Image, change: FileChange): void {
 function applyMaybe(image: Image, change: FileChange, random: Random): void {
   for (const part of partsLeft(change, random)) apply(image, part);
   if (change.kind === "truncate") return;
-  // The size may have become durable without the bytes: they are zeros then.
+  // The new file size may have become durable without the data, which then reads as zeros.
   const end = change.position + change.bytes.length;
   if (random.below(2) === 0 && end > image.size) image.write(noBytes, end);
 }
 
-/** The part of an unsynced change that became durable: nothing, all, or some sectors. */
+/**
+ * Randomly picks the part of an unsynced change that became durable: none, all, or some sectors.
+ */
 function partsLeft(change: FileChange, random: Random): FileChange[] {
   const fate = random.below(3);
   if (fate === 0) return [];

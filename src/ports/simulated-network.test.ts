@@ -17,7 +17,7 @@ async function connected(seed: number) {
   return { clock, server, client, got, channel: await client.connect("a") };
 }
 
-test("SimulatedNetwork brings all bytes in order, later", async () => {
+test("SimulatedNetwork delivers all bytes in order, asynchronously", async () => {
   const { clock, channel, got } = await connected(1);
   for (const word of ["one ", "two ", "three"]) channel.write(Buffer.from(word));
   assert.deepEqual([got.text, channel.waitingBytes], ["", 13]);
@@ -25,10 +25,11 @@ test("SimulatedNetwork brings all bytes in order, later", async () => {
   assert.deepEqual(got, { text: "one two three", ends: 0 });
 });
 
-test("of what a process sent last, any beginning may arrive", async () => {
+test("any prefix of the last bytes that a process sent may arrive", async () => {
   const beginnings = ["", "a", "ab", "abc", "abcd", "abcde", "abcdef"];
   const seen = new Set<string>();
-  // The five rarest have a chance of 1/39 each: 1,000 samples miss one with a chance of 3e-11.
+  // The five rarest outcomes have a probability of 1/39 each, so 1,000 samples miss one with p =
+  // 3e-11.
   for (const seed of seeds(1_000)) {
     const { clock, client, channel, got } = await connected(seed);
     channel.write(Buffer.from("abcdef"));

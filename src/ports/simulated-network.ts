@@ -1,23 +1,23 @@
 /**
- * Channels inside one process, for tests. Bytes arrive late and in pieces, and of what is on its
- * way when a channel ends, only a beginning does.
+ * An in-process network for tests. It delays and fragments writes. When a channel closes, only a
+ * random prefix of the bytes in flight arrives.
  */
 import type { Clock } from "./clock.ts";
 import type { Channel, ChannelReader, Listening, Network } from "./network.ts";
 import type { Random } from "./random.ts";
 
-/** The network as one process has it. */
+/** One simulated process's view of the network. */
 export interface SimulatedHost extends Network {
-  /** Ends its channels, as a fault of the network does. */
+  /** Closes all of the host's channels, as a network failure would. */
   cut(): void;
-  /** The same, and it reaches nobody any more. */
+  /** Closes the host's channels and listeners, and prevents it from opening new ones. */
   die(): void;
 }
 
 interface Wires {
   readonly clock: Clock;
   readonly random: Random;
-  /** 0: bytes arrive in the next turn of the event loop. */
+  /** The maximum delivery delay. With 0, bytes arrive in the next tick of the event loop. */
   readonly delayMsMax: number;
 }
 
@@ -74,7 +74,7 @@ export class SimulatedNetwork {
 class End implements Channel {
   other: End | undefined;
   readonly #wires: Wires;
-  /** On their way to this end; undefined is the end of the channel. */
+  /** The chunks in flight to this endpoint. An undefined entry marks the close of the channel. */
   readonly #coming: (Buffer | undefined)[] = [];
   #reader: ChannelReader | undefined;
   #isPlanned = false;

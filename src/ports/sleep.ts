@@ -6,7 +6,7 @@ export function sleep(clock: Pick<Clock, "after">, delayMs: number): Promise<voi
   return new Promise((resolve) => void clock.after(delayMs, resolve));
 }
 
-/** The result of `work`, or undefined after `ms`. The work is not cancelled. */
+/** Resolves with the result of `work`, or with undefined after `ms`. The work is not cancelled. */
 export async function within<T>(
   clock: Clock,
   ms: number,

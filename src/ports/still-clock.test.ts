@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedClock } from "./simulated-clock.ts";
 import { StillClock } from "./still-clock.ts";
 
-test("StillClock shows the time, and wakes nobody", async () => {
+test("StillClock returns the time but never fires timers", async () => {
   const clock = new SimulatedClock();
   const still = new StillClock(clock);
   const work: Pick<SimulatedClock, "after" | "at"> = still;

@@ -1,6 +1,6 @@
 /**
- * A clock that shows the time and wakes nobody: background work that is made with it never runs.
- * For a database that only reads, on a node that follows.
+ * A clock that returns the time but never fires timers. A follower's read-only database uses it so
+ * that no background work runs.
  */
 import type { WallTimeMs } from "../base/ids.ts";
 import type { Clock, Timer } from "./clock.ts";

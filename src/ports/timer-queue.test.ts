@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TimerQueue } from "./timer-queue.ts";
 
-test("takeDue() gives timers by due time, equals in the order they were added", () => {
+test("takeDue() returns timers by due time, and ties in insertion order", () => {
   const queue = new TimerQueue();
   const taken: string[] = [];
   for (const [due, name] of [
@@ -20,7 +20,7 @@ test("takeDue() gives timers by due time, equals in the order they were added", 
   assert.equal(queue.size, 1);
 });
 
-test("cancel() takes a timer out, once", () => {
+test("cancel() removes a timer and is idempotent", () => {
   const queue = new TimerQueue();
   const first = queue.add(1, () => undefined);
   queue.add(2, () => undefined);

@@ -1,12 +1,12 @@
 /**
- * The waiting timers of a clock, ordered by due time and, among equals, by when they were added.
+ * Holds a clock's pending timers, ordered by due time and then by insertion order.
  *
- * A binary heap with lazy removal: cancel() only marks an entry, because finding it in the heap
- * would cost O(n). Marked entries are dropped when they surface, and all at once when they are more
- * than half of the heap, so that timers which are set and cancelled for ever do not pile up.
+ * The queue is a binary heap with lazy removal: cancel() only marks an entry, because finding it in
+ * the heap would cost O(n). Marked entries are dropped when they reach the top, or all at once when
+ * they make up more than half of the heap, so that cancelled timers do not pile up.
  */
 
-/** A timer in a queue; `cancel` is what a Clock returns. */
+/** A queued timer, which a Clock can return directly as a `Timer`. */
 export interface QueuedTimer {
   readonly due: number;
   cancel(): void;
@@ -16,7 +16,10 @@ class Entry implements QueuedTimer {
   readonly due: number;
   readonly sequence: number;
   readonly #queue: TimerQueue;
-  /** Undefined once the timer fired or was cancelled, so that what it captured can be freed. */
+  /**
+   * The callback. It is cleared when the timer fires or is cancelled, so that its closure can be
+   * freed.
+   */
   fire: (() => void) | undefined;
 
   constructor(queue: TimerQueue, place: { due: number; sequence: number }, fire: () => void) {
@@ -41,7 +44,7 @@ export class TimerQueue {
   #sequence = 0;
   #cancelledCount = 0;
 
-  /** Timers that are waiting. */
+  /** The number of pending timers. */
   get size(): number {
     return this.#heap.length - this.#cancelledCount;
   }
@@ -54,13 +57,13 @@ export class TimerQueue {
     return entry;
   }
 
-  /** Due time of the first waiting timer; undefined when none waits. */
+  /** Returns the earliest due time, or undefined if no timer is pending. */
   nextDue(): number | undefined {
     this.#dropCancelledFirst();
     return this.#heap[0]?.due;
   }
 
-  /** Takes the first timer out if it is due at `now`, and returns what it runs. */
+  /** Removes the first timer and returns its callback, if that timer is due at `now`. */
   takeDue(now: number): (() => void) | undefined {
     this.#dropCancelledFirst();
     const first = this.#heap[0];
@@ -71,7 +74,7 @@ export class TimerQueue {
     return fire;
   }
 
-  /** For entries only: one of them was cancelled while it waited. */
+  /** Counts a cancelled timer and compacts the heap if needed. Only Entry.cancel() calls this. */
   noteCancelled(): void {
     this.#cancelledCount++;
     if (this.#heap.length < compactSizeMin) return;

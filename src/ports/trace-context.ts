@@ -1,11 +1,11 @@
 /**
- * W3C Trace Context, as it is in headers, in gRPC's metadata and in the meta of events:
+ * Reads and writes W3C Trace Context in HTTP headers, gRPC metadata and event metadata:
  *
  *   traceparent   version - trace id - span id - flags     2, 32, 16 and 2 hexadecimal digits
  *   tracestate    vendor=value,…
  *
- * The application's propagator is not used: what is stored must be understood by every consumer,
- * and must not hold baggage.
+ * The application's propagator is not used, because every consumer must understand a stored
+ * context, and it must not contain baggage.
  */
 import {
   context,
@@ -24,25 +24,28 @@ export interface TraceFields {
   readonly tracestate?: string;
 }
 
-/** What may have them. */
+/** Headers or metadata that may contain trace context fields. */
 export interface Carrier {
   readonly traceparent?: unknown;
   readonly tracestate?: unknown;
 }
 
-/** Later versions may add fields. */
+/** Matches a traceparent. Later versions of the standard may append more fields. */
 const traceparentForm = /^(?!ff)([\da-f]{2})-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})(-.*)?$/;
-/** What a header can hold: an application may have set anything. */
+/** Matches a tracestate that is safe to send as a header. An application may have set any text. */
 const tracestateForm = /^[ -~]{1,512}$/;
 
-/** Set while a server works on a request: whether its client has sent a context. */
+/**
+ * A context key that is set while serving a request. Its value is whether the client sent a trace
+ * context.
+ */
 const isCallerTracing = createContextKey("cronosdb.caller");
 
 export function isTraceField(name: string): boolean {
   return name === "traceparent" || name === "tracestate";
 }
 
-/** Undefined when there is none, or none that is valid. */
+/** Parses the trace context. Returns undefined if it is missing or invalid. */
 export function readTrace({ traceparent, tracestate }: Carrier): SpanContext | undefined {
   const found = typeof traceparent === "string" ? traceparentForm.exec(traceparent) : null;
   if (found === null) return undefined;
@@ -60,8 +63,8 @@ export function traceFields({ traceId, spanId, traceFlags, traceState }: SpanCon
 }
 
 /**
- * What is passed on of the active span, sampled or not. Nothing of a request whose client does not
- * trace: its events stay as it sent them.
+ * Returns the fields that propagate the active span, whether or not it is sampled. Returns
+ * undefined while serving a client that does not trace, so that its events are stored unchanged.
  */
 export function activeTrace(): TraceFields | undefined {
   if (!isTracing()) return undefined;
@@ -71,14 +74,16 @@ export function activeTrace(): TraceFields | undefined {
   return isSpanContextValid(found) ? traceFields(found) : undefined;
 }
 
-/** A context with this parent, and nothing of the active one. */
+/**
+ * Returns a context that has only this parent span and inherits nothing from the active context.
+ */
 export function continuing(parent: SpanContext | undefined): Context {
   return parent === undefined ? ROOT_CONTEXT : trace.setSpanContext(ROOT_CONTEXT, parent);
 }
 
 export interface ServedRequest {
   readonly span: Span;
-  /** Runs a part of the work on it. */
+  /** Runs `run` with the request's span as the active span. */
   within<T>(run: () => T): T;
 }
 
@@ -95,7 +100,7 @@ export function startRequest(
   return { span, within: (run) => context.with(inside, run) };
 }
 
-/** Whether this is the work of a server on a request. */
+/** Returns whether the caller is running inside a traced server request. */
 export function isServing(): boolean {
   return context.active().getValue(isCallerTracing) !== undefined;
 }

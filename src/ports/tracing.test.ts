@@ -5,14 +5,14 @@ import { CronosError } from "../base/errors.ts";
 import { RealClock } from "./real-clock.ts";
 import { inSpan, inThisTrace, isTracing, recordingSpan, untraced } from "./tracing.ts";
 
-test("without a provider functions are passed on as they are", () => {
+test("callbacks are not wrapped when there is no provider", () => {
   const run = (): void => {};
   assert.equal(isTracing(), false);
   assert.equal(untraced(run), run);
   assert.equal(inThisTrace(run), run);
 });
 
-test("inSpan() has the kind of an error, and not its text", async (t) => {
+test("inSpan() records the type of an error but not its message", async (t) => {
   const spans = new RecordedSpans(t);
   for (const error of [new CronosError("NOT_FOUND", "secret"), new TypeError("secret"), "secret"]) {
     await assert.rejects(
@@ -24,7 +24,7 @@ test("inSpan() has the kind of an error, and not its text", async (t) => {
   assert.doesNotMatch(spans.text, /secret/);
 });
 
-test("what the clock calls is in no trace, and who awaits it stays in its own", async (t) => {
+test("clock callbacks run outside any trace, and code that awaits them keeps its trace", async (t) => {
   const spans = new RecordedSpans(t);
   const clock = new RealClock();
   const plans = [

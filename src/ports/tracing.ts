@@ -1,10 +1,10 @@
 /**
- * The door to OpenTelemetry. Spans go to the provider that is registered in the process: that of
- * the application around an embedded database, or the server's (server/tracing/). Without one
- * isTracing() is false, and nothing else here is called on the way of a request.
+ * The port for OpenTelemetry. Spans go to the provider that is registered in the process, either by
+ * the application that embeds the database or by the server (server/tracing/). Without a provider,
+ * isTracing() is false and requests call nothing else in this file.
  *
- * Spans have names of commands, routes, topics and collections, and codes of errors. They have no
- * keys, ids, values or texts of errors, which quote them.
+ * Spans contain the names of commands, routes, topics and collections, and error codes. They never
+ * contain keys, ids or values, nor error messages, which may quote those.
  */
 import { context, ROOT_CONTEXT, SpanStatusCode, trace } from "@opentelemetry/api";
 import type { Context, Span, SpanOptions } from "@opentelemetry/api";
@@ -13,13 +13,18 @@ import { isCronosError } from "../base/errors.ts";
 import { productVersion } from "../base/product-version.ts";
 import { monotonicTime, wallTime } from "./machine-time.ts";
 
-/** Where all copies of the API meet. It has no function that tells whether there is a provider. */
+/**
+ * The global registry of the OpenTelemetry API. We read it directly, because the API has no
+ * function that reports whether a provider is registered.
+ */
 const registry = Symbol.for("opentelemetry.js.api.1");
 const globals = globalThis as { readonly [registry]?: { readonly trace?: unknown } };
 
-/** The wall clock has whole ms; a greater difference means that it was set. */
+/**
+ * The wall clock has a resolution of 1 ms, so a drift above this limit means that it was adjusted.
+ */
 const DRIFT_MS_MAX = 2;
-/** Wall clock less monotonic time. */
+/** The wall-clock time minus the monotonic time. */
 let lead = 0;
 
 export function isTracing(): boolean {
@@ -27,8 +32,8 @@ export function isTracing(): boolean {
 }
 
 /**
- * Unix ms with fractions. The SDK begins spans at whole ms, which would put a sync of 0.3 ms
- * outside of its request.
+ * Returns fractional Unix ms. The SDK starts spans at whole milliseconds, which could make a 0.3 ms
+ * fsync appear outside of its request's span.
  */
 export function spanTime(): number {
   const monotonic = monotonicTime();
@@ -38,12 +43,12 @@ export function spanTime(): number {
 }
 
 export function startSpan(name: string, options: SpanOptions, parent: Context): Span {
-  // Asked for each time: a tracer that is kept would not notice another provider.
+  // Get the tracer each time, because a cached tracer would not notice a new provider.
   const tracer = trace.getTracer("cronosdb", productVersion);
   return tracer.startSpan(name, { startTime: spanTime(), ...options }, parent);
 }
 
-/** With `errorType` it has failed. */
+/** Ends a span, and marks it as failed if `errorType` is given. */
 export function endSpan(span: Span, errorType?: string, time = spanTime()): void {
   if (errorType !== undefined) {
     span.setAttribute("error.type", errorType).setStatus({ code: SpanStatusCode.ERROR });
@@ -56,7 +61,7 @@ export function errorTypeOf(error: unknown): string {
   return isError(error) ? error.name : "_OTHER";
 }
 
-/** Runs `work` in a new span, which ends with it. */
+/** Runs `work` in a new span, and ends the span when the work settles. */
 export async function inSpan<T>(
   name: string,
   { parent = context.active(), ...options }: SpanOptions & { readonly parent?: Context },
@@ -80,12 +85,15 @@ export function recordingSpan(): Span | undefined {
   return span?.isRecording() === true ? span : undefined;
 }
 
-/** For work that serves many: it must not count as part of the request that happens to begin it. */
+/**
+ * Wraps shared work so that it is not attributed to the trace of the request that happens to start
+ * it.
+ */
 export function untraced<T>(run: () => T): () => T {
   return isTracing() ? () => context.with(ROOT_CONTEXT, run) : run;
 }
 
-/** For a listener that belongs to the present request, whoever calls it. */
+/** Binds a listener to the current trace, regardless of the context from which it is called. */
 export function inThisTrace<T>(listener: (value: T) => void): (value: T) => void {
   return isTracing() ? context.bind(context.active(), listener) : listener;
 }

@@ -1,5 +1,5 @@
 /**
- * Version of the time zone database that this Node has. Another version may know other changes of
- * clocks, and compute other times from the same rule.
+ * The version of Node's time zone database. Another version may have different offset changes, and
+ * therefore compute different times for the same schedule.
  */
 export const zoneRules: string = process.versions["tz"] ?? "";

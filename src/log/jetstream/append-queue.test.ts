@@ -11,7 +11,7 @@ import { encodeRecordHeader } from "../record.ts";
 import { AppendQueue } from "./append-queue.ts";
 import type { OutgoingRecord } from "./append-queue.ts";
 
-/** A stream where the sequences before 17 are taken, and the records of fence 1 begin. */
+/** Sets up a stream with a fence at sequence 1, so that records begin at sequence 17. */
 class Bench {
   readonly clock = new SimulatedClock();
   readonly stream = new SimulatedStream();
@@ -60,7 +60,7 @@ function recordAt(index: number): OutgoingRecord {
   return { ...place, sequence: 16 + index, crc, data: Buffer.concat([bytes, ...chunks]) };
 }
 
-test("AppendQueue answers appends in order", async () => {
+test("AppendQueue resolves appends in order", async () => {
   const bench = new Bench();
   assert.deepEqual(await bench.statuses(bench.push(3)), ["durable", "durable", "durable"]);
   assert.deepEqual(bench.durable, [1, 2, 3]);
@@ -74,7 +74,7 @@ test("AppendQueue finds a record whose acknowledgement was lost", async () => {
   assert.equal(bench.stream.lastSequence, 18);
 });
 
-test("AppendQueue sends a record that was lost for the same sequence again", async () => {
+test("AppendQueue resends a lost record with the same sequence", async () => {
   const bench = new Bench();
   bench.connection.faults = { ...noFaults, lostMessage: 1 };
   const appends = bench.push(3);
@@ -86,7 +86,7 @@ test("AppendQueue sends a record that was lost for the same sequence again", asy
   assert.equal(bench.stream.lastSequence, 19);
 });
 
-test("AppendQueue sends what was pushed while it was in doubt", async () => {
+test("AppendQueue sends records that were pushed while an append was in doubt", async () => {
   const bench = new Bench();
   bench.connection.faults = { ...noFaults, lostMessage: 1 };
   const first = bench.queue.push(recordAt(1));
@@ -99,7 +99,7 @@ test("AppendQueue sends what was pushed while it was in doubt", async () => {
   ]);
 });
 
-test("AppendQueue holds large records back until those before are answered", async () => {
+test("AppendQueue holds large records back until earlier ones are acknowledged", async () => {
   const bench = new Bench();
   const data = Buffer.alloc(7 * 1024 * 1024);
   const appends = [1, 2, 3, 4].map((index) => bench.queue.push({ ...recordAt(index), data }));
@@ -113,16 +113,16 @@ test("AppendQueue holds large records back until those before are answered", asy
   assert.deepEqual(bench.connection.sent, [17, 18, 19, 20]);
 });
 
-test("AppendQueue is FENCED by another writer's message, all at once", async () => {
+test("AppendQueue fails all appends with FENCED after another writer's message", async () => {
   const bench = new Bench();
   bench.stream.apply(17, 0, Buffer.from("a fence"));
-  // The second append is stored after the foreign message, but is not a record either.
+  // The second append is stored after the other writer's message, but does not count as a record.
   assert.deepEqual(await bench.statuses(bench.push(3)), ["FENCED", "FENCED", "FENCED"]);
   assert.equal(bench.broken?.code, "FENCED");
   assert.equal(bench.queue.length, 0);
 });
 
-test("AppendQueue fails what another writer removed before it was looked up", async () => {
+test("AppendQueue fails an append that another writer trimmed before it was checked", async () => {
   const bench = new Bench();
   for (const sequence of [17, 18, 19]) bench.stream.apply(sequence, 0, Buffer.from("a fence"));
   bench.stream.purgeBefore(19);
@@ -130,7 +130,7 @@ test("AppendQueue fails what another writer removed before it was looked up", as
   assert.match(bench.broken?.message ?? "", /another writer has taken over the stream/);
 });
 
-test("AppendQueue fails all behind a refused append with its error", async () => {
+test("AppendQueue fails all appends after a refused one with the same error", async () => {
   const bench = new Bench();
   bench.connection.faults = { ...noFaults, noRoom: 1 };
   const settled = await untilSettled(bench.clock, bench.push(3));
@@ -140,13 +140,13 @@ test("AppendQueue fails all behind a refused append with its error", async () =>
   assert.equal(bench.broken?.code, "DISK_FULL");
 });
 
-test("AppendQueue reports bytes in its place that it did not send as CORRUPTION", async () => {
+test("AppendQueue reports CORRUPTION if its sequence holds bytes that it did not send", async () => {
   const bench = new Bench();
   bench.stream.apply(17, 1, recordAt(9).data);
   assert.deepEqual(await bench.statuses(bench.push(1)), ["CORRUPTION"]);
 });
 
-test("AppendQueue.giveUp() fails what is in doubt, saying that it is not known", async () => {
+test("AppendQueue.giveUp() fails in-doubt appends with an unknown outcome", async () => {
   const bench = new Bench();
   bench.connection.faults = { ...noFaults, lostMessage: 1 };
   const appends = bench.push(2);
@@ -157,7 +157,7 @@ test("AppendQueue.giveUp() fails what is in doubt, saying that it is not known",
   await untilSettled(bench.clock, bench.queue.whenEmpty());
 });
 
-test("AppendQueue fails what is in doubt when the connection is closed for good", async () => {
+test("AppendQueue fails in-doubt appends when the connection is closed permanently", async () => {
   const bench = new Bench();
   bench.connection.faults = { ...noFaults, lostMessage: 1 };
   const appends = bench.push(1);

@@ -1,24 +1,25 @@
 /**
- * The appends that are in flight. Each is sent at once, for one sequence, under the condition that
- * the sequence before it is the newest; they are answered in order.
+ * Tracks the appends that are in flight to JetStream. Each is sent immediately for a specific
+ * sequence, on the condition that the preceding sequence is the stream's newest. Appends resolve in
+ * order.
  *
  *            all stored, in order
  *   flowing ─────────────────────> flowing
- *      │ an answer other than "stored"
+ *      │ a reply other than "stored"
  *      v
- *   doubtful: wait until every message sent so far is answered or given up
- *      │ ──> look at the stream, from the oldest append on:
- *      │       it is there, and ours       answered: durable
- *      │       another writer's is there   FENCED, all fail
- *      │       nothing is there yet        wait; send the same bytes for the same sequence again
- *      │ ──> all answered: flowing
- *      └ ──> refused for good (disk full): the oldest and all behind it fail: broken
+ *   in doubt: wait until every message sent so far has a reply or has timed out
+ *      │ ──> check the stream, starting with the oldest append:
+ *      │       our message is there        the append is durable
+ *      │       another writer's is there   all appends fail with FENCED
+ *      │       nothing is there yet        wait, then resend the same bytes for the same sequence
+ *      │ ──> all resolved: flowing
+ *      └ ──> permanently refused (disk full): all appends fail, and the queue is broken
  *
- * Why sending again is not blind: a sequence can be filled once, and until it is, both copies carry
- * the same bytes, so it does not matter which of them arrives, or when. A copy that arrives after
- * the sequence was filled is refused. What is sent for a sequence never changes under one fence.
+ * Resending is safe because a sequence can be filled only once and both copies carry the same
+ * bytes. It does not matter which copy arrives first; the other is refused. Under one fence, the
+ * bytes for a sequence never change.
  *
- * While the cluster has no majority an append stays in doubt: there is no truthful answer earlier.
+ * While the cluster has no majority, an append stays in doubt, because its outcome cannot be known.
  */
 import { assert } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
@@ -31,25 +32,28 @@ import { recordOf, streamCorruption } from "./message.ts";
 import type { PublishOutcome, ShardStream, StreamMessage } from "./shard-stream.ts";
 import { fencedError } from "./take-over.ts";
 
-/** The maximum is also how long appends may stay paused after a new leader is elected. */
+/** The delay between resends. The maximum bounds how long appends stay paused after an election. */
 const backoff = { firstMs: 20, maxMs: 250 };
-/** Longer than a server that was cut off takes itself for the leader of the stream. */
+/**
+ * How long acknowledged messages may seem missing before they count as lost. This exceeds the time
+ * for which a partitioned server still believes that it leads the stream.
+ */
 const shortMsMax = 20_000;
 
 /**
- * Most unacknowledged bytes, unless a single record is larger. More would wait in the servers'
- * queues for longer than our timeout, and be resent needlessly.
+ * The limit on unacknowledged bytes, which only a single record may exceed. More data would wait in
+ * the servers' queues for longer than our timeout, and be resent needlessly.
  */
 const unansweredBytesMax = 16 * 1024 * 1024;
 
-/** A record on its way into the stream. */
+/** A record that is being appended to the stream. */
 export interface OutgoingRecord {
   readonly sequence: number;
   readonly index: LogIndex;
   readonly time: number;
   readonly epoch: Epoch;
   readonly crc: number;
-  /** The whole record. Ours alone: it may be sent again. */
+  /** The encoded record. The queue owns this buffer, because it may have to resend it. */
   readonly data: Uint8Array;
 }
 
@@ -58,7 +62,7 @@ interface QueueEntry {
   readonly queuedAt: number;
   readonly resolve: () => void;
   readonly reject: (error: CronosError) => void;
-  /** Undefined until it is sent. */
+  /** Resolves when the publish request has an outcome. Undefined until the record is sent. */
   sending: Promise<void> | undefined;
   outcome: PublishOutcome | undefined;
 }
@@ -71,7 +75,7 @@ export interface AppendQueueOptions {
   readonly epoch: Epoch;
   /** Called in order, before the append resolves. */
   readonly onDurable: (record: OutgoingRecord, durationMs: number) => void;
-  /** Called before the appends are rejected; the queue cannot be used afterwards. */
+  /** Called on a fatal error, before the appends are rejected. The queue is unusable afterwards. */
   readonly onBroken: (error: CronosError) => void;
 }
 
@@ -80,7 +84,10 @@ export class AppendQueue {
   readonly #entries: QueueEntry[] = [];
   #unansweredBytes = 0;
   #isDoubtful = false;
-  /** Since when the stream seems to end before messages that it has acknowledged. */
+  /**
+   * The monotonic time since which acknowledged messages have been missing from the end of the
+   * stream.
+   */
   #shortSince: number | undefined;
   /** The newest record that was acknowledged. */
   #previous: Pick<OutgoingRecord, "sequence" | "crc"> | undefined;
@@ -120,7 +127,7 @@ export class AppendQueue {
     });
   }
 
-  /** Appends with an unknown outcome fail, with an error that says so. */
+  /** Fails all pending appends with an error which says that their outcome is unknown. */
   giveUp(): void {
     if (this.#entries.length > 0) this.#fail(this.#unknownError("the log was closed"));
   }
@@ -154,7 +161,10 @@ export class AppendQueue {
     } else this.#sendWaiting();
   }
 
-  /** Only from the front: what is behind an append that is not known to be stored may be void. */
+  /**
+   * Resolves stored appends from the front of the queue only. An append that follows an unconfirmed
+   * one may have landed in another writer's fence, where it is void.
+   */
   #takeStored(): void {
     for (let oldest = this.#entries[0]; oldest !== undefined && isStored(oldest);) {
       this.#takeOldest();
@@ -180,7 +190,8 @@ export class AppendQueue {
       if (failure !== undefined) this.#fail(failure);
       if (this.#entries.every((entry) => entry.sending === undefined)) break;
       await sleep(this.#options.clock, backoffMs(backoff, retries));
-      // After a loss another writer fills the stream again, and the condition would hold once.
+      // Do not resend while messages seem lost. Another writer could refill the stream, and our
+      // sequence condition would then match by accident.
       if (this.#shortSince !== undefined) continue;
       for (const entry of this.#entries) {
         if (isStored(entry)) continue;
@@ -193,7 +204,7 @@ export class AppendQueue {
     this.#sendWaiting();
   }
 
-  /** Why the oldest append cannot succeed any more, if that is known. */
+  /** Returns the error that prevents the oldest append from ever succeeding, if one is known. */
   #refusal(): CronosError | undefined {
     const outcome = this.#entries[0]?.outcome;
     if (outcome?.kind === "refused") return outcome.error;
@@ -202,13 +213,16 @@ export class AppendQueue {
       : undefined;
   }
 
-  /** Answers the appends that are in the stream after all; returns why the others cannot be. */
+  /**
+   * Reads the stream and resolves the in-doubt appends that were stored. Returns an error if the
+   * remaining appends cannot succeed.
+   */
   async #lookBack(): Promise<CronosError | undefined> {
     for (;;) {
       const oldest = this.#entries[0];
       if (oldest?.sending === undefined) return undefined;
-      // No answer is treated like a missing message: look again later. Only the leader is asked:
-      // after a partition, another copy may have a message that the majority has not.
+      // Treat a failed request like a missing message, and check again later. Ask only the leader,
+      // because after a partition another replica may have a message that the majority lacks.
       const message = await this.#options.stream
         .get(oldest.record.sequence, "leader")
         .catch(() => null);
@@ -220,7 +234,10 @@ export class AppendQueue {
     }
   }
 
-  /** Only another writer removes what was not acknowledged here: no look back will ever show it. */
+  /**
+   * Checks why a record is missing. Returns an error if the stream has lost messages, or if another
+   * writer has trimmed the sequence, so that its outcome can never be determined.
+   */
   async #removal({ sequence }: OutgoingRecord): Promise<CronosError | undefined> {
     const state = await this.#options.stream.state().catch(() => undefined);
     if (state === undefined) return undefined;
@@ -230,7 +247,9 @@ export class AppendQueue {
     return this.#unknownError("another writer has taken over the stream and removed its records");
   }
 
-  /** Fails if the stream has lost our newest record, and has another message in its place. */
+  /**
+   * Returns an error if the stream has lost our newest acknowledged record and reused its sequence.
+   */
   async #replacement(): Promise<CronosError | undefined> {
     const previous = this.#previous;
     if (previous === undefined) return undefined;
@@ -238,7 +257,7 @@ export class AppendQueue {
     return message === null ? undefined : this.#mismatch(previous, message);
   }
 
-  /** Acknowledged messages seem to be gone, and nothing can be stored after them. */
+  /** Returns CORRUPTION once acknowledged messages have been missing for `shortMsMax`. */
   #loss(lastSequence: number): CronosError | undefined {
     const now = this.#options.clock.monotonic();
     if (now - (this.#shortSince ??= now) < shortMsMax) return undefined;

@@ -3,10 +3,16 @@
  * several databases can share a NATS account, and permissions can keep them apart.
  */
 
-/** Its prefix has no name, as in the releases that had no names. */
+/**
+ * The default cluster's prefix omits the name, for compatibility with releases without cluster
+ * names.
+ */
 export const defaultClusterName = "default";
 
-/** Lower case only: a stream is a directory, and some file systems ignore case. */
+/**
+ * Names must be lowercase, because NATS stores a stream as a directory and some file systems ignore
+ * case.
+ */
 export const clusterNamePattern = /^[a-z0-9][a-z0-9_-]{0,31}$/;
 
 export interface InCluster {
@@ -14,12 +20,18 @@ export interface InCluster {
   readonly clusterName?: string | undefined;
 }
 
-/** The beginning of each stream's name, and the first token of each subject. */
+/**
+ * Returns the cluster's prefix, which starts each stream name and is the first token of each
+ * subject.
+ */
 export function prefixOf({ clusterName = defaultClusterName }: InCluster): string {
   return clusterName === defaultClusterName ? "cronosdb" : `cronosdb-${clusterName}`;
 }
 
-/** Replies contain rows, too. The default is that of NATS, which existing permissions allow. */
+/**
+ * Returns the prefix of reply subjects, which is per cluster because replies also contain data. The
+ * default cluster keeps NATS's default, which existing permissions allow.
+ */
 export function inboxPrefixOf({ clusterName = defaultClusterName }: InCluster): string {
   return clusterName === defaultClusterName ? "_INBOX" : `${prefixOf({ clusterName })}.inbox`;
 }

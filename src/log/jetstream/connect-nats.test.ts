@@ -9,7 +9,7 @@ import { until } from "../../../test/support/until.ts";
 import { connectNats } from "./connect-nats.ts";
 import { isNatsAddress, shownAddress } from "./nats-address.ts";
 
-test("isNatsAddress() takes a host, with a port and a user if need be", () => {
+test("isNatsAddress() accepts a host with an optional port and user", () => {
   const cases: readonly (readonly [string, boolean])[] = [
     ["a", true],
     ["a:4222", true],
@@ -53,7 +53,7 @@ test("connectNats() can later use the servers that were down at its start", asyn
   if (program === undefined) return;
   const { address } = await startBroker(t, { program });
   const port = Number(address.split(":").at(-1));
-  // The client tries them in random order, so most runs meet one of these first.
+  // The client tries servers in random order, so most runs reach an unavailable one first.
   const links = await Promise.all(Array.from({ length: 20 }, () => NetworkLink.to(port)));
   t.after(() => links.forEach((link) => link.close()));
   for (const link of links) link.state = "refused";

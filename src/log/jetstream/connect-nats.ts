@@ -1,4 +1,6 @@
-/** The settings that the log needs of its connection to NATS. */
+/**
+ * Opens NATS connections with the reconnect, TLS and authentication settings that the log needs.
+ */
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { checkServerIdentity } from "node:tls";
@@ -11,7 +13,9 @@ import type { InCluster } from "./cluster-name.ts";
 import { hostAndPort, readNatsAddress, shownAddress } from "./nats-address.ts";
 import { REQUEST_MS } from "./shard-stream.ts";
 
-/** A handshake has so many times the timeout: a server that hangs must not delay the next one. */
+/**
+ * The handshake timeout, in request timeouts. It is short so that a hung server is soon skipped.
+ */
 const HANDSHAKE_TIMEOUTS = 2;
 
 /**
@@ -19,42 +23,47 @@ const HANDSHAKE_TIMEOUTS = 2;
  * process runs.
  */
 export interface NatsTls {
-  /** The authorities that the servers' certificates are signed by; absent: those of the system. */
+  /** The certificate authorities for verifying the servers. Default: the system's authorities. */
   readonly ca?: string | undefined;
-  /** The certificate that this client shows, and its key. */
+  /** The client certificate. `key` is its private key. */
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
-  /** The servers have `handshake_first`: they send nothing before the TLS handshake. */
+  /** Whether the servers use `handshake_first`, and so send nothing before the TLS handshake. */
   readonly isFirst?: boolean | undefined;
 }
 
 /** The secret key of a NATS user. */
 export interface NatsCredentials {
   readonly seed: string;
-  /** From a creds file; absent: the servers know the public key. */
+  /**
+   * The user JWT from a creds file. It is omitted if the servers are configured with the public
+   * key.
+   */
   readonly jwt?: string | undefined;
 }
 
-/** Which server the next attempt to connect uses, as "host:port". Each attempt clears it. */
+/** The "host:port" of the server to try on the next connection attempt. Each attempt clears it. */
 export interface ServerPreference {
   next: string | undefined;
 }
 
 export interface NatsOptions extends InCluster {
   readonly tls?: NatsTls | undefined;
-  /** Called for each connection, so that they can be renewed. It must not throw. */
+  /**
+   * Returns the credentials. It is called for each connection to allow rotation, and must not
+   * throw.
+   */
   readonly credentials?: (() => NatsCredentials) | undefined;
-  /** Of a request. Default: REQUEST_MS. */
+  /** The request timeout. Default: REQUEST_MS. */
   readonly timeoutMs?: number | undefined;
 }
 
 /**
- * Connects to a NATS cluster. `servers` are addresses of any of its servers, `host:port`,
- * `nats://user:password@host:port` or `nats://token@host:port`; the others are learnt. One login is
- * for all of them. With `tls`, or when one of them begins with tls://, no server is spoken to
- * without encryption.
- * The connection heals itself for as long as it is not closed: appends wait for it, so it must
- * never give up on its own. One connection can serve many shards.
+ * Connects to a NATS cluster. `servers` lists some of its servers as `host:port`,
+ * `nats://user:password@host:port` or `nats://token@host:port`; the rest are discovered. The same
+ * login is used for all servers. With `tls`, or if any address begins with tls://, all connections
+ * are encrypted. The client reconnects indefinitely until it is closed, because appends wait for
+ * it. One connection can serve many shards.
  */
 export async function connectNats(
   servers: readonly string[],
@@ -69,7 +78,7 @@ export async function connectNats(
     // By default the client gives up when its login is refused twice, as during a change of users.
     ignoreAuthErrorAbort: true,
     reconnectTimeWait: 250,
-    // An unreachable server is detected after 2 of these.
+    // An unreachable server is detected after two ping intervals.
     pingInterval: 3_000,
     maxPingOut: 2,
   });
@@ -85,8 +94,8 @@ function restoreServers(connection: NatsConnection, servers: readonly string[]):
 }
 
 /**
- * Rejects with what is wrong at all servers. A connection that never gives up would not say so: a
- * server that wants another certificate only ends it, again and again.
+ * Checks that at least one server is reachable, or rejects with the errors of all servers. The main
+ * connection retries forever, so it would hide a problem such as a rejected certificate.
  */
 async function reachOne(servers: readonly string[], options: NatsOptions): Promise<void> {
   const attempts = servers.map(async (server) => {
@@ -101,7 +110,7 @@ async function reachOne(servers: readonly string[], options: NatsOptions): Promi
   }
 }
 
-/** Connects to the first of the servers and no other, to ask it something. */
+/** Connects only to the first of `servers`, without reconnecting, for one-off requests. */
 export function connectNatsServer(
   servers: readonly [string, ...string[]],
   options: NatsOptions,
@@ -155,14 +164,14 @@ function tlsOptions(chosenHost: () => string, tls: NatsTls = {}) {
   const checkIdentity = (name: string, certificate: PeerCertificate): Error | undefined => {
     const problem = checkServerIdentity(name, certificate);
     const host = chosenHost();
-    // The name still counts: servers that were learnt by address have that of a configured one,
-    // and earlier releases accepted only "localhost" for an address.
+    // A match on the host name is also accepted: discovered servers are checked against a
+    // configured server's name, and earlier releases accepted only "localhost" for an IP address.
     if (problem === undefined || isIP(host) === 0) return problem;
     if (new X509Certificate(certificate.raw).checkIP(host) !== undefined) return undefined;
     const names = certificate.subjectaltname ?? "no address";
     return new Error(`the certificate of ${host} is not for this address, but for ${names}`);
   };
-  // The client passes on to Node what it does not know itself.
+  // The NATS client forwards TLS options that it does not recognize to Node.
   const passed = { checkServerIdentity: checkIdentity, handshakeFirst: tls.isFirst === true };
   return { ...fileOptions(tls), ...passed };
 }

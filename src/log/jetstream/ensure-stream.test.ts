@@ -20,7 +20,9 @@ const electing = refusal(10008, "JetStream system temporarily unavailable");
 const notFound = refusal(10059, "stream not found");
 const inUse = refusal(10058, "stream name already in use");
 
-/** Servers that give these errors in turn, whatever is asked, and then the stream. */
+/**
+ * Fakes servers that reply to requests with the given errors in order, and then with the stream.
+ */
 function ensure(errors: readonly Error[]) {
   const clock = new SimulatedClock();
   const left = [...errors];

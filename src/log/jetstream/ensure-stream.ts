@@ -13,24 +13,32 @@ import type { Clock } from "../../ports/clock.ts";
 import { checkConfig, checkSettings, requiredConfig } from "./stream-config.ts";
 import type { ShardStreamSettings } from "./stream-config.ts";
 
-/** JetStream system temporarily unavailable. */
+/** JetStream's error code for "JetStream system temporarily unavailable". */
 const electingCode = 10008;
-/** Stream name already in use with a different configuration. */
+/** JetStream's error code for "stream name already in use with a different configuration". */
 const nameInUseCode = 10058;
-/** Account requires a stream config to have max bytes set. */
+/** JetStream's error code for "account requires a stream config to have max bytes set". */
 const limitRequiredCode = 10113;
 
-/** An election takes up to 10 s, and that of JetStream may be followed by that of the stream. */
+/**
+ * The timeout for opening. It covers two elections of up to 10 s: JetStream's and then the
+ * stream's.
+ */
 const OPEN_MS_MAX = 30_000;
 const RETRY_MS = 250;
-/** Doubled for each attempt: a dropped request is soon repeated, and a slow server gets time. */
+/**
+ * The timeout doubles with each attempt, so dropped requests are retried soon but slow servers get
+ * time.
+ */
 const REQUEST_TIMEOUT = { firstMs: 1_000, maxMs: 4_000 };
-/** The answer comes when the new stream has its leader. */
+/**
+ * The timeout for creating a stream. The reply arrives only after the stream has elected a leader.
+ */
 const CREATE_MS_MAX = 15_000;
 
 export interface StreamServers {
   readonly clock: Clock;
-  /** JetStream's interface, whose requests time out after `timeoutMs`. */
+  /** Returns the JetStream stream API with a request timeout of `timeoutMs`. */
   readonly streams: (timeoutMs: number) => Promise<Pick<StreamAPI, "add" | "info">>;
   /** Called once if the servers answer that they have no leader. */
   readonly warn?: ((message: string) => void) | undefined;
@@ -43,9 +51,9 @@ interface WantedStream extends Pick<ShardStreamSettings, "bytesMax"> {
 }
 
 /**
- * Creates the stream if it does not exist. Throws INVALID_ARGUMENT if it exists with settings that
- * would not keep the log, naming each, and UNAVAILABLE if it cannot be created. Resolves with the
- * time at which it was made: one that was deleted and made again is another one.
+ * Creates the stream if it does not exist, and resolves with its creation time, which distinguishes
+ * it from an earlier stream with the same name. Throws INVALID_ARGUMENT, listing the problems, if
+ * its settings could lose records, and UNAVAILABLE if it cannot be created.
  */
 export async function ensureStream(
   servers: StreamServers,
@@ -58,7 +66,7 @@ export async function ensureStream(
     const text = `Cannot open stream ${required.name}: ${String(error)}${adviceFor(error)}`;
     throw new CronosError("UNAVAILABLE", text, {
       cause: error,
-      // Another attempt would not help with a permission.
+      // Retrying does not help after a permission error.
       details: { stream: required.name, replicas: settings.replicas, mayPass: !isDenied(error) },
     });
   });
@@ -99,7 +107,7 @@ async function findOrCreate(
       return creating.add({ ...required, max_bytes: bytesMax });
     });
   } catch (error) {
-    // Another process was faster; the caller checks whether its stream fits.
+    // Another process created the stream first. The caller validates its settings.
     if (hasCode(error, nameInUseCode)) return await find();
     throw error;
   }
@@ -108,7 +116,7 @@ async function findOrCreate(
 const lessStorage =
   "allow JetStream more storage, or lower --cluster-max-bytes if the account requires limits";
 
-/** JetStream's numbers of what an operator can change, and how. */
+/** Advice for operators, by JetStream error code. */
 const advice: ReadonlyMap<number, string> = new Map([
   [10005, "the copies need as many servers with JetStream: are all of them running?"],
   [10074, "the servers need a `cluster` block, each with the routes to the others"],
@@ -127,7 +135,7 @@ function adviceFor(error: unknown): string {
 }
 
 export function isDenied(error: unknown): boolean {
-  // The client wraps some errors of a request in others.
+  // The NATS client sometimes wraps a request's error, so check the cause as well.
   const cause = isError(error) ? error.cause : undefined;
   return [error, cause].some((each) => each instanceof PermissionViolationError);
 }
@@ -136,7 +144,7 @@ export function isStreamMissing(error: unknown): boolean {
   return hasCode(error, JetStreamApiCodes.StreamNotFound);
 }
 
-/** For the log and the status. */
+/** Returns the message about missing streams that appears in the server's log and status. */
 export function missingStreamsText(streams: readonly string[]): string {
   return (
     `The NATS servers no longer have stream ${streams.join(", ")}: it was deleted, or they have ` +

@@ -1,39 +1,39 @@
 /**
- * A fence: the message by which a writer takes a shard's stream over. Little-endian:
+ * Encodes fences. A fence is the message with which a writer takes over a shard's stream.
+ * Little-endian:
  *
  *   0   4  crc32 of every byte from 4 on
  *   4   4  "CDF1"
- *   8   8  sequence: where in the stream this fence is
- *   16  8  previous: sequence of the fence before; 0 in the first one
+ *   8   8  sequence: the position of this fence in the stream
+ *   16  8  previous: sequence of the previous fence; 0 in the first one
  *   24  8  next index: index of the first record written under this fence
- *   32  8  head sequence: where record (next index - 1) is; 0 when the stream has no records yet
+ *   32  8  head sequence: sequence of record (next index - 1); 0 when the stream has no records yet
  *   40  4  head crc: that record's crc; 0 when there is none
  *   44  4  epoch: leadership number of the writer
- *   48  16 writer: random id, by which a writer knows its own fence
+ *   48  16 writer: random id, by which a writer recognizes its own fence
  *
- * A log that was in files before begins in the middle: its first fence has the next index and the
- * crc of a record that is not in the stream.
+ * If a log was migrated from files, its first fence continues that log: it has the next index, and
+ * the crc of a record that is not in the stream.
  *
- * What a fence does: the `fenceSpan` sequences that start with it hold no records, whatever is in
- * them. The fence is the first; the writer fills the others with empty messages before it appends.
+ * A fence and the sequences after it, `fenceSpan` in all, are void: readers never treat their
+ * messages as records. The writer fills them with empty messages before it appends.
  *
  *   ... record 41, record 42 | fence, void × 15 | record 43, record 44 ...
  *                              F                  F + 16
  *
- * Why: each append is conditional on the sequence before it, but a writer has up to 16 of them on
- * the way. When another writer's message takes the place of the first, the condition of the second
- * holds: a deposed writer's delayed message would become a record, with a hole before it. Every
- * message that can still be on its way when a fence lands was meant for one of these 16 places,
- * because a writer sends a message only when it knows what is 16 places before it. There it is
- * void.
+ * The gap is needed because a writer has up to 16 appends in flight, each conditional only on the
+ * preceding sequence. If another writer's fence takes the sequence of the first append, the second
+ * append's condition still holds, so a deposed writer could add a record with a hole before it. A
+ * writer sends a message only after confirming the one 16 sequences earlier, so every message in
+ * flight when a fence lands targets one of the void sequences.
  */
 import { crc32 } from "node:zlib";
 import { epoch, logIndex } from "../../base/ids.ts";
 import type { Epoch, LogIndex } from "../../base/ids.ts";
 
 /**
- * Sequences that a fence makes void, itself included, and the most messages that a writer may have
- * in flight. Part of the format: a writer with another number would not be fenced.
+ * The number of sequences that a fence voids, including its own, and also the limit on messages in
+ * flight. This is part of the format: a writer that used another number would not be fenced.
  */
 export const fenceSpan = 16;
 export const writerIdBytes = 16;
@@ -64,7 +64,7 @@ export function encodeFence(fence: Fence): Buffer {
   return bytes;
 }
 
-/** Reads a fence; undefined when the bytes are not one, or fail the checksum. */
+/** Decodes a fence. Returns undefined if the bytes are not a fence or fail the checksum. */
 export function decodeFence(bytes: Buffer): Fence | undefined {
   if (bytes.length !== fenceBytes || bytes.readUInt32LE(4) !== magic) return undefined;
   if (bytes.readUInt32LE(0) !== crc32(bytes.subarray(4))) return undefined;

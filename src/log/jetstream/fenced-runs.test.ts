@@ -3,7 +3,10 @@ import { test } from "node:test";
 import { logIndex } from "../../base/ids.ts";
 import { FencedRuns } from "./fenced-runs.ts";
 
-/** Records 1 to 3, nothing under the fence at 20, 4 and on under the one at 36. */
+/**
+ * The first fence has records 1 to 3, the fence at 20 has none, and the fence at 36 starts at
+ * record 4.
+ */
 function threeRuns(): FencedRuns {
   const runs = [
     { sequence: 1, nextIndex: logIndex(1) },
@@ -26,20 +29,20 @@ for (const [index, sequence] of cases) {
   });
 }
 
-test("FencedRuns.lastOf() ends a run before the next one, and not the newest", () => {
+test("FencedRuns.lastOf() ends a run before the next one, and leaves the newest open", () => {
   const runs = threeRuns();
   assert.equal(runs.lastOf(runs.runOf(logIndex(2))), 3);
   assert.equal(runs.lastOf(runs.newest), undefined);
 });
 
-test("FencedRuns.add() makes the run that new records are in", () => {
+test("FencedRuns.add() starts the run for new records", () => {
   const runs = threeRuns();
   runs.add({ sequence: 100, nextIndex: logIndex(48) });
   assert.equal(runs.sequenceOf(logIndex(47)), 95);
   assert.equal(runs.sequenceOf(logIndex(48)), 116);
 });
 
-test("FencedRuns.trim() forgets the runs before, and keeps the places", () => {
+test("FencedRuns.trim() drops earlier runs and keeps the sequences of the rest", () => {
   const runs = threeRuns();
   runs.trim(logIndex(2));
   assert.equal(runs.count, 3);
