@@ -18,16 +18,22 @@
  */
 import type { Epoch, LogIndex } from "../base/ids.ts";
 
-/** A record as read back. `body` holds the mutations (see mutation-codec.ts); do not keep it. */
+/**
+ * A record read from the log. `body` holds the mutations (mutation-codec.ts) and must not be
+ * retained.
+ */
 export interface LogRecord {
   readonly index: LogIndex;
-  /** Shard time at which it was sealed, Unix ms. */
+  /** The shard time at which the record was sealed, in Unix ms. */
   readonly time: number;
   readonly epoch: Epoch;
   readonly body: Uint8Array;
 }
 
-/** A record to append. The chunks, in order, are its body; they stay unchanged until it settles. */
+/**
+ * A record to append. Its body is the concatenated chunks, which must not change until the append
+ * settles.
+ */
 export interface LogAppend {
   readonly index: LogIndex;
   readonly time: number;
@@ -41,16 +47,18 @@ export interface LogStats {
   readonly bytes: number;
   /** Names of the segment files, or of the stream. */
   readonly segments: readonly string[];
-  /** Entries of the index in memory that reading seeks by; 0 where the backend needs none. */
+  /** The number of entries in the in-memory seek index, or 0 if the backend has none. */
   readonly indexEntries: number;
-  /** Times an append was made durable (fsync, quorum ack). */
+  /** The number of fsyncs or quorum acknowledgements so far. */
   readonly syncCount: number;
 }
 
 export interface Log {
   /** Largest body an append may have, in bytes. A larger one is TOO_LARGE. */
   readonly bodyBytesMax: number;
-  /** If larger bodies cost more: operations should be collected only up to so many bytes. */
+  /**
+   * The preferred maximum size of a batch, for backends where larger records are more expensive.
+   */
   readonly batchBytesMax?: number;
   /** How many appends may be in flight at once. */
   readonly inFlightMax: number;
@@ -67,8 +75,9 @@ export interface Log {
    */
   append(record: LogAppend): Promise<void>;
   /**
-   * Resolves when every record up to the head survives a loss of power. In fsync-mode periodic that
-   * is more than an append promises: what must not be ahead of the log waits for it.
+   * Resolves when every record up to the head would survive a power loss. In fsync-mode periodic an
+   * append does not promise that, so call this before writing data that must not get ahead of the
+   * log.
    */
   sync(): Promise<void>;
   /**
@@ -76,11 +85,16 @@ export interface Log {
    * Throws OUT_OF_RANGE when `from` was trimmed, CORRUPTION when a checksum fails.
    */
   read(from: LogIndex): AsyncIterable<LogRecord>;
-  /** Forgets the records before `before`, as far as the backend's units allow; frees space. */
+  /**
+   * Deletes the records before `before`. A backend may keep some, such as the rest of a segment
+   * file.
+   */
   trim(before: LogIndex): Promise<void>;
-  /** After a failed append: makes the log appendable at head + 1, or rejects (still broken). */
+  /** Makes a broken log accept appends at head + 1 again. If this rejects, the log stays broken. */
   recover(): Promise<void>;
-  /** Called after each time appends became durable, with how long that took in ms. */
+  /**
+   * Registers a listener that is called with the duration in ms whenever appends become durable.
+   */
   onSync(listener: (durationMs: number) => void): void;
   stats(): Promise<LogStats>;
   /** Waits for appends in flight, syncs, and releases all resources. */

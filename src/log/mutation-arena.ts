@@ -1,28 +1,30 @@
 /**
- * The open batch of a shard: mutations are encoded as they are made (layout in mutation-codec.ts),
- * so that sealing a batch into a record costs nothing and a value is copied exactly once. The views
- * that put() and reserve() return are the values the memtable keeps.
+ * Buffers the open batch of a shard. Mutations are encoded as they are made (layout in
+ * mutation-codec.ts), so sealing a batch into a record costs nothing and a value is copied exactly
+ * once. The memtable keeps the views that put() and reserve() return.
  *
  *   chunks   [ full ][ full ][ current ....|free ]
- *                                          └── the arena after this one, from next(), goes on here
+ *                                          └── the arena that next() returns continues here
  *
- * Invariants: a mutation lies in one chunk; chunks are never reused or moved, so a view stays valid
- * for ever, except views of mutations that rewind() undid. Only the last arena of a chain of next()
- * may be written to.
+ * A mutation never spans chunks. Chunks are never reused or moved, so a view stays valid forever
+ * unless rewind() undoes its mutation. After next(), only the new arena may be written to.
  */
 import { assert } from "../base/assert.ts";
 import { bufferView } from "../base/buffer-view.ts";
 import type { Key } from "../base/key.ts";
 import { mutationOps } from "./mutation-codec.ts";
 
-/** A place to rewind to. */
+/** A saved position in the arena, for rewind(). */
 export interface Mark {
   readonly chunkCount: number;
   readonly at: number;
   readonly mutationCount: number;
 }
 
-/** The first chunk is small, so that a shard with little to do costs little; each next doubles. */
+/**
+ * The first chunk is small so that an idle shard uses little memory. Each later chunk doubles in
+ * size.
+ */
 const firstChunkBytes = 64 * 1024;
 const chunkBytesMax = 1024 * 1024;
 /** Up to this length a loop writes a latin1 string faster than the call into native code. */
@@ -30,7 +32,10 @@ const shortKeyLengthMax = 40;
 /** Bytes of a mutation beside its key and value: the op and two varints of up to 5 bytes. */
 export const mutationOverheadMax = 11;
 
-/** Most index entries have no value: a view for each would be half of their memory. */
+/**
+ * A shared empty value. Most index entries have no value, and a view for each would double their
+ * memory.
+ */
 const noBytes = Buffer.alloc(0);
 
 /** A part of a buffer that this batch filled and left for a new one. */
@@ -44,15 +49,17 @@ export class MutationArena {
   readonly #full: FullChunk[] = [];
   #fullBytes = 0;
   #current: Buffer;
-  /** All of the current chunk. */
+  /** The ArrayBuffer of the current chunk. */
   #memory: ArrayBufferLike;
-  /** Where this batch starts in the current chunk: behind 0 when another arena filled that part. */
+  /**
+   * The offset of this batch in the current chunk. The bytes before it belong to earlier arenas.
+   */
   #start: number;
   #at: number;
   #mutationCount = 0;
   #isSealed = false;
 
-  /** `rest`: where the arena before stopped; see next(). */
+  /** `rest` is the unused part of the previous arena's chunk; see next(). */
   constructor(rest?: { readonly buffer: Buffer; readonly start: number }) {
     this.#current = rest?.buffer ?? Buffer.allocUnsafeSlow(firstChunkBytes);
     this.#memory = this.#current.buffer;
@@ -103,7 +110,7 @@ export class MutationArena {
     }
   }
 
-  /** The place to rewind to when what follows must be undone. */
+  /** Returns the current position, so that rewind() can undo later mutations. */
   mark(): Mark {
     return { chunkCount: this.#full.length, at: this.#at, mutationCount: this.#mutationCount };
   }
@@ -149,7 +156,7 @@ export class MutationArena {
   }
 
   #addChunk(bytes: number): void {
-    // Even when it is empty, so that a mark made in it can be found again.
+    // Keep the chunk even if it is empty, so that rewind() can find a mark that was made in it.
     this.#full.push({ buffer: this.#current, start: this.#start, end: this.#at });
     this.#fullBytes += this.#at - this.#start;
     const regular = Math.min(chunkBytesMax, 2 * this.#current.length);

@@ -13,7 +13,7 @@ type Step =
 const keys = fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes).toString("latin1"));
 const values = fc.oneof(
   { weight: 20, arbitrary: fc.uint8Array({ maxLength: 300 }) },
-  // Larger than the chunks, so that batches span several.
+  // Some values are larger than a chunk, so that batches span several chunks.
   { weight: 1, arbitrary: fc.nat(200_000).map((length) => new Uint8Array(length).fill(9)) },
 );
 const steps: fc.Arbitrary<Step> = fc.oneof(
@@ -40,7 +40,7 @@ function decode(body: Uint8Array): Step[] {
   return seen;
 }
 
-test("decodeMutations() gives back what the arena was given, undone steps excepted", () => {
+test("decodeMutations() returns the arena's mutations, except for rewound ones", () => {
   fc.assert(
     fc.property(
       fc.array(fc.record({ steps: fc.array(steps, { maxLength: 12 }), undo: fc.boolean() })),
@@ -71,10 +71,10 @@ test("decodeMutations() gives back what the arena was given, undone steps except
   );
 });
 
-test("decodeMutations() answers arbitrary bytes with mutations or CORRUPTION", () => {
+test("decodeMutations() either decodes arbitrary bytes or throws CORRUPTION", () => {
   const bodies = fc.oneof(
     fc.uint8Array({ maxLength: 60 }),
-    // Bodies that start well: an op and a small length.
+    // Give some bodies a plausible start: a valid op and a small length.
     fc
       .tuple(fc.integer({ min: 1, max: 5 }), fc.nat(9), fc.uint8Array({ maxLength: 30 }))
       .map(([op, length, rest]) => Uint8Array.from([op, length, ...rest])),

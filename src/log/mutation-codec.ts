@@ -29,7 +29,7 @@ export interface MutationVisitor {
   /** `value` is a view of the body. */
   put(key: Key, value: Buffer): void;
   delete(key: Key): void;
-  /** start <= key < end (no end: to the last key). */
+  /** Deletes the keys with start <= key < end. Without `end`, the range extends to the last key. */
   deleteRange(start: Key, end: Key | undefined): void;
 }
 
@@ -94,7 +94,7 @@ class Reader {
     );
   }
 
-  /** Reads a length, moves behind the bytes it counts, returns where they start. */
+  /** Skips a length-prefixed field and returns the offset of its contents. */
   #take(): number {
     const length = this.#varint();
     const start = this.#at;

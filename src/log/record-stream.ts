@@ -1,4 +1,4 @@
-/** Decodes records from bytes that come in pieces of any size, and checks that each follows. */
+/** Decodes records from a byte stream with arbitrary chunk boundaries, and verifies their chain. */
 import { CronosError } from "../base/errors.ts";
 import { chainProblem, decodeRecord, recordHeaderBytes } from "./record.ts";
 import type { DecodedRecord } from "./record.ts";
@@ -6,7 +6,7 @@ import type { DecodedRecord } from "./record.ts";
 export class RecordStream {
   readonly #bodyBytesMax: number;
   #previous: { readonly index: number; readonly crc: number };
-  /** The beginning of a record whose end is still to come. */
+  /** The buffered chunks of an incomplete record. */
   #parts: Uint8Array[] = [];
   #partBytes = 0;
   #neededBytes = recordHeaderBytes;
@@ -21,7 +21,10 @@ export class RecordStream {
     return this.#partBytes > 0;
   }
 
-  /** The records that end in this piece; it may change afterwards. Throws CORRUPTION. */
+  /**
+   * Yields the records that `piece` completes. The caller may then reuse `piece`. Throws
+   * CORRUPTION.
+   */
   *add(piece: Uint8Array): Generator<DecodedRecord, void> {
     this.#partBytes += piece.length;
     if (this.#partBytes < this.#neededBytes) return void this.#parts.push(Buffer.from(piece));

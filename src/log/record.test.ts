@@ -55,7 +55,7 @@ test("decodeRecord() gives back what was encoded, at any offset", () => {
   );
 });
 
-test("encodeRecordHeader() takes empty chunks of every origin", () => {
+test("encodeRecordHeader() handles empty chunks however they were allocated", () => {
   const empty = [new Uint8Array(0), Buffer.alloc(0).subarray(0, 0), Buffer.from("a").subarray(1)];
   for (const chunks of [empty, [Buffer.from("a"), ...empty], [...empty, Buffer.from("a")]]) {
     const record = { index: logIndex(1), time: 0, epoch: epoch(0), chunks };
@@ -74,7 +74,7 @@ test("decodeRecord() finds every flipped bit", () => {
   }
 });
 
-test("decodeRecord() tells short, blank and bad apart", () => {
+test("decodeRecord() distinguishes truncated, blank and corrupt input", () => {
   const { bytes } = encode(5, ["some body"]);
   assert.deepEqual(decodeRecord(bytes.subarray(0, 20), 0, 99), { kind: "short", bytesNeeded: 32 });
   assert.deepEqual(decodeRecord(bytes.subarray(0, 40), 0, 99), { kind: "short", bytesNeeded: 41 });

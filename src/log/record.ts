@@ -22,20 +22,20 @@ import type { LogAppend, LogRecord } from "./log.ts";
 
 export const recordHeaderBytes = 32;
 
-/** What a record says about itself, and its place in the chain. */
+/** A verified record with its checksums and encoded size. */
 export interface DecodedRecord {
   readonly kind: "record";
   readonly record: LogRecord;
-  /** Its crc32: what the next record carries as its chain. */
+  /** The record's crc32, which the next record stores in its `chain` field. */
   readonly crc: number;
   readonly chain: number;
-  /** Header and body together. */
+  /** The size of the header and body in bytes. */
   readonly byteLength: number;
 }
 
 export type RecordDecoding =
   | DecodedRecord
-  /** The bytes end before the record does; it may be whole in a longer piece. */
+  /** The input ends before the record does. Decoding needs at least `bytesNeeded` bytes. */
   | { readonly kind: "short"; readonly bytesNeeded: number }
   /** Nothing was written here: the header is all zeros. */
   | { readonly kind: "blank" }
@@ -45,11 +45,11 @@ export type RecordDecoding =
 /** The header of a record as it is written in front of the record's chunks. */
 export interface EncodedHeader {
   readonly bytes: Buffer;
-  /** The chain of the next record. */
+  /** The record's crc32, which the next record stores in its `chain` field. */
   readonly crc: number;
 }
 
-/** Bytes that the chunks hold together. */
+/** Returns the total size of the chunks. */
 export function chunksByteLength(chunks: readonly Uint8Array[]): number {
   let length = 0;
   for (const chunk of chunks) length += chunk.length;
@@ -66,7 +66,7 @@ export function encodeRecordHeader(record: LogAppend, chain: number): EncodedHea
   bytes.writeUInt32LE(chain, 28);
   let crc = crc32(bytes.subarray(4));
   for (const chunk of record.chunks) {
-    // For an empty chunk that points nowhere, zlib starts over: its result is 0, not `crc`.
+    // Skip empty chunks: if one has a null data pointer, zlib returns 0 instead of `crc`.
     if (chunk.length > 0) crc = crc32(chunk, crc);
   }
   bytes.writeUInt32LE(crc, 0);
@@ -95,13 +95,16 @@ export function decodeRecord(bytes: Buffer, offset: number, bodyBytesMax: number
   return checkedRecord(bytes, offset, { crc, byteLength });
 }
 
-/** Header and body as they were read: the body is a view of the bytes that the header is in. */
+/**
+ * Returns the encoded header and body without copying. They are adjacent in the buffer that was
+ * decoded.
+ */
 export function recordBytes({ record, byteLength }: DecodedRecord): Buffer {
   const { buffer, byteOffset } = record.body;
   return Buffer.from(buffer, byteOffset - recordHeaderBytes, byteLength);
 }
 
-/** Says why a record cannot follow the one before it; undefined when it does. */
+/** Returns the reason why a record cannot follow `previous`, or undefined if it can. */
 export function chainProblem(
   decoded: DecodedRecord,
   previous: { readonly index: number; readonly crc: number },

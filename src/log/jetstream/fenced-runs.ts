@@ -1,12 +1,12 @@
 /**
- * Where in the stream a record is. Between two fences, records are dense in index and in sequence;
- * each fence shifts them by `fenceSpan`:
+ * Maps record indexes to stream sequences. The records between two fences form a run with
+ * consecutive indexes and sequences; each fence shifts the mapping by `fenceSpan`:
  *
  *   sequence   1      17 18 19     20      36 37 38 ...
  *            [fence]   1  2  3   [fence]    4  5  6           runs: {1, from 1}, {20, from 4}
  *
- * The runs are derived from the fences, which form a list by their `previous`; nothing else is
- * stored. There is one run for each time the log was opened for writing since the oldest record.
+ * The runs are not stored. They are derived from the fences, which `previous` links into a list.
+ * There is one run for each time the log was opened for writing since the oldest record.
  */
 import { must } from "../../base/assert.ts";
 import { logIndex } from "../../base/ids.ts";
@@ -22,7 +22,7 @@ import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 import { sequenceUnderFence } from "./stream-tail.ts";
 import type { StreamTail } from "./stream-tail.ts";
 
-/** As long as a takeover waits for the servers. */
+/** How long reading the oldest message is retried. This matches the timeout of a takeover. */
 const lookMsMax = 30_000;
 const lookAgainMs = 100;
 
@@ -30,11 +30,11 @@ const lookAgainMs = 100;
 export interface FencedRun {
   /** Sequence of the fence. */
   readonly sequence: number;
-  /** Index of the first record under it. */
+  /** The index of the first record after the fence. */
   readonly nextIndex: LogIndex;
 }
 
-/** The runs of a stream, oldest first, and the oldest index that is there. */
+/** Holds the runs of a stream, oldest first, and the oldest index that has not been trimmed. */
 export class FencedRuns {
   #runs: FencedRun[];
   #first: LogIndex;
@@ -48,7 +48,7 @@ export class FencedRuns {
     return this.#first;
   }
 
-  /** The run that is written to. */
+  /** The run to which new records are appended. */
   get newest(): FencedRun {
     return must(this.#runs.at(-1), "A stream that was taken over has a fence");
   }
@@ -69,18 +69,20 @@ export class FencedRuns {
     return sequenceUnderFence(this.runOf(index), index);
   }
 
-  /** Index of the last record of the run; undefined in the newest one, which grows. */
+  /**
+   * Returns the index of the run's last record, or undefined for the newest run, which still grows.
+   */
   lastOf(run: FencedRun): LogIndex | undefined {
     const next = this.#runs[this.#runs.indexOf(run) + 1];
     return next === undefined ? undefined : logIndex(next.nextIndex - 1);
   }
 
-  /** A new fence was placed. */
+  /** Starts a run for a newly placed fence. */
   add(run: FencedRun): void {
     this.#runs.push(run);
   }
 
-  /** The records before `first` were purged. */
+  /** Drops the runs that end before `first`, after their records were purged. */
   trim(first: LogIndex): void {
     const oldest = this.runOf(first);
     this.#runs = this.#runs.slice(this.#runs.indexOf(oldest));
@@ -88,7 +90,10 @@ export class FencedRuns {
   }
 }
 
-/** The same for readers: the writer's fence may be gone. Undefined in a new stream. */
+/**
+ * Loads the runs for a reader, even if the newest fence was trimmed. Returns undefined for a new
+ * stream.
+ */
 export async function runsOfTail(
   stream: ShardStream,
   clock: Clock,
@@ -100,7 +105,9 @@ export async function runsOfTail(
   return new FencedRuns([runOfRecord(head)], oldest.record.index);
 }
 
-/** Walks back from the newest fence to the oldest one that is still there. */
+/**
+ * Loads the runs by walking back from the newest fence to the oldest one that has not been trimmed.
+ */
 export async function loadRuns(
   stream: ShardStream,
   clock: Clock,
@@ -108,7 +115,7 @@ export async function loadRuns(
 ): Promise<FencedRuns> {
   const oldest = await oldestMessage(stream, clock);
   const fences = [newest];
-  // Before a fence that names no record there are none.
+  // Stop at a fence without a head record, because no records precede it.
   for (let fence = newest; fence.headSequence > 0 && fence.previous >= oldest.sequence;) {
     fence = fenceOf(stream, await fetchMessage(stream, clock, fence.previous));
     fences.unshift(fence);
@@ -116,15 +123,15 @@ export async function loadRuns(
   const runs: FencedRun[] = fences.map(({ sequence, nextIndex }) => ({ sequence, nextIndex }));
   // Nothing was ever trimmed: the log starts with the first fence that was read.
   if (isFence(oldest)) return new FencedRuns(runs, must(fences[0]).nextIndex);
-  // Trimmed: the stream starts with a record, whose fence may be gone.
+  // A trimmed stream starts with a record, whose fence may have been purged.
   const record = recordOf(stream, oldest);
   if (must(runs[0]).sequence !== record.fence) runs.unshift(runOfRecord(record));
   return new FencedRuns(runs, record.record.index);
 }
 
 /**
- * The oldest message. The request is repeated if it gets no answer, as while the servers elect a
- * leader, and if a server that is behind names a message that was purged.
+ * Fetches the oldest message. Retries if there is no reply, as during a leader election, or if a
+ * lagging server reports a message that was already purged.
  */
 function oldestMessage(stream: ShardStream, clock: Clock): Promise<StreamMessage> {
   const isTransient = (error: unknown): boolean => isPassing(error) && !stream.isClosed();

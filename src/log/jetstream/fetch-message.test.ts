@@ -30,7 +30,7 @@ async function sequences(stream: SimulatedStream, from: number, to: number): Pro
   return found;
 }
 
-test("fetchMessages() gives them in order, whatever the order of the answers", async () => {
+test("fetchMessages() yields messages in order, whatever the order of the replies", async () => {
   const found = await untilSettled(clock, sequences(streamOf(200), 3, 180));
   assert.deepEqual(
     found,
@@ -38,18 +38,18 @@ test("fetchMessages() gives them in order, whatever the order of the answers", a
   );
 });
 
-test("fetchMessages() of nothing is empty", async () => {
+test("fetchMessages() yields nothing for an empty range", async () => {
   assert.deepEqual(await untilSettled(clock, sequences(streamOf(3), 4, 3)), []);
 });
 
-test("fetchMessages() can be left while messages are asked for", async () => {
+test("fetchMessages() can be abandoned while requests are in flight", async () => {
   const leave = async (): Promise<number> => {
     const all = fetchMessages(connect(streamOf(9)), clock, { from: 1, to: 20 });
     for await (const { sequence } of all) if (sequence === 4) return sequence;
     return 0;
   };
   assert.equal(await untilSettled(clock, leave()), 4);
-  // Those behind the end fail later, without an unhandled rejection.
+  // The requests past the end of the stream fail later, without an unhandled rejection.
   await clock.advance(60_000);
 });
 
@@ -73,7 +73,7 @@ test("fetchMessage() of a message that stays missing is CORRUPTION, naming it", 
   });
 });
 
-test("fetchMessage() without answers is UNAVAILABLE", async () => {
+test("fetchMessage() throws UNAVAILABLE if no server replies", async () => {
   const connection = connect(streamOf(9), { ...noFaults, noAnswerToRead: 1 });
   const fetching = untilSettled(clock, fetchMessage(connection, clock, 4));
   await assert.rejects(fetching, (error) => isCronosError(error, "UNAVAILABLE"));

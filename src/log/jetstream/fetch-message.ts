@@ -1,8 +1,8 @@
 /**
- * Reading messages that must be there: one (fetchMessage), or a stretch in order (fetchMessages).
+ * Reads messages that are known to exist, singly (fetchMessage) or as a range (fetchMessages).
  *
- * "Not there" is retried for a while, because a server that is behind may have answered. After that
- * it is certain, and there are two reasons: the message was purged, or the stream has a hole.
+ * A "not found" reply is retried for a while, because it may come from a lagging server. If the
+ * message stays missing, either it was purged or the stream has a hole.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { retry } from "../../ports/backoff.ts";
@@ -17,16 +17,18 @@ const fetchMsMax = 30_000;
 const backoff = { firstMs: 20, maxMs: 1_000 };
 
 /**
- * Messages requested ahead of the reader: at most this many, and by the size of the latest ones at
- * most this many bytes, so that the server never has to hold more than its max_pending (64 MiB).
+ * The read-ahead limits. The bytes are estimated from recent messages, and limited so that the
+ * server never has to buffer more than its max_pending (64 MiB).
  */
 const aheadCountMax = 32;
 const aheadBytesMax = 16 * 1024 * 1024;
 
-/** Fewer messages are not worth a feed, which has to be made first. */
+/** The minimum number of messages that justifies the cost of creating a feed. */
 const feedCountMin = 200;
 
-/** The message at `sequence`. Throws OUT_OF_RANGE (purged), CORRUPTION (a hole), UNAVAILABLE. */
+/**
+ * Fetches one message. Throws OUT_OF_RANGE if it was purged, CORRUPTION for a hole, or UNAVAILABLE.
+ */
 export function fetchMessage(
   stream: ShardStream,
   clock: Clock,
@@ -39,7 +41,10 @@ export function fetchMessage(
   );
 }
 
-/** The messages from `from` to `to` in order: many at a time, as far as that goes well. */
+/**
+ * Yields the messages `from` to `to` in order. Long ranges use a feed and fall back to single
+ * requests.
+ */
 export async function* fetchMessages(
   stream: ShardStream,
   clock: Clock,
@@ -55,12 +60,17 @@ export async function* fetchMessages(
   yield* askForMessages(stream, clock, { from: next, to });
 }
 
-/** No answer, or one from a server that is behind: what it shows was purged meanwhile. */
+/**
+ * Returns whether an error may be transient: no reply, or a lagging server reported a purged
+ * message.
+ */
 export function isPassing(error: unknown): boolean {
   return isCronosError(error, "UNAVAILABLE") || isCronosError(error, "OUT_OF_RANGE");
 }
 
-/** Ends early when a message is missing, or none comes: the others must be requested again. */
+/**
+ * Reads a range through a feed. Stops early on a gap or a stall, so the caller must fetch the rest.
+ */
 async function* feedMessages(
   stream: ShardStream,
   clock: Clock,
@@ -83,7 +93,7 @@ async function* feedMessages(
   }
 }
 
-/** One by one, ahead of the reader. */
+/** Reads a range with one request per message, keeping several requests in flight. */
 async function* askForMessages(
   stream: ShardStream,
   clock: Clock,

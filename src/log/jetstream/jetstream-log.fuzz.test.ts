@@ -1,7 +1,7 @@
 /**
- * Several leaders, one after another and at the same time, on one stream and a hostile network.
- * Whatever the seed: what was acknowledged is in the log exactly once, what failed is not, and the
- * log is one unbroken chain.
+ * Runs successive and overlapping leaders on one stream over a faulty network. For every seed,
+ * acknowledged records must be in the log exactly once, failed records must be absent, and the log
+ * must be one unbroken chain.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,13 +21,16 @@ import type { Log } from "../log.ts";
 import { openStreamLog } from "./jetstream-log.ts";
 import { SplittingStream } from "./splitting-stream.ts";
 
-/** "failed": recovered since, or fenced. "unknown": everything else that was not acknowledged. */
+/**
+ * An unacknowledged append is "failed" if the log then recovered or was fenced, and otherwise
+ * "unknown".
+ */
 interface Fate {
   readonly index: number;
   outcome: "durable" | "failed" | "unknown";
 }
 
-/** What became of each record, by its text. */
+/** The outcome of each append, keyed by the record's text. */
 type Fates = Map<string, Fate>;
 
 interface World {
@@ -42,10 +45,13 @@ interface World {
   readonly connections: SimulatedStreamConnection[];
 }
 
-/** What opening on a hostile network may fail with, beside other leaders; never CORRUPTION. */
+/**
+ * The errors that opening may return on a faulty network with competing leaders. CORRUPTION is not
+ * one.
+ */
 const isExcusable: ReadonlySet<string> = new Set(["FENCED", "UNAVAILABLE", "DISK_FULL"]);
 
-/** Enough for a fence. */
+/** The message size limit must be large enough for a fence. */
 const dataBytesMax = 64;
 const stepMs = 100;
 const healAfterSteps = 600;
@@ -128,7 +134,7 @@ async function lead(
   { number, appends }: { number: number; appends: number },
 ): Promise<void> {
   const { clock, random } = world;
-  // Leaders overlap: one opens while the one before is in the middle of its appends.
+  // Leaders overlap: each opens the log while its predecessor is still appending.
   await sleep(clock, random.below(3_000) * (number - 1));
   const connection = connect(world, world.faults);
   try {
@@ -140,7 +146,7 @@ async function lead(
   }
 }
 
-/** Appends as fast as it may, and recovers, until it is done or fenced. */
+/** Appends as fast as allowed and recovers from failures, until the leader is done or fenced. */
 class Leader {
   readonly #world: World;
   readonly #log: Log;
@@ -191,7 +197,7 @@ class Leader {
         (error: unknown) => {
           assert.ok(isCronosError(error), String(error));
           this.#failing.push(fate);
-          // Its place is known to be another writer's.
+          // The record's sequence is known to hold another writer's message.
           if (error.code === "FENCED") fate.outcome = "failed";
         },
       )

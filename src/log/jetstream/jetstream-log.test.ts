@@ -69,7 +69,7 @@ test("JetstreamLog keeps indexes dense over any number of openings", async () =>
   assert.equal(log.headTime, 410);
 });
 
-test("JetstreamLog.trim() is kept over openings, with the newest record", async () => {
+test("JetstreamLog.trim() persists across reopening and keeps the newest record", async () => {
   const stream = new SimulatedStream();
   const first = (await open(stream)).log;
   await fill(first, 1, 30);
@@ -150,7 +150,7 @@ test("JetstreamLog.append() refuses a record over the limit, and goes on", async
   await fill(log, 1, 1);
 });
 
-test("JetstreamLog.append() of a deposed writer is FENCED for good", async () => {
+test("JetstreamLog.append() of a deposed writer is permanently FENCED", async () => {
   const stream = new SimulatedStream();
   const old = (await open(stream, 1)).log;
   await fill(old, 1, 3);
@@ -165,7 +165,7 @@ test("JetstreamLog.append() of a deposed writer is FENCED for good", async () =>
   assert.deepEqual(await indexes(newer, 1), sequence(1, 20));
 });
 
-test("JetstreamLog.recover() after a full disk goes on at the head", async () => {
+test("JetstreamLog.recover() continues at the head after a full disk", async () => {
   const stream = new SimulatedStream();
   const { log, connection } = await open(stream);
   await fill(log, 1, 3);
@@ -186,7 +186,7 @@ test("JetstreamLog.recover() refuses when a failed record is in the stream", asy
   connection.faults = { ...noFaults, noRoom: 1 };
   await assert.rejects(untilSettled(clock, log.append(recordOf(4))), hasCode("DISK_FULL"));
   connection.faults = noFaults;
-  // As when one server had no room, but a majority had.
+  // Simulate one server reporting a full disk although a majority stored the record.
   const other = new SimulatedStream();
   await fill((await open(other)).log, 1, 4);
   stream.apply(20, 1, must(other.messages.get(20)).data);
@@ -195,7 +195,7 @@ test("JetstreamLog.recover() refuses when a failed record is in the stream", asy
   assert.deepEqual(await indexes((await open(stream)).log, 1), sequence(1, 4));
 });
 
-test("JetstreamLog.close() ends what is in doubt as UNAVAILABLE", async () => {
+test("JetstreamLog.close() fails in-doubt appends with UNAVAILABLE", async () => {
   const { log, connection } = await open(new SimulatedStream());
   connection.faults = { ...noFaults, lostMessage: 1 };
   const appending = assert.rejects(log.append(recordOf(1)), hasCode("UNAVAILABLE"));
@@ -204,7 +204,7 @@ test("JetstreamLog.close() ends what is in doubt as UNAVAILABLE", async () => {
   await assert.rejects(log.append(recordOf(1)), hasCode("CLOSED"));
 });
 
-test("JetstreamLog.stats() and onSync() tell of what became durable", async () => {
+test("JetstreamLog.stats() and onSync() report durable appends", async () => {
   const { log } = await open(new SimulatedStream());
   const durations: number[] = [];
   log.onSync((durationMs) => durations.push(durationMs));

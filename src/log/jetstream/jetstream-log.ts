@@ -1,17 +1,18 @@
 /**
- * The log over a NATS JetStream stream: replicated, and safe against a leader that was deposed.
+ * Implements the Log on a NATS JetStream stream. It is replicated and safe against a deposed
+ * leader.
  *
  *   append ──> AppendQueue (append-queue.ts) ──> ShardStream ──> three servers
- *   open, recover ──> takeOver (take-over.ts): a fence, behind which only we write
+ *   open, recover ──> takeOver (take-over.ts): places a fence, after which only we write
  *   read, trim ──> FencedRuns (fenced-runs.ts): index → sequence
  *
- * States: writable ── an append failed ──> broken ── recover() ──> writable; broken by FENCED or
- * CORRUPTION is for good.
+ * A failed append breaks the log until recover() succeeds. FENCED and CORRUPTION break it
+ * permanently.
  *
- * Opening is taking over: the process that opens the log with the epoch of a newer leadership (or
- * the same one, later) is the writer, and the one before fails with FENCED. A record is durable
- * when a majority of the servers has it. docs/design/formats/jetstream.md has the bytes and the
- * server settings, docs/design/log.md the reasons.
+ * Opening the log takes it over: the last process to open it with the highest epoch is the writer,
+ * and the previous writer fails with FENCED. A record is durable when a majority of the servers has
+ * it. docs/design/formats/jetstream.md describes the bytes and the server settings, and
+ * docs/design/log.md gives the reasons.
  */
 import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -44,25 +45,27 @@ import type { Claim, OwnTail } from "./take-over.ts";
 const closeMsMax = 5_000;
 
 export interface StreamLogOptions {
-  /** The leadership in which the log is opened; an error if the stream has seen a newer one. */
+  /** The leader's epoch. Opening fails with FENCED if the stream has a newer one. */
   readonly epoch: Epoch;
   readonly clock: Clock;
   readonly random: Random;
   readonly stream: ShardStream;
-  /** Called when this process can no longer write the log, whatever recover() does. */
+  /** Called when this process has permanently lost the ability to write the log. */
   readonly onEnd?: (cause: CronosError) => void;
-  /** The record that the first one follows, if the stream has no records. */
+  /** The index and checksum after which the log starts, if the stream has no records yet. */
   readonly begin?: LogPlace;
-  /** With it, only a stream that continues these records is opened: see hasDiverged(). */
+  /**
+   * The records that this node has applied. If set, opening fails unless the stream continues them.
+   */
   readonly history?: OwnHistory;
 }
 
 export interface StreamLog extends Log {
-  /** Closes it at once: appends in progress fail with an unknown outcome. */
+  /** Closes the log without waiting. Appends in flight fail with an unknown outcome. */
   abandon(): void;
 }
 
-/** Takes the stream over. Throws FENCED, CORRUPTION, UNAVAILABLE. */
+/** Opens the log and becomes the stream's only writer. Throws FENCED, CORRUPTION or UNAVAILABLE. */
 export async function openStreamLog(options: StreamLogOptions): Promise<StreamLog> {
   const { clock, history } = options;
   const stream = knownMessages(options.stream);
@@ -76,7 +79,7 @@ export async function openStreamLog(options: StreamLogOptions): Promise<StreamLo
   const runs = await loadRuns(stream, clock, tail.fence);
   const own = history?.newest;
   const found = own && (await compareHistory(own, { stream, clock, tail, runs }));
-  // The tail ends with our own fence, so no server that is behind has shown it.
+  // The tail ends with our own fence, so a lagging server cannot explain the missing records.
   if (own && found === "shorter") throw endsEarly(stream, own.index, endOfLog(tail).index);
   if (tail.head !== undefined && found !== "trimmed") history?.add(markOf(tail.head));
   return new JetstreamLog(options, tail, runs);
@@ -158,19 +161,22 @@ class JetstreamLog implements StreamLog {
     return withoutPlaces(readRecords(stream, clock, { runs: this.#runs, from, to: this.head }));
   }
 
-  /** An append is answered when a quorum has the record. Rows are written after this. */
+  /**
+   * Appends are already durable on a quorum. This only saves the node's history, which must reach
+   * the disk before the rows do.
+   */
   async sync(): Promise<void> {
     await this.#options.history?.save();
   }
 
   async trim(before: LogIndex): Promise<void> {
     this.#assertOpen();
-    // The newest record stays: it has the time, epoch and crc for the next opening of the log.
+    // Keep the newest record, because the next open needs its time, epoch and crc.
     const first = logIndex(Math.min(before, this.#head.index));
     if (first <= this.#runs.first) return;
     const sequence = this.#runs.sequenceOf(first);
-    // A purge has no condition. If the servers have lost our records, it would remove those of the
-    // next writer, or all. The next append reports the loss.
+    // Purges are unconditional. If the servers have lost our records, a purge would remove the next
+    // writer's records, so skip it. The next append reports the loss.
     if (!(await this.#hasOwnHead())) return;
     await this.#options.stream.purgeBefore(sequence);
     if (first > this.#runs.first) this.#runs.trim(first);
@@ -181,7 +187,8 @@ class JetstreamLog implements StreamLog {
     if (this.#broken === undefined) return;
     if (isForGood(this.#broken)) throw this.#broken;
     const { stream, clock, random } = this.#options;
-    // Kept over failed attempts: the fence of one whose outcome was unknown is still ours.
+    // Reuse the claim across attempts, so that we recognize a fence from an attempt with an unknown
+    // outcome.
     this.#claim ??= {
       epoch: this.#options.epoch,
       writer: random.bytes(writerIdBytes),
@@ -229,12 +236,12 @@ class JetstreamLog implements StreamLog {
     this.#queue.giveUp();
   }
 
-  /** Whether the stream has our newest record, and so our history. */
+  /** Returns whether the stream has our newest record, which proves that it shares our history. */
   async #hasOwnHead(): Promise<boolean> {
     const crc = this.#headCrc;
     const { stream } = this.#options;
     const message = await stream.get(this.#runs.sequenceOf(this.head), "leader");
-    // Only records are written under a fence.
+    // Only records carry a fence number; fences and fillers have 0.
     return message !== null && message.fence > 0 && recordOf(stream, message).crc === crc;
   }
 
@@ -275,9 +282,9 @@ class JetstreamLog implements StreamLog {
   }
 
   /**
-   * A record whose append failed must not be in the log. One that is there all the same (a server
-   * answered that it had no room, but the others had) cannot be taken out any more; the owner has
-   * rolled it back, so it must load the log anew.
+   * Breaks the log permanently unless the stream ends at our head. A failed append may have been
+   * stored anyway, if one server reported a full disk but a majority had space. The shard has
+   * rolled that record back and the stream cannot remove it, so the shard must reload the log.
    */
   #assertSameHead(tail: OwnTail): void {
     const { stream } = this.#options;

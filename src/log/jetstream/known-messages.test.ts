@@ -5,7 +5,7 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { knownMessages } from "./known-messages.ts";
 
-test("knownMessages() reads a message once, and not at all what it has stored", async () => {
+test("knownMessages() fetches each message once, and never fetches a message that it published", async () => {
   const clock = new SimulatedClock();
   const servers = new SimulatedStream();
   servers.apply(1, 0, Buffer.from("a"));

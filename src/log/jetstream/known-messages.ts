@@ -1,11 +1,11 @@
 /**
- * A stream that is asked only once for a message. A message never changes, so what was read, or is
- * known to be stored, need not be read again; a takeover looks at the same ones several times.
+ * Caches the messages that were read from or published to a stream. Messages never change, and a
+ * takeover reads the same ones several times.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { PublishOutcome, ShardStream, StreamMessage } from "./shard-stream.ts";
 
-/** For as long as a takeover: it keeps all that it has seen. */
+/** Wraps a stream with an unbounded message cache. Use it only for the duration of a takeover. */
 export function knownMessages(stream: ShardStream): ShardStream {
   const known = new Map<number, StreamMessage>();
   return {

@@ -1,11 +1,11 @@
 /**
- * What a message of a shard's stream means:
+ * Decodes and verifies the messages of a shard's stream. There are three kinds:
  *
  *   record   data: one record (../record.ts); header Cronosdb-Fence: the fence it was written under
  *   fence    data: a fence (fence.ts)
- *   filler   no data: fills the void behind a fence
+ *   filler   no data: fills the void sequences after a fence
  *
- * What is read is checked here once, so that nothing unverified goes further.
+ * Every message is checked here, so other code sees only verified data.
  */
 import { CronosError } from "../../base/errors.ts";
 import { chainProblem, decodeRecord } from "../record.ts";
@@ -14,7 +14,7 @@ import { decodeFence } from "./fence.ts";
 import type { Fence } from "./fence.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 
-/** A record and where it is. */
+/** A decoded record with its stream sequence and the sequence of its fence. */
 export interface PlacedRecord extends DecodedRecord {
   readonly sequence: number;
   readonly fence: number;
@@ -29,7 +29,7 @@ export function streamCorruption(stream: string, sequence: number, problem: stri
   );
 }
 
-/** The record that the message must be; throws CORRUPTION when it is not one. */
+/** Decodes a message as a record. Throws CORRUPTION if it is not a valid record. */
 export function recordOf(stream: ShardStream, message: StreamMessage): PlacedRecord {
   const { sequence, fence, data } = message;
   if (fence === 0) throw streamCorruption(stream.name, sequence, "a record was expected");
@@ -45,7 +45,7 @@ export function recordOf(stream: ShardStream, message: StreamMessage): PlacedRec
   return { ...decoded, sequence, fence };
 }
 
-/** Says why `record` cannot be the one after `before`; undefined when it can. */
+/** Returns the reason why `record` cannot follow `before`, or undefined if it can. */
 export function successionProblem(record: PlacedRecord, before: PlacedRecord): string | undefined {
   return chainProblem(record, { index: before.record.index, crc: before.crc });
 }
@@ -55,7 +55,7 @@ export function isFence(message: StreamMessage): boolean {
   return message.fence === 0 && message.data.length > 0;
 }
 
-/** The fence that the message must be; throws CORRUPTION when it is not one. */
+/** Decodes a message as a fence. Throws CORRUPTION if it is not a valid fence. */
 export function fenceOf(stream: ShardStream, message: StreamMessage): Fence {
   const fence = isFence(message) ? decodeFence(message.data) : undefined;
   if (fence === undefined || fence.sequence !== message.sequence) {

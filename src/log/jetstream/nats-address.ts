@@ -1,32 +1,33 @@
 /**
- * Addresses of NATS servers as a user writes them. Apart from what connects: a database that stands
- * alone does not load that.
+ * Parses NATS server addresses. This is separate from connect-nats.ts so that a standalone database
+ * does not load the NATS client.
  */
 
-/** "nats://" or "tls://" if it is there, "user:password@" or "token@", the host and the port. */
+/** An address has the form [nats:// or tls://][user:password@ or token@]host[:port]. */
 const scheme = String.raw`(?:(nats|tls)://)?`;
 const login = String.raw`(?:([^:@/\s]+)(?::([^@/\s]*))?@)?`;
 const host = String.raw`(?:\[[\dA-Fa-f:.]+\]|[^:@/\s[\]]+)`;
 const pattern = new RegExp(String.raw`^${scheme}${login}(${host}(?::\d+)?)$`);
 
 export interface NatsAddress {
-  /** Only TLS will do: tls://. */
+  /** Whether the address starts with tls://, which requires encryption. */
   readonly isTls: boolean;
-  /** Decoded; "" when there is none. */
+  /** The percent-decoded user name, or "" if there is none. */
   readonly user: string;
   readonly password: string;
   readonly token: string;
-  /** Host, and port if it was given. */
+  /** The host, followed by the port if one was given. */
   readonly place: string;
 }
 
-/** Undefined when the text is no address. */
+/** Parses an address. Returns undefined if it is invalid. */
 export function readNatsAddress(text: string): NatsAddress | undefined {
   const parts = pattern.exec(text);
   if (parts === null) return undefined;
   const [, protocol, first = "", second, place = ""] = parts;
   const isToken = first !== "" && second === undefined;
-  // Otherwise the rest of a password with a comma would be an address, and its beginning be shown.
+  // A token requires a scheme. Otherwise a password that contains a comma could be split into two
+  // valid addresses, and its first half would be displayed.
   if (isToken && protocol === undefined) return undefined;
   try {
     const name = decodeURIComponent(first);
@@ -34,7 +35,7 @@ export function readNatsAddress(text: string): NatsAddress | undefined {
     const given = isToken ? { user: "", token: name } : { user: name, token: "" };
     return { isTls: protocol === "tls", ...given, password, place };
   } catch {
-    // A "%" that stands for itself must be written as %25.
+    // The percent-encoding is invalid. A literal "%" must be written as %25.
     return undefined;
   }
 }
@@ -43,20 +44,24 @@ export function isNatsAddress(text: string): boolean {
   return readNatsAddress(text) !== undefined;
 }
 
-/** The address as it may be shown: without user, password or token. */
+/** Removes the user, password or token from an address, so that it is safe to display. */
 export function shownAddress(text: string): string {
-  // Up to the last @: a secret that was not percent-encoded may contain anything.
+  // Remove up to the last @, because a secret that is not percent-encoded may contain any
+  // character.
   return text.replace(/^(\s*[a-z]+:\/\/)?.*@/is, "$1");
 }
 
-/** The same for addresses with commas. In an invalid list, a comma may be part of a secret. */
+/**
+ * Removes the secrets from a comma-separated list of addresses. An invalid list is treated as one
+ * address, because a comma may be part of a secret.
+ */
 export function shownAddresses(text: string): string {
   const addresses = text.split(",").map((address) => address.trim());
   if (!addresses.every(isNatsAddress)) return shownAddress(text);
   return addresses.map(shownAddress).join(",");
 }
 
-/** "host:port" of a valid address, as the NATS client names the server. */
+/** Returns "host:port" for a valid address, which is how the NATS client names the server. */
 export function hostAndPort(text: string): string {
   const place = readNatsAddress(text)?.place ?? shownAddress(text);
   return /:\d+$/.test(place) ? place : `${place}:4222`;

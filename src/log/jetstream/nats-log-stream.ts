@@ -1,4 +1,6 @@
-/** The streams of a shard's log on a JetStream cluster: the log itself, and the parts beside it. */
+/**
+ * Opens a shard's two JetStream streams: one for the log, and one for the parts of large records.
+ */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { RealClock } from "../../ports/real-clock.ts";
@@ -11,7 +13,7 @@ import { streamNameOf } from "./stream-config.ts";
 
 export interface NatsLogStream {
   readonly stream: ShardStream;
-  /** A stream that was deleted and created again is another one. */
+  /** The creation time, which distinguishes the stream from a deleted one with the same name. */
   readonly madeAt: string;
 }
 

@@ -1,12 +1,12 @@
 /**
- * The messages of a stream in bulk, through a consumer that is made for it: 16,000 a second where
- * single requests bring 2,000. The consumer has one replica, in memory, and keeps no account of
- * what was read; when its server ends, the feed ends, and the caller opens another one.
+ * Reads a stream in bulk through a dedicated consumer, at 16,000 messages a second compared with
+ * 2,000 for single requests. The consumer has one in-memory replica and uses no acknowledgements.
+ * If its server stops, the feed fails and the caller opens a new one.
  *
- * It requests a batch, and the next one when half of it has come: the servers end a batch by its
- * bytes without a word.
+ * The next batch is requested when half of the current one has arrived, because the servers may end
+ * a batch at its byte limit without notice.
  *
- * Works on nats-server 2.9 and newer. Batches of direct gets need 2.11.
+ * This works on nats-server 2.9 and newer, whereas batched direct gets need 2.11.
  */
 import { AckPolicy, DeliverPolicy } from "@nats-io/jetstream";
 import type { JetStreamManager } from "@nats-io/jetstream";
@@ -17,20 +17,20 @@ import { CronosError } from "../../base/errors.ts";
 import { fenceHeader } from "./nats-message.ts";
 import type { MessageFeed, StreamMessage } from "./shard-stream.ts";
 
-/** What the servers send for one request. A message may have 8 MB. */
+/** The limits of one batch request. A single message can be as large as 8 MB. */
 const BATCH_COUNT = 512;
 const BATCH_BYTES = 16 * 1024 * 1024;
 /** How long a request waits for messages. */
 const WAIT_MS = 2_000;
-/** The servers forget a consumer that requests nothing for so long. */
+/** The servers delete a consumer that has been idle for this long. */
 const FORGET_MS = 30_000;
 
 const nsPerMs = 1_000_000;
-/** A status that only says that the request still waits. */
+/** The status code of a heartbeat, which only confirms that the request is still pending. */
 const heartbeatCode = 100;
-/** Nothing came in time. */
+/** The status codes which mean that no message arrived before the request expired. */
 const quietCodes: ReadonlySet<number> = new Set([404, 408]);
-/** The batch has as many bytes as were requested, or is complete. */
+/** Matches the status texts which mean that a batch is complete or has reached its byte limit. */
 const fullBatch = /maxbytes|batch completed/i;
 
 interface FeedPlace {
@@ -47,10 +47,10 @@ export class NatsMessageFeed implements MessageFeed {
   #consumer: string | undefined;
   #subscription: Subscription | undefined;
   #arrived: StreamMessage[] = [];
-  /** What the requests may still bring. */
+  /** The number of messages that the current request may still deliver. */
   #countLeft = 0;
   #bytesLeft = 0;
-  /** Nothing came for as long as a request waits. */
+  /** Whether a request has expired while waiting for messages. */
   #isQuiet = false;
   #failure: CronosError | undefined;
   #wake: (() => void) | undefined;
@@ -116,7 +116,7 @@ export class NatsMessageFeed implements MessageFeed {
     return name;
   }
 
-  /** Requests more, unless enough is on its way. */
+  /** Requests another batch, unless more than half of the current one is still outstanding. */
   #ask(): void {
     if (this.#isOver) return;
     if (this.#countLeft > BATCH_COUNT / 2 && this.#bytesLeft > BATCH_BYTES / 2) return;
@@ -147,7 +147,7 @@ export class NatsMessageFeed implements MessageFeed {
         fence: Number(headers?.get(fenceHeader)) || 0,
         data: Buffer.from(data.buffer, data.byteOffset, data.byteLength),
       });
-      // Those that wait here are bounded as well: a slow reader is not sent more.
+      // Apply backpressure: stop requesting while a slow reader has a full batch buffered.
       if (this.#arrived.length < BATCH_COUNT) this.#ask();
     }
     this.#wake?.();
@@ -168,8 +168,8 @@ export class NatsMessageFeed implements MessageFeed {
 }
 
 /**
- * A message's place in the stream, out of the subject that it could be acknowledged on:
- * $JS.ACK.stream.consumer.deliveries.SEQUENCE.…, in newer servers with domain and account in front.
+ * Extracts the stream sequence from a message's acknowledgement subject,
+ * $JS.ACK.stream.consumer.deliveries.SEQUENCE.… Newer servers insert a domain and an account first.
  */
 function sequenceOf(subject: string): number {
   const parts = subject.split(".");

@@ -1,2 +1,2 @@
-/** What a record's message says beside its data: the header that names its fence. */
+/** The NATS header that holds the sequence of the fence under which a record was written. */
 export const fenceHeader = "Cronosdb-Fence";

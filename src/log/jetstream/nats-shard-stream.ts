@@ -1,8 +1,8 @@
 /**
- * A shard's stream on a real JetStream cluster: requests and answers.
+ * Implements ShardStream on a real JetStream cluster.
  *
- * Writes go to the leader of the stream. Reads are answered by any of its servers, as bytes;
- * reading from the leader is slower (JSON), and waits in vain while there is none.
+ * Writes go to the stream's leader. Any replica can serve a read, and returns raw bytes. Reading
+ * from the leader is slower because it uses JSON, and times out during an election.
  */
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import type { JetStreamClient, JetStreamManager, StoredMsg } from "@nats-io/jetstream";
@@ -29,20 +29,22 @@ import type {
 import { streamNameOf, subjectOf } from "./stream-config.ts";
 import type { ShardStreamSettings } from "./stream-config.ts";
 
-/** Room for NATS' own headers and ours in a message. */
+/** The bytes reserved in each message for NATS's headers and ours. */
 const headerBytesMax = 256;
 
-/** A publish also waits for the other servers, so it has this many times the timeout. */
+/**
+ * The publish timeout, in request timeouts. It is longer because a publish waits for replication.
+ */
 const PUBLISH_TIMEOUTS = 2;
 
 /**
- * The largest message, whatever the servers take: they drop a connection on which 64 MB wait, to a
- * client or to each other, and with larger messages a few are enough. Such a message was lost.
+ * The largest message that we send, even if max_payload is higher. The servers drop any connection
+ * with 64 MB pending, which a few larger messages would reach, and those messages are then lost.
  */
 const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface NatsStreamOptions extends ShardStreamSettings, Pick<StreamServers, "warn"> {
-  /** Of a request. Default: REQUEST_MS. */
+  /** The request timeout. Default: REQUEST_MS. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -56,7 +58,7 @@ interface OpenedStream extends InCluster, Pick<StreamServers, "warn"> {
 export class NatsShardStream implements ShardStream {
   readonly name: string;
   readonly dataBytesMax: number;
-  /** One that was deleted and made again is another one. */
+  /** The creation time, which distinguishes the stream from a deleted one with the same name. */
   readonly madeAt: string;
   readonly #subject: string;
   readonly #inboxPrefix: string;
@@ -81,8 +83,8 @@ export class NatsShardStream implements ShardStream {
   }
 
   /**
-   * Creates the stream if it does not exist; throws INVALID_ARGUMENT if an existing one does not
-   * fit.
+   * Opens the stream, creating it if needed. Throws INVALID_ARGUMENT if its settings are
+   * incompatible.
    */
   static async open(
     connection: NatsConnection,
@@ -157,7 +159,7 @@ export class NatsShardStream implements ShardStream {
     try {
       return await request();
     } catch (error) {
-      // Callers take UNAVAILABLE for an election, and try again in silence.
+      // Warn here, because callers assume that UNAVAILABLE means an election and retry silently.
       if (isStreamMissing(error) && !this.#wasMissing) {
         this.#wasMissing = true;
         this.#warn?.(missingStreamsText([this.name]));

@@ -19,25 +19,33 @@ import type { ShardStream } from "./shard-stream.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
 import type { LogPlace, StreamTail } from "./stream-tail.ts";
 
-/** A record that a node has seen. */
+/** Identifies a record that a node has received, by index and checksum. */
 export interface RecordMark extends LogPlace {
-  /** Sequence of the fence that it was written under, if that is known. */
+  /** The sequence of the fence under which the record was written, if known. */
   readonly fence?: number;
 }
 
-/** What a reader or writer of the stream needs of the node's history (cluster/history.ts). */
+/**
+ * The node's own record history, as the stream's readers and writers use it (cluster/history.ts).
+ */
 export interface OwnHistory {
-  /** The rows have nothing newer. Undefined: the node has seen no record yet. */
+  /**
+   * The newest record that the node has received, if any. The node's rows contain nothing newer.
+   */
   readonly newest: RecordMark | undefined;
-  /** To be called with each record before it is applied. Throws if it is of another history. */
+  /**
+   * Must be called with each record before it is applied. Throws if the record has a different
+   * history.
+   */
   add(record: RecordMark & { readonly chain: number }): void;
   /** Resolves when `newest` is on disk. The rows on disk must not get ahead of it. */
   save(): Promise<void>;
 }
 
 /**
- * "shorter": the stream ends before the record; the server that answered may only be behind.
- * "trimmed": the stream begins after it, so the rows must be copied in any case.
+ * The result of comparing the node's newest record with the stream. "shorter" means that the stream
+ * ends before the record, possibly because a lagging server replied. "trimmed" means that the
+ * stream begins after the record, so the rows must be copied from another node.
  */
 export type Comparison = "same" | "shorter" | "trimmed";
 
@@ -48,12 +56,15 @@ export interface SeenStream {
   readonly runs: FencedRuns | undefined;
 }
 
-/** Throws if the stream certainly has another history: see hasDiverged(). Throws UNAVAILABLE. */
+/**
+ * Compares the node's newest record with the stream. Throws an error that hasDiverged() recognizes
+ * if the histories definitely differ, or UNAVAILABLE.
+ */
 export async function compareHistory(own: RecordMark, seen: SeenStream): Promise<Comparison> {
   const { stream, clock, tail, runs } = seen;
   const end = endOfLog(tail);
   if (end.index < own.index) {
-    // A server that is behind would show the record before any later fence.
+    // Lag cannot explain this: a server that has a later fence would also have the record.
     if (tail.fenceSequence > (own.fence ?? Infinity)) throw endsEarly(stream, own.index, end.index);
     return "shorter";
   }
@@ -67,7 +78,7 @@ export async function compareHistory(own: RecordMark, seen: SeenStream): Promise
   return "same";
 }
 
-/** Whether the stream has, or has trimmed, this record as far as one server knows. */
+/** Returns whether the stream contains this record or has trimmed it, according to one server. */
 export async function hasRecord(stream: ShardStream, clock: Clock, own: RecordMark) {
   const tail = await readTail(stream, clock);
   const runs = await runsOfTail(stream, clock, tail);
@@ -83,7 +94,7 @@ export function markOf({ record, crc, chain, fence }: PlacedRecord) {
   return { index: record.index, crc, chain, fence };
 }
 
-/** Whether the error says that the node has records which the stream has not. */
+/** Returns whether the error means that the node has records which the stream lacks. */
 export function hasDiverged(error: unknown): error is CronosError {
   return isCronosError(error, "CORRUPTION") && error.details["hasDiverged"] === true;
 }

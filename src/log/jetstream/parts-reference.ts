@@ -1,5 +1,5 @@
 /**
- * The message that takes the place of a record which is too large for one. Little-endian:
+ * Encodes the reference that stands in for a record too large for one message. Little-endian:
  *
  *   0   4  crc32 of every byte from 4 on
  *   4   4  "CDP1"; a record has the length of its body here, which is always smaller
@@ -22,13 +22,15 @@ export function encodeReference(sequences: readonly number[]): Buffer {
   return bytes;
 }
 
-/** A damaged reference is none: it is reported when it is read as a record. */
+/**
+ * Returns whether a message is a valid reference. A corrupt one fails later, when read as a record.
+ */
 export function isReference({ data }: Pick<StreamMessage, "data">): boolean {
   if (data.length <= HEADER_BYTES || data.readUInt32LE(4) !== MAGIC) return false;
   return data.length % SEQUENCE_BYTES === 0 && data.readUInt32LE(0) === crc32(data.subarray(4));
 }
 
-/** The sequences of the parts. Check isReference() first. */
+/** Returns the sequences of the parts. The caller must check isReference() first. */
 export function decodeReference(bytes: Buffer): number[] {
   const sequences: number[] = [];
   for (let at = HEADER_BYTES; at < bytes.length; at += SEQUENCE_BYTES) {

@@ -1,4 +1,4 @@
-/** Where the log stands at a record, read from the record itself, and where it ends. */
+/** Looks up a record's log position (index, time, epoch and checksum) in a stream. */
 import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { LogPosition } from "../segments/segment-format.ts";
@@ -10,13 +10,15 @@ import type { ShardStream } from "./shard-stream.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
 
 export interface StreamPosition {
-  /** Undefined when the record is not in the stream: trimmed, or never there. */
+  /** The record's position, or undefined if the record was trimmed or never written. */
   readonly position: LogPosition | undefined;
-  /** The newest record. */
+  /** The index of the stream's newest record. */
   readonly newest: number;
 }
 
-/** Throws CORRUPTION, UNAVAILABLE. */
+/**
+ * Returns the position of record `index` and the newest index. Throws CORRUPTION or UNAVAILABLE.
+ */
 export async function positionInStream(
   stream: ShardStream,
   clock: Clock,

@@ -1,8 +1,7 @@
 /**
- * The outcome of a publish that was not acknowledged. Only two answers are conclusive: "wrong last
- * sequence", and a refusal for lack of room or of permission. Everything else (a time-out, no
- * responders while a leader is elected, an error that we do not know) leaves it open, and the
- * caller looks at the stream.
+ * Classifies a publish that was not acknowledged. Only "wrong last sequence" and refusals for lack
+ * of space or permission prove that the message was not stored. After anything else (a timeout, no
+ * responders during an election, an unknown error), the caller must check the stream.
  */
 import { JetStreamApiCodes, JetStreamApiError } from "@nats-io/jetstream";
 import { InvalidArgumentError, PermissionViolationError } from "@nats-io/transport-node";
@@ -11,14 +10,14 @@ import { CronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { PublishOutcome } from "./shard-stream.ts";
 
-/** JetStream's numbers of the refusals that are for certain, besides those of the sequence. */
+/** The JetStream error codes, other than sequence mismatches, that mean a definite refusal. */
 const refusalCodes: ReadonlyMap<number, ErrorCode> = new Map<number, ErrorCode>([
   [10002, "DISK_FULL"], // resource limits exceeded for account
   [10023, "DISK_FULL"], // insufficient resources
   [10028, "DISK_FULL"], // memory resource limits exceeded for account
   [10047, "DISK_FULL"], // insufficient storage resources available
   [10054, "TOO_LARGE"], // message size exceeds maximum allowed
-  [10077, "DISK_FULL"], // the stream could not store it: its limit of bytes is reached
+  [10077, "DISK_FULL"], // the stream has reached its byte limit
 ]);
 
 const FULL_ADVICE = "; the NATS servers are full. If that lasts, allow JetStream more storage";
@@ -51,7 +50,7 @@ function isOutOfTurn({ code }: JetStreamApiError): boolean {
 
 function certainCode(error: unknown): ErrorCode | undefined {
   if (error instanceof JetStreamApiError) return refusalCodes.get(error.code);
-  // The client wraps some errors of a request in others.
+  // The NATS client sometimes wraps a request's error, so check the cause as well.
   const cause = isError(error) ? error.cause : undefined;
   for (const each of [error, cause]) {
     if (each instanceof InvalidArgumentError) return "TOO_LARGE";

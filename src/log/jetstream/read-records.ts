@@ -1,4 +1,4 @@
-/** Reading records in order, each verified and fitting the one before it. */
+/** Reads records from a stream in order, verifying each checksum and the chain between them. */
 import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
@@ -9,14 +9,18 @@ import { recordOf, streamCorruption, successionProblem } from "./message.ts";
 import type { PlacedRecord } from "./message.ts";
 import type { ShardStream } from "./shard-stream.ts";
 
-/** Throws OUT_OF_RANGE when `from` was trimmed, CORRUPTION, UNAVAILABLE. */
+/**
+ * Yields the records in a range. Throws OUT_OF_RANGE if `from` was trimmed, CORRUPTION or
+ * UNAVAILABLE.
+ */
 export async function* readRecords(
   stream: ShardStream,
   clock: Clock,
   range: { readonly runs: FencedRuns; readonly from: LogIndex; readonly to: LogIndex },
 ): AsyncGenerator<PlacedRecord, void, undefined> {
   const { runs, from, to } = range;
-  // One more in front, so that the first one is verified against its predecessor, too.
+  // Start one record early, so that the first requested record is also checked against its
+  // predecessor.
   let next = logIndex(from > runs.first ? from - 1 : from);
   let before: PlacedRecord | undefined;
   for (;;) {

@@ -1,16 +1,15 @@
 /**
- * What the log needs of a JetStream stream, and nothing more. Two implementers:
- * nats-shard-stream.ts (a real one) and test/support/simulated-stream.ts (in memory; loses, delays
- * and reorders what is sent, on command of a seed), so that the protocol on top can be tested
- * against a hostile network.
+ * The minimal interface that the log needs from a JetStream stream. nats-shard-stream.ts is the
+ * real implementation. test/support/simulated-stream.ts loses, delays and reorders messages
+ * according to a seed, so that the protocol can be tested against a faulty network.
  *
- * A stream is a row of messages with the sequences 1, 2, 3, ... A message is never changed and
- * never loses its place; only a prefix can be purged. So what a read has shown once is a fact. That
- * a read shows nothing is no fact: a server that is behind may have answered.
+ * A stream is a list of messages with the sequences 1, 2, 3, ... A message never changes or moves,
+ * and only a prefix can be purged. A message that a read returns is therefore final. A read that
+ * finds nothing proves nothing, because a lagging server may have replied.
  */
 import type { CronosError } from "../../base/errors.ts";
 
-/** A message as it is stored; what it means is in message.ts. */
+/** A raw stored message. message.ts decodes it. */
 export interface StreamMessage {
   readonly sequence: number;
   /** Sequence of the fence that the writer of a record held; 0 in fences and fillers. */
@@ -18,50 +17,53 @@ export interface StreamMessage {
   readonly data: Buffer;
 }
 
-/** What became of a message that was sent. */
+/** The outcome of publishing a message. */
 export type PublishOutcome =
-  /** It is in the stream, on a majority of the servers, at the sequence it was sent for. */
+  /** A majority of the servers has stored the message at the requested sequence. */
   | { readonly kind: "stored" }
-  /** Not stored: the last sequence of the stream was not the one before. */
+  /** The message was rejected because the stream's last sequence was not the expected one. */
   | { readonly kind: "out of turn" }
-  /** Not stored: the servers refused it for another reason. */
+  /** The servers rejected the message for a reason other than its sequence. */
   | { readonly kind: "refused"; readonly error: CronosError }
-  /** No answer, or none that says enough: it may be stored, now or later. */
+  /** There was no conclusive reply. The message may have been stored, or may be stored later. */
   | { readonly kind: "unknown"; readonly cause: unknown };
 
 export interface StreamState {
-  /** Oldest sequence that is still there; last + 1 when none is. */
+  /** The oldest sequence that has not been purged, or `lastSequence` + 1 if the stream is empty. */
   readonly firstSequence: number;
-  /** Newest sequence ever given; 0 in a new stream. */
+  /** The newest sequence ever assigned, or 0 in a new stream. */
   readonly lastSequence: number;
   readonly bytes: number;
 }
 
 /**
- * The default timeout of a request. A busy cluster answers within this time. Requests to a leader
- * that died are given up after it; electing a new leader takes longer.
+ * The default request timeout. It is long enough for a busy cluster, and short enough to abandon a
+ * request to a dead leader before a new leader is elected.
  */
 export const REQUEST_MS = 1_000;
 
-/** A feed that says nothing for so long is given up; it answers within 2 s when nothing comes. */
+/** A feed that is silent for this long is abandoned. A healthy idle feed replies every 2 s. */
 export const feedSilenceMsMax = 6_000;
 
-/** Messages of a stream in bulk, as they come: to read all of it. */
+/** Reads a stream's messages in batches as they arrive. */
 export interface MessageFeed {
   /**
-   * The next messages, in order; none when none came for a while. After trouble on the way some may
-   * be missing: their sequences show that, and another feed has them. Throws UNAVAILABLE.
+   * Returns the next messages in order, or an empty array if the stream is idle. Network failures
+   * can leave gaps in the sequences, which the caller must read with a new feed. Throws
+   * UNAVAILABLE.
    */
   next(): Promise<readonly StreamMessage[]>;
-  /** Ends a call of next() that waits, too. Harmless when repeated. */
+  /** Closes the feed and ends any pending next(). It is safe to call more than once. */
   close(): void;
 }
 
 export interface ShardStream {
   readonly name: string;
-  /** Largest `data` of one message, in bytes. A SplittingStream also takes more. */
+  /**
+   * The maximum size of one message's `data`. A SplittingStream accepts larger data and splits it.
+   */
   readonly dataBytesMax: number;
-  /** The connection was given up for good; nothing will be answered any more. */
+  /** Returns whether the connection is permanently closed. */
   isClosed(): boolean;
   /**
    * Stores `data` at exactly this sequence, or not at all: the servers check, when they apply it,
@@ -69,14 +71,15 @@ export interface ShardStream {
    */
   publish(sequence: number, fence: number, data: Uint8Array): Promise<PublishOutcome>;
   /**
-   * The message, or null when the server that answered does not have it. "any" server is faster and
-   * there is one even while a leader is elected; the "leader" is less likely to be behind.
-   * Throws UNAVAILABLE.
+   * Returns the message, or null if the replying server lacks it. Reading from "any" server is
+   * faster and works during elections; the "leader" is less likely to lag. Throws UNAVAILABLE.
    */
   get(sequence: number, from: "any" | "leader"): Promise<StreamMessage | null>;
-  /** Messages from `sequence` on, or from the oldest that is there, without end. */
+  /**
+   * Opens an endless feed that starts at `sequence`, or at the oldest message if that was purged.
+   */
   follow(sequence: number): MessageFeed;
-  /** As the leader of the stream sees it, which may be behind. Throws UNAVAILABLE. */
+  /** Returns the state according to the stream's leader, which may be stale. Throws UNAVAILABLE. */
   state(): Promise<StreamState>;
   /** Removes every message before `sequence`. Throws UNAVAILABLE. */
   purgeBefore(sequence: number): Promise<void>;

@@ -9,7 +9,7 @@ import { SplittingStream } from "./splitting-stream.ts";
 
 const large = "0123456789".repeat(5);
 
-/** Messages of at most 20 bytes. */
+/** Sets up a stream whose messages hold at most 20 bytes. */
 class World {
   readonly clock = new SimulatedClock();
   readonly log = new SimulatedStream();

@@ -24,10 +24,13 @@ export class SplittingStream implements ShardStream {
   readonly dataBytesMax: number;
   readonly #stream: ShardStream;
   readonly #parts: StoredParts;
-  /** Messages that are not sent yet, because parts are stored first; and the last of them. */
+  /** The number of messages that are queued while a large message's parts are being stored. */
   #waiting = 0;
   #lastSent: Promise<unknown> = Promise.resolve();
-  /** By sequence. A reader that gives up on a slow connection and asks again finds its progress. */
+  /**
+   * The reassemblies in progress, by sequence. A reader that times out and retries joins the
+   * existing one.
+   */
   readonly #joining = new Map<number, Promise<StreamMessage | null>>();
 
   constructor(stream: ShardStream, parts: PartsStream, clock: Clock) {
@@ -48,7 +51,7 @@ export class SplittingStream implements ShardStream {
     const sent = this.#lastSent.then(async () => {
       const ready = isLarge ? await this.#store(sequence, data) : data;
       this.#waiting--;
-      // In an object, so that the next message does not wait for the answer.
+      // Wrap the promise in an object, so that the next message does not wait for this one's reply.
       return { outcome: "kind" in ready ? ready : this.#stream.publish(sequence, fence, ready) };
     });
     this.#lastSent = sent;
@@ -76,12 +79,12 @@ export class SplittingStream implements ShardStream {
 
   async #store(sequence: number, data: Uint8Array): Promise<Buffer | PublishOutcome> {
     const stored = await this.#parts.store(sequence, data);
-    // The parts that did fit would keep the servers full.
+    // Remove the parts that were already stored, or they would keep the servers full.
     if ("kind" in stored && stored.kind === "refused") await this.#trimParts(0);
     return stored;
   }
 
-  /** What a failure leaves behind, the next trim removes. */
+  /** Trims parts and ignores failures, because the next trim removes any leftovers. */
   #trimParts(before: number): Promise<void> {
     return this.#parts.trim(before).catch(() => undefined);
   }
@@ -98,7 +101,9 @@ export class SplittingStream implements ShardStream {
 
 type Join = (reference: StreamMessage) => Promise<StreamMessage | null>;
 
-/** Returns each large message alone, which bounds the memory that a batch needs. */
+/**
+ * A feed that reassembles split messages. It returns each in a batch of its own, to bound memory.
+ */
 class JoiningFeed implements MessageFeed {
   readonly #feed: MessageFeed;
   readonly #join: Join;

@@ -1,9 +1,9 @@
 /**
- * The parts of large messages, in a stream beside the log. A part has the sequence of its message
- * in place of a fence, and is needed for as long as the log has that sequence.
+ * Stores the parts of large messages in a separate stream. A part's fence header holds the log
+ * sequence of its message, and the part is kept until the log purges that sequence.
  *
- * The stream is not fenced. A deposed writer can only add parts that no reference names, and those
- * are trimmed with the others.
+ * The parts stream is not fenced. A deposed writer can only add unreferenced parts, which are
+ * trimmed along with the rest.
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -12,12 +12,15 @@ import { streamCorruption } from "./message.ts";
 import { decodeReference, encodeReference } from "./parts-reference.ts";
 import type { PublishOutcome, ShardStream, StreamMessage, StreamState } from "./shard-stream.ts";
 
-/** Small enough that the lease is renewed in between, over the same connection. */
+/**
+ * The maximum size of a part. It is small so that lease renewals on the same connection are not
+ * delayed.
+ */
 const PART_BYTES_MAX = 1024 * 1024;
 
-/** Most databases never need the stream, so it is created with the first part. */
+/** Opens the stream of parts lazily, because most databases never need it. */
 export interface PartsStream {
-  /** Creates it if necessary. Throws UNAVAILABLE, INVALID_ARGUMENT. */
+  /** Opens the stream, creating it if needed. Throws UNAVAILABLE or INVALID_ARGUMENT. */
   open(): Promise<ShardStream>;
   exists(): Promise<boolean>;
 }
@@ -28,10 +31,10 @@ export class StoredParts {
   #stream: ShardStream | undefined;
   #existed: Promise<boolean> | undefined;
   #bytes = 0;
-  /** The parts that are stored, so that a repeated attempt continues. */
+  /** The sequences of the parts stored so far for each message, so that a retry can resume. */
   readonly #stored = new WeakMap<Uint8Array, number[]>();
   readonly #references = new WeakMap<Uint8Array, Buffer>();
-  /** Parts of messages that did not fit, each with the sequence of its message. */
+  /** Maps each leftover part of a refused message to the log sequence of that message. */
   readonly #abandoned = new Map<number, number>();
 
   constructor(source: PartsStream, clock: Clock) {
@@ -39,14 +42,21 @@ export class StoredParts {
     this.#clock = clock;
   }
 
-  /** As of the last write or trim. A takeover must not wait for this stream to answer. */
+  /**
+   * The size of the parts stream at the last write or trim. It is cached so that a takeover need
+   * not wait.
+   */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Resolves with the reference to send for `sequence`, or why there is none. Never rejects. */
+  /**
+   * Stores `data` in parts. Resolves with the reference to publish, or with the failure. Never
+   * rejects.
+   */
   async store(sequence: number, data: Uint8Array): Promise<Buffer | PublishOutcome> {
-    // It may have been sent, so this attempt must not be refused.
+    // An earlier attempt may already have published the reference, so this attempt must not report
+    // a refusal.
     const reference = this.#references.get(data);
     if (reference !== undefined) return reference;
     let stream: ShardStream;
@@ -68,7 +78,10 @@ export class StoredParts {
     return outcome;
   }
 
-  /** The whole message; null if its parts were trimmed. Throws CORRUPTION, UNAVAILABLE. */
+  /**
+   * Reassembles a message, or returns null if its parts were trimmed. Throws CORRUPTION or
+   * UNAVAILABLE.
+   */
   async join(reference: StreamMessage): Promise<StreamMessage | null> {
     const stream = await this.#open();
     const parts: Buffer[] = [];

@@ -6,7 +6,7 @@ import { checkConfig, checkSettings, requiredConfig } from "./stream-config.ts";
 const settings = { shard: "s-1", replicas: 3 };
 const required = requiredConfig(settings);
 
-test("checkConfig() accepts what is required, with settings the log does not care for", () => {
+test("checkConfig() accepts the required settings and ignores unrelated ones", () => {
   checkConfig({ ...required, description: "ours", max_consumers: -1 }, required);
 });
 

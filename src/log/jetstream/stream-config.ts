@@ -1,23 +1,23 @@
 /**
- * The JetStream stream of a shard: its name and its settings.
+ * Defines the name and settings of a shard's JetStream stream.
  *
- * What the servers need: JetStream on, at least as many of them as `replicas`, the same max_payload
- * on all of them (8MB is the most that is used; the default of 1MB limits a record to that), and
- * for safety against power loss nats-server 2.15 or newer with `sync_interval: always` (older ones
- * answer before their disks have it, so only the loss of a minority of machines is safe).
+ * The cluster needs at least `replicas` servers with JetStream enabled, all with the same
+ * max_payload (at most 8MB is used; the default is 1MB). Surviving a power loss requires
+ * nats-server 2.15 or newer with `sync_interval: always`. Older versions acknowledge before the
+ * data is on disk, so they tolerate only the loss of a minority of machines.
  */
 import type { StreamConfig } from "@nats-io/jetstream";
 import { CronosError } from "../../base/errors.ts";
 import { prefixOf } from "./cluster-name.ts";
 import type { InCluster } from "./cluster-name.ts";
 
-/** JetStream's own limit. */
+/** The maximum number of replicas that JetStream supports. */
 const replicasMax = 5;
 
 export interface ShardStreamSettings extends InCluster {
-  /** Letters, digits, "-" and "_". */
+  /** The shard's name, which may contain letters, digits, "-" and "_". */
   readonly shard: string;
-  /** Copies of the stream, each on another server: 3 survives the loss of one. */
+  /** The number of servers that store the stream. Three replicas survive the loss of one server. */
   readonly replicas: number;
   /** The stream's max_bytes, if the account refuses streams without one. */
   readonly bytesMax?: number | undefined;
@@ -31,7 +31,7 @@ export function subjectOf(shard: string, cluster: InCluster = {}): string {
   return `${prefixOf(cluster)}.log.${shard}`;
 }
 
-/** Every setting that the log relies on. */
+/** Returns the stream settings that the log relies on. */
 export function requiredConfig(settings: ShardStreamSettings) {
   const { shard, replicas } = settings;
   return {
@@ -50,7 +50,7 @@ export function requiredConfig(settings: ShardStreamSettings) {
     deny_delete: true,
     deny_purge: false,
     allow_rollup_hdrs: false,
-    // Reads are answered by any server, as bytes.
+    // Direct gets let any replica serve reads as raw bytes.
     allow_direct: true,
   } as const satisfies Partial<StreamConfig>;
 }
@@ -61,9 +61,10 @@ export function checkConfig(
   required: Partial<StreamConfig> & { readonly name: string },
 ): void {
   const actual = new Map<string, unknown>(Object.entries(config));
-  // With `discard: new` a limit refuses messages, as a full disk does, and removes none.
+  // Allow a byte limit: with `discard: new`, it rejects new messages like a full disk and deletes
+  // nothing.
   if ((config.max_bytes ?? 0) > 0) actual.set("max_bytes", required.max_bytes);
-  // --replicas adds copies to the usual three.
+  // Accept more than the default of three replicas, which an operator may have set with --replicas.
   const hasMore = required.num_replicas === 3 && (config.num_replicas ?? 0) > 3;
   if (hasMore) actual.set("num_replicas", required.num_replicas);
   const differing = Object.entries(required)
@@ -88,7 +89,7 @@ export function checkConfig(
   );
 }
 
-/** Throws INVALID_ARGUMENT. */
+/** Throws INVALID_ARGUMENT if the shard name or the number of replicas is invalid. */
 export function checkSettings({ shard, replicas }: ShardStreamSettings): void {
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(shard)) {
     throw new CronosError(

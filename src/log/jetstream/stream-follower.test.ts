@@ -27,7 +27,7 @@ async function write(stream: SimulatedStream, count: number): Promise<Log> {
   return log;
 }
 
-/** The indexes that come until `last` has come. */
+/** Reads up to record `last` and returns the indexes received. */
 async function readTo(follower: StreamFollower, last: number): Promise<number[]> {
   const found: number[] = [];
   while (found.at(-1) !== last) {
@@ -43,7 +43,7 @@ function upTo(from: number, to: number): number[] {
   return Array.from({ length: to - from + 1 }, (_, at) => from + at);
 }
 
-test("StreamFollower reads on under the fences of new writers, and fences nobody", async () => {
+test("StreamFollower continues across the fences of new writers, and never fences a writer", async () => {
   const stream = new SimulatedStream();
   const follower = new StreamFollower({
     stream: stream.connect(calm),
@@ -74,7 +74,7 @@ test("StreamFollower begins anywhere in the log", async () => {
   for (const from of [1, 2, 20, 21, 40]) {
     assert.deepEqual(await readTo(start(from), 40), upTo(from, 40));
   }
-  // Also where the newest writer's fence is gone.
+  // This also works when the newest writer's fence has been trimmed.
   await untilSettled(clock, log.trim(logIndex(30)));
   assert.deepEqual(await readTo(start(30), 40), upTo(30, 40));
   const isTrimmed = (error: unknown) => isCronosError(error, "OUT_OF_RANGE");
@@ -85,7 +85,7 @@ test("StreamFollower begins anywhere in the log", async () => {
   assert.deepEqual(await readTo(waiting, 41), [41]);
 });
 
-test("StreamFollower leaves nothing out when the network does its worst", async () => {
+test("StreamFollower skips no record on a faulty network", async () => {
   for (const seed of seeds(20)) {
     const stream = new SimulatedStream();
     await write(stream, 5);
@@ -99,7 +99,7 @@ test("StreamFollower leaves nothing out when the network does its worst", async 
   }
 });
 
-test("a follower that was trimmed away while it read says so", async () => {
+test("StreamFollower reports records that were trimmed before it read them", async () => {
   const stream = new SimulatedStream();
   const log = await write(stream, 10);
   const connection = stream.connect(calm);
@@ -117,7 +117,7 @@ test("a follower that was trimmed away while it read says so", async () => {
   await assert.rejects(untilSettled(clock, next()), isTrimmed);
 });
 
-test("StreamFollower opens another feed when one gives nothing though there is more", async () => {
+test("StreamFollower reopens a feed that stalls although the stream has more messages", async () => {
   const stream = new SimulatedStream();
   await write(stream, 5);
   const connection = stream.connect({ ...calm, faults: { ...noFaults, stalledFeed: 1 } });

@@ -1,14 +1,14 @@
 /**
- * Follows the log in a stream that another node writes. It never places a fence, so the writer does
- * not notice; it follows the fences of new writers.
+ * Tails a log that another node writes. The follower never places a fence, so it does not disturb
+ * the writer, and it continues across the fences of new writers.
  *
- *   finding ── where record `from` is, or will be ──> reading ── messages ──> records
- *      ^                                                  │
- *      └── one is missing, no answer, silence ────────────┘
+ *   searching ── found the sequence of record `from` ──> reading ── messages ──> records
+ *      ^                                                    │
+ *      └── gap, no reply or stalled feed ───────────────────┘
  *
- * Every message is checked as when the log is opened: a record must be under the newest fence and
- * continue the chain, and a fence must continue the list of fences. What is read was committed: a
- * server shows no message before a majority has it.
+ * Every message is checked as when the log is opened: a record must belong to the newest fence and
+ * continue the chain, and a fence must link to the previous fence. Everything read is committed,
+ * because servers return a message only once a majority has it.
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
@@ -27,21 +27,27 @@ import type { MessageFeed, ShardStream, StreamMessage } from "./shard-stream.ts"
 import { endOfLog, readTail } from "./stream-tail.ts";
 
 const RETRY_MS = 200;
-/** How long the stream may seem to end before the record that is wanted: a server was behind. */
+/** How long a stream that ends before the wanted record is attributed to a lagging server. */
 const BEHIND_MS_MAX = 10_000;
 
 export interface StreamFollowerOptions {
   readonly stream: ShardStream;
   readonly clock: Clock;
-  /** The first record to read. It need not be there yet, but all before it. */
+  /**
+   * The first record to read. It need not exist yet, but all earlier records must have been
+   * written.
+   */
   readonly from: LogIndex;
-  /** With it, only a stream that continues these records is followed: see hasDiverged(). */
+  /**
+   * The records that this node has applied. If set, following fails unless the stream continues
+   * them.
+   */
   readonly history?: OwnHistory | undefined;
-  /** Called when the stream is found to continue them. */
+  /** Called when the stream is confirmed to continue the node's history. */
   readonly onFound?: () => void;
 }
 
-/** Where the next message is expected, and what it must follow. */
+/** The sequence of the next expected message, and the fence and record that it must follow. */
 interface Place {
   sequence: number;
   /** Sequence of the newest fence; 0 before the first. */
@@ -57,7 +63,7 @@ export class StreamFollower {
   #place: Place | undefined;
   #feed: MessageFeed | undefined;
   #behindSince: number | undefined;
-  /** The newest message that the stream was known to have when the feed was last quiet. */
+  /** The stream's last sequence at the time when the feed last reported that it was idle. */
   #endAtQuiet = 0;
   #mustFind = false;
   #isClosed = false;
@@ -69,9 +75,9 @@ export class StreamFollower {
   }
 
   /**
-   * The records behind the last ones, in order; none when none came for a while, or no server
-   * answered. Throws OUT_OF_RANGE when they were trimmed (rows must come from another node then)
-   * and CORRUPTION.
+   * Returns the next records in order, or an empty array if the stream is idle or no server
+   * replied. Throws CORRUPTION, or OUT_OF_RANGE if the records were trimmed, in which case the rows
+   * must be copied from another node.
    */
   async next(): Promise<readonly LogRecord[]> {
     const { clock } = this.#options;
@@ -100,7 +106,7 @@ export class StreamFollower {
     return this.#isClosed;
   }
 
-  /** Also ends a next() that waits. Harmless when repeated. */
+  /** Closes the follower and ends any pending next(). It is safe to call more than once. */
   close(): void {
     this.#isClosed = true;
     this.#endSearch?.();
@@ -120,8 +126,8 @@ export class StreamFollower {
   }
 
   /**
-   * A server may answer for ever that there is nothing new, though there is: nats-server 2.9.10
-   * does at times after failures. What was there when it was last quiet must have come by now.
+   * Reopens an idle feed that has not delivered the messages which existed at the previous idle
+   * check. After failures, nats-server 2.9.10 sometimes keeps reporting that there is nothing new.
    */
   #quiet(stream: ShardStream, place: Place): void {
     if (this.#isClosed) return;
@@ -129,10 +135,12 @@ export class StreamFollower {
     const { sequence } = place;
     const looked = stream.state().then(({ lastSequence }) => {
       this.#endAtQuiet = lastSequence;
-      // Messages that were read are gone, or that server is behind: the search finds out.
+      // Either messages that we read were lost, or this server is lagging. A new search determines
+      // which.
       this.#mustFind ||= lastSequence < sequence - 1;
     });
-    // Not waited for: without an answer there is nothing new either.
+    // The check runs in the background, and a failure can be ignored because it reveals nothing
+    // new.
     looked.catch(() => undefined);
   }
 
@@ -141,7 +149,10 @@ export class StreamFollower {
     return [];
   }
 
-  /** A takeover waits for the follower to end, and the search may take as long as an election. */
+  /**
+   * Runs the search but stops waiting on close(). A takeover waits for the follower to stop, and
+   * the search can take as long as an election.
+   */
   #findUnlessClosed(): Promise<Place | undefined> {
     return new Promise((resolve, reject) => {
       this.#endSearch = () => resolve(undefined);
@@ -149,7 +160,10 @@ export class StreamFollower {
     });
   }
 
-  /** Undefined: the server that answered does not know of the records before yet. */
+  /**
+   * Finds where to start reading. Returns undefined if the replying server lacks the earlier
+   * records.
+   */
   async #find(): Promise<Place | undefined> {
     const { stream, clock, history } = this.#options;
     const from = this.#from;
@@ -168,7 +182,7 @@ export class StreamFollower {
       const { sequence: fence } = runs.runOf(from);
       return { sequence: runs.sequenceOf(from), fence, index: from, before: undefined };
     } catch (error) {
-      // A message that was there a moment ago: the log was trimmed meanwhile.
+      // The log was trimmed during the search, so try again.
       if (isCronosError(error, "OUT_OF_RANGE") && error.details["sequence"] !== undefined) {
         return undefined;
       }
@@ -204,14 +218,17 @@ export class StreamFollower {
     return records;
   }
 
-  /** Messages were left out: on their way, and they are read again; or by a trim, for good. */
+  /**
+   * Throws if a gap in the feed was caused by a trim. Messages lost in transit are simply read
+   * again.
+   */
   async #assertKept(stream: ShardStream, place: Place): Promise<void> {
     const { firstSequence } = await stream.state();
     if (firstSequence > place.sequence) throw trimmed(stream, place.index, undefined);
   }
 }
 
-/** Takes the message at the place and moves on; the record, if it is one. */
+/** Verifies the next message and advances `place`. Returns the record if the message is one. */
 function follow(
   stream: ShardStream,
   place: Place,
@@ -219,11 +236,11 @@ function follow(
 ): PlacedRecord | undefined {
   const { sequence } = message;
   place.sequence++;
-  // Messages in the void after a fence are no records.
+  // Skip the void sequences after a fence, which never hold records.
   if (place.fence > 0 && sequence < place.fence + fenceSpan) return undefined;
   if (isFence(message)) {
     const fence = fenceOf(stream, message);
-    // The log of a database that was there before: its rows are on another node.
+    // The log continues an existing database, whose earlier rows must be copied from another node.
     if (fence.headSequence === 0 && fence.nextIndex > place.index) {
       throw trimmed(stream, place.index, fence.nextIndex);
     }

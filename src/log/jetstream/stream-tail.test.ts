@@ -17,7 +17,7 @@ function connect(stream: SimulatedStream) {
   return stream.connect({ clock, random, faults: noFaults });
 }
 
-/** A stream with one fence at 1 and the records 1 to `count` behind it. */
+/** Builds a stream with a fence at sequence 1, followed by the records 1 to `count`. */
 async function streamOf(count: number): Promise<SimulatedStream> {
   const stream = new SimulatedStream();
   await reopen(stream, async (log) => {
@@ -96,7 +96,7 @@ test("readTail() reports a record that does not follow the one before", async ()
   await assertCorrupt(stream, /sequence 19: index is 2, after record 2/);
 });
 
-test("readTail() reports a last message that is no record", async () => {
+test("readTail() reports a last message that is not a record", async () => {
   const stream = await streamOf(20);
   replace(stream, 36, { data: Buffer.alloc(0), fence: 0 });
   await assertCorrupt(stream, /sequence 36/);

@@ -1,13 +1,14 @@
 /**
- * Finding the end of the log in its stream: the newest record, and the fence it lies under.
+ * Finds the end of the log in its stream: the newest record and the newest fence.
  *
  * The last message of the stream is one of:
  *
  *   a record          ... fence | void × 15 | 41, 42      the head is 42; it names its fence
  *   part of a fence   ... 41, 42 | fence | void × k       the fence names its head, 42
  *
- * so the newest `fenceSpan` messages decide: if there is a fence among them, the log ends before it
- * and all behind it is void; otherwise all of them are records, and are verified as a chain.
+ * It is therefore enough to read the newest `fenceSpan` messages. If they include a fence, the log
+ * ends before the fence and all later messages are void. Otherwise they end with records, which are
+ * verified as a chain.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { fenceSpan } from "./fence.ts";
@@ -28,13 +29,13 @@ export interface StreamTail {
   readonly head: PlacedRecord | undefined;
 }
 
-/** The record that the next one follows. */
+/** The index and checksum of a record, which the next record must chain to. */
 export interface LogPlace {
   readonly index: number;
   readonly crc: number;
 }
 
-/** Where the log ends: at its newest record or, without one, where its fence says it begins. */
+/** Returns the newest record's index and checksum. Without records, the fence provides them. */
 export function endOfLog({ head, fence }: Pick<StreamTail, "head" | "fence">): LogPlace {
   if (head !== undefined) return { index: head.record.index, crc: head.crc };
   return { index: (fence?.nextIndex ?? 1) - 1, crc: fence?.headCrc ?? 0 };
@@ -82,12 +83,12 @@ async function readNewest(
   return newest;
 }
 
-/** The records among the newest messages, verified; behind an older fence there may be fillers. */
+/** Verifies the chain of records among the newest messages, and returns the last record. */
 function verifyRecords(stream: ShardStream, newest: readonly StreamMessage[]): PlacedRecord {
   let head: PlacedRecord | undefined;
   const fence = newest.at(-1)?.fence ?? 0;
   for (const message of newest) {
-    // The last of a fence's void may reach into the window. It is never read.
+    // Skip any void sequences of the fence that reach into these messages.
     if (message.sequence < fence + fenceSpan) continue;
     const record = recordOf(stream, message);
     const problem = head === undefined ? undefined : successionProblem(record, head);

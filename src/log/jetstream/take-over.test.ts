@@ -25,7 +25,7 @@ function isFenced(error: unknown): boolean {
   return isCronosError(error, "FENCED");
 }
 
-test("takeOver() of a new stream places a fence and fills its void", async () => {
+test("takeOver() of a new stream places a fence and its fillers", async () => {
   const stream = new SimulatedStream();
   const tail = await take(stream, claimOf(1, "a"));
   assert.equal(tail.fence.sequence, 1);
@@ -34,7 +34,7 @@ test("takeOver() of a new stream places a fence and fills its void", async () =>
   assert.equal(stream.lastSequence, 16);
 });
 
-test("takeOver() of a later writer places its fence behind, and names the one before", async () => {
+test("takeOver() by a later writer appends a fence that links to the previous one", async () => {
   const stream = new SimulatedStream();
   await take(stream, claimOf(1, "a"));
   const tail = await take(stream, claimOf(1, "b"));
@@ -58,14 +58,14 @@ test("takeOver() with an older epoch is FENCED", async () => {
   assert.equal(stream.lastSequence, 16);
 });
 
-test("takeOver() behind a fence that was not expected is FENCED", async () => {
+test("takeOver() after an unexpected fence is FENCED", async () => {
   const stream = new SimulatedStream();
   await take(stream, claimOf(1, "a"));
   await take(stream, claimOf(1, "b"));
   await assert.rejects(take(stream, { ...claimOf(1, "c"), expectedFence: 1 }), isFenced);
 });
 
-test("takeOver() fills the void of a writer that died in the middle of it", async () => {
+test("takeOver() completes the fillers of a writer that died during its takeover", async () => {
   const whole = new SimulatedStream();
   await take(whole, claimOf(1, "a"));
   const stream = new SimulatedStream();
@@ -76,7 +76,7 @@ test("takeOver() fills the void of a writer that died in the middle of it", asyn
   assert.equal(tail.fence.sequence, 17);
 });
 
-test("takeOver() takes a deposed writer's messages behind a fence for void", async () => {
+test("takeOver() ignores a deposed writer's messages after a fence", async () => {
   const whole = new SimulatedStream();
   await take(whole, claimOf(1, "a"));
   const stream = new SimulatedStream();
@@ -97,7 +97,7 @@ test("takeOver() of two at once leaves one writer", async () => {
     take(stream, claimOf(1, "b"), faults),
   ]);
   const kept = outcomes.filter(({ status }) => status === "fulfilled");
-  // Both, when one was done before the other began; the later one has the stream.
+  // Both succeed if one finished before the other began. The later one then owns the stream.
   assert.ok(kept.length >= 1);
 });
 

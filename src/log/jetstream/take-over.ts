@@ -1,14 +1,14 @@
 /**
- * Taking a shard's stream over: afterwards the caller is its only writer.
+ * Takes over a shard's stream, so that the caller becomes its only writer.
  *
- *   look at the tail ── a fence whose void has gaps ──────────> fill it, look again
- *       │  └─ all is whole, the newest fence is not ours ─────> place ours behind it, look again
- *       └─ the newest fence is ours and its void is full: done
+ *   read the tail ── the newest fence lacks fillers ─────────────> add them, read again
+ *       │  └─ the newest fence is complete but not ours ─────────> append our fence, read again
+ *       └─ the newest fence is complete and ours: done
  *
- * Each step is a conditional write, so it does not matter whether its answer arrives, whether it
- * was lost or done twice: the next look shows what is so. What makes it end: a writer whose fence
- * was placed gives up when it finds a newer one behind it (FENCED). The highest epoch wins, among
- * equal ones the latest.
+ * Each step is a conditional write, so lost replies and lost or duplicated requests are harmless:
+ * the next read shows the real state. The loop terminates because a writer gives up with FENCED
+ * when it finds a newer fence after its own. The highest epoch wins, and the latest writer wins a
+ * tie.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -26,16 +26,25 @@ import type { LogPlace, StreamTail } from "./stream-tail.ts";
 
 /** A cluster that lost its leader has a new one within 10 s. */
 const takeOverMsMax = 30_000;
-/** The maximum is also how long a takeover may stay paused after a new leader is elected. */
+/**
+ * The delay between attempts. The maximum bounds how long a takeover stays paused after an
+ * election.
+ */
 const backoff = { firstMs: 20, maxMs: 250 };
 
 export interface Claim {
   readonly epoch: Epoch;
-  /** Random; different in each claim. */
+  /** A random id that is unique to this claim, by which the writer recognizes its fence. */
   readonly writer: Uint8Array;
-  /** A fence newer than this one, and not ours, fences us; undefined: only its epoch can. */
+  /**
+   * If set, another writer's fence after this sequence fails the claim, even without a higher
+   * epoch.
+   */
   readonly expectedFence: number | undefined;
-  /** The record that the first one follows, in a stream that has none; default: none does. */
+  /**
+   * The index and checksum after which the log starts if the stream has no records. Default: a new
+   * log.
+   */
   readonly begin?: LogPlace | undefined;
 }
 
@@ -44,7 +53,10 @@ export interface OwnTail extends StreamTail {
   readonly fence: Fence;
 }
 
-/** Resolves with the tail, its fence ours. Throws FENCED, UNAVAILABLE, CORRUPTION, DISK_FULL. */
+/**
+ * Places our fence and resolves with the new tail. Throws FENCED, UNAVAILABLE, CORRUPTION or
+ * DISK_FULL.
+ */
 export async function takeOver(stream: ShardStream, clock: Clock, claim: Claim): Promise<OwnTail> {
   const startedAt = clock.monotonic();
   let placedAt = 0;
@@ -84,8 +96,8 @@ function assertNotFenced(
   claim: Claim & { readonly placedAt: number },
 ): void {
   const epochInLog = Math.max(tail.fence?.epoch ?? 0, tail.head?.record.epoch ?? 0);
-  // Our fence was placed, but `tail`, which reaches its sequence, has another one: a newer
-  // writer's.
+  // If the tail includes our fence's sequence but ends with another fence, a newer writer has taken
+  // over.
   const isOvertaken =
     (claim.placedAt > 0 && tail.lastSequence >= claim.placedAt) ||
     epochInLog > claim.epoch ||
@@ -93,7 +105,10 @@ function assertNotFenced(
   if (isOvertaken) throw fencedError(stream, { epoch: claim.epoch, epochInLog });
 }
 
-/** The stream has a newer writer. Only opening the log again, with a newer epoch, can help. */
+/**
+ * Returns the error for a stream that has a newer writer. The log must be reopened with a newer
+ * epoch.
+ */
 export function fencedError(
   stream: ShardStream,
   details: { readonly epoch: Epoch; readonly epochInLog?: number },
@@ -106,7 +121,10 @@ export function fencedError(
   );
 }
 
-/** Returns whether the fence is known to be placed; if not, the next look shows it. */
+/**
+ * Publishes our fence. Returns false if that was not confirmed; the next tail read shows the
+ * outcome.
+ */
 async function placeFence(stream: ShardStream, tail: StreamTail, claim: Claim): Promise<boolean> {
   const { head, lastSequence } = tail;
   const sequence = lastSequence + 1;
@@ -125,7 +143,10 @@ async function placeFence(stream: ShardStream, tail: StreamTail, claim: Claim): 
   return outcome.kind === "stored";
 }
 
-/** Returns whether a place is known to be filled; if not, the next look shows it. */
+/**
+ * Publishes the missing fillers after a fence. Returns whether the first one was confirmed as
+ * stored.
+ */
 async function fillVoid(stream: ShardStream, tail: StreamTail): Promise<boolean> {
   const nothing = new Uint8Array(0);
   const outcomes = [];

@@ -60,7 +60,7 @@ export class MemoryLog implements Log {
 
   // --- For tests -----------------------------------------------------------------------------
 
-  /** Appends wait from now on, until release() or, when the log breaks, for ever failed. */
+  /** Keeps appends pending until release() is called. */
   hold(): void {
     this.#isHeld = true;
   }
@@ -70,18 +70,21 @@ export class MemoryLog implements Log {
     return this.#queue.length;
   }
 
-  /** Lets the appends that wait, and later ones, become durable. */
+  /** Undoes hold(), so that pending and future appends complete. */
   release(): void {
     this.#isHeld = false;
     this.#settleSoon();
   }
 
-  /** The next append to settle fails with `error`, if any, and with it those behind it. */
+  /**
+   * Makes the next append, and all appends pending with it, fail with `error`. Undefined cancels
+   * this.
+   */
   failNext(error: CronosError | undefined): void {
     this.#failure = error;
   }
 
-  /** recover() fails with `error` until it is called with undefined. */
+  /** Makes recover() fail with `error`, until this method is called with undefined. */
   failRecover(error: CronosError | undefined): void {
     this.#recoverFailure = error;
   }
@@ -100,7 +103,7 @@ export class MemoryLog implements Log {
     assert(index === this.#tipIndex + 1, "Records are appended densely");
     assert(this.#queue.length < this.inFlightMax, "At most inFlightMax appends may be in flight");
     this.#tipIndex = index;
-    // Copied: the chunks are the caller's again once the append settled.
+    // Copy the chunks, because the caller may reuse them once the append settles.
     const record = { index, time, epoch: recordEpoch, body: Buffer.concat(chunks) };
     return new Promise((resolve, reject) => {
       this.#queue.push({ record, resolve, reject });
@@ -168,7 +171,7 @@ export class MemoryLog implements Log {
   #settleSoon(): void {
     if (this.#isSettling || this.#isHeld) return;
     this.#isSettling = true;
-    // In a later turn of the promise queue, so that records appended together settle together.
+    // Wait for a microtask, so that records appended together settle together.
     void Promise.resolve().then(() => {
       this.#isSettling = false;
       if (!this.#isHeld) this.#settle();

@@ -1,4 +1,7 @@
-/** Makes a log that begins in the middle: what was before it is in the rows of a base tree. */
+/**
+ * Creates a log that starts at an arbitrary index, for a base tree that already has the earlier
+ * records.
+ */
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import { namedSegments } from "./log-directory.ts";
@@ -8,8 +11,8 @@ import type { LogPosition } from "./segment-format.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 
 /**
- * The log in `directory` has no records afterwards, and the next one follows `before`. Segments
- * that were there are removed when the new one is durable.
+ * Replaces the log in `directory` with an empty one whose first record will follow `before`. The
+ * old segments are removed once the new segment is durable.
  */
 export async function beginLog(
   disk: Disk,
@@ -28,7 +31,7 @@ export async function beginLog(
   const header = { salt: Buffer.from(random.bytes(8)), before, hasEnd: end.isKept };
   const path = `${directory}/${segmentName(before.index + 1)}`;
   const options = { durableWrites: true, segmentBytes: 0 };
-  // A segment without its header would be taken for a damaged one.
+  // Use a temporary name, because a segment whose header is not yet written would look corrupt.
   const unfinished = { directory, path: `${directory}/unfinished`, header };
   await (await SegmentWriter.create(disk, unfinished, options)).close();
   await disk.rename(unfinished.path, path);
@@ -41,7 +44,9 @@ export async function beginLog(
   await end.finish();
 }
 
-/** Removes a log, oldest segment first: what is left after an interruption is the end of it. */
+/**
+ * Removes a log, oldest segment first, so that an interruption leaves a valid suffix of the log.
+ */
 export async function removeLog(disk: Disk, directory: string): Promise<void> {
   for (const { path } of await namedSegments(disk, directory)) {
     await disk.remove(path);

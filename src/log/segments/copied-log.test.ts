@@ -1,4 +1,4 @@
-/** Records that are read while the log is written and trimmed, and written to a new log. */
+/** Tests copying records to a new log while the source log is being written and trimmed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "../../../test/support/test-shard.ts";
@@ -30,7 +30,7 @@ test("HeldRecords reads what was trimmed meanwhile, and CopiedLog writes it", as
   await held.look();
   await log.trim(logIndex(5));
   await append(4);
-  // Half of a write behind the end.
+  // Add a half-finished write after the end of the log.
   const file = await parts.disk.open((await log.stats()).segments.at(-1) ?? "", { mode: "write" });
   await file.write([Buffer.from("half")], (await file.size()) + 1024);
   const read = (after: number, untilTime = 100) => {
@@ -55,7 +55,7 @@ test("HeldRecords reads what was trimmed meanwhile, and CopiedLog writes it", as
   for await (const { index, body } of copied.read(logIndex(4))) assert.equal(body[0], index - 1);
   await copied.close();
 
-  // Only as much as was asked for of a log that grows.
+  // Only the requested records are read from a growing log.
   const fewer = read(8, 8);
   for await (const _ of fewer.bytes()) assert.fail("There is no such record");
   assert.deepEqual([fewer.before.index, fewer.position.index], [8, 8]);
@@ -92,11 +92,11 @@ test("HeldRecords begins in the middle of a long segment, and reports damage", a
     assert.deepEqual([records.before.index, records.before.time], [after, after]);
     return first;
   };
-  // What is before the record is not read: damage there does not matter.
+  // Earlier records are not read, so damage to them does not matter.
   parts.disk.flipBit((await log.stats()).segments[0] ?? "", 10_000, 0);
   assert.deepEqual(await read(57, 60), [58, 59, 60]);
   assert.deepEqual(await read(60, 60), []);
-  // Not even when the log is not known to go on.
+  // The damage is reported even when the log is not known to continue past it.
   await assert.rejects(read(0, 0), hasCode("CORRUPTION"));
   await held.close();
 });

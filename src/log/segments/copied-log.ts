@@ -1,6 +1,7 @@
 /**
- * Writes records that exist, as bytes, to the segments of a new log. Faster than appending them: a
- * write has many records, and only whole segments are synced. The log can be used after finish().
+ * Copies encoded records into the segments of a new log. This is faster than appending them,
+ * because each write has many records and only whole segments are synced. The log is usable after
+ * finish().
  */
 import { assert } from "../../base/assert.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -15,13 +16,13 @@ import { SegmentWriter } from "./segment-writer.ts";
 
 const segmentBytesMax = 512 * 1024 * 1024;
 const writeBytes = 1024 * 1024;
-/** Buffers that one write has, at most. */
+/** The maximum number of records in one write. */
 const writeRecords = 1000;
 
 interface CopiedLogParts {
   readonly disk: Disk;
   readonly random: Random;
-  /** Exists, and is empty. */
+  /** The target directory, which must exist and be empty. */
   readonly directory: string;
 }
 
@@ -29,7 +30,7 @@ export class CopiedLog {
   readonly #parts: CopiedLogParts;
   readonly #end: LogEnd;
   #writer: SegmentWriter;
-  /** Behind the last record that was written. */
+  /** The position of the last record that was written to the file. */
   #written: LogPosition;
   #head: LogPosition;
   #waiting: Uint8Array[] = [];
@@ -53,12 +54,15 @@ export class CopiedLog {
     return new CopiedLog(parts, { end, writer });
   }
 
-  /** The last record. */
+  /** The position of the last appended record. */
   get head(): LogPosition {
     return this.#head;
   }
 
-  /** The record must follow the last one; its bytes must stay as they are. */
+  /**
+   * Adds a record, which must follow the previous one. The caller must not modify its bytes
+   * afterwards.
+   */
   async append(record: DecodedRecord): Promise<void> {
     assert(record.record.index === this.#head.index + 1, "Records are copied densely");
     assert(record.chain === this.#head.chain, "Records are copied with those before them");
@@ -70,7 +74,7 @@ export class CopiedLog {
     }
   }
 
-  /** Everything is durable, and ends as a log that was closed. */
+  /** Makes all records durable and leaves the files as a cleanly closed log would. */
   async finish(): Promise<void> {
     if (this.#waiting.length > 0) await this.#write();
     await this.#writer.sync();
@@ -81,7 +85,7 @@ export class CopiedLog {
     await this.#end.finish();
   }
 
-  /** Gives up. */
+  /** Closes the files without finishing the copy. */
   async close(): Promise<void> {
     this.#end.close();
     await this.#writer.close();
@@ -118,7 +122,7 @@ function beginSegment(
 ): Promise<SegmentWriter> {
   const header = { salt: Buffer.from(random.bytes(8)), before, hasEnd: end.isKept };
   const path = `${directory}/${segmentName(before.index + 1)}`;
-  // Nothing is allocated ahead: no more follows than what is copied.
+  // Do not preallocate space, because only the copied records will be written.
   const options = { durableWrites: false, segmentBytes: 0 };
   return SegmentWriter.create(disk, { directory, path, header }, options);
 }

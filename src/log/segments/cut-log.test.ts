@@ -14,7 +14,7 @@ const directory = "/log";
 const random = new SeededRandom(1);
 
 function openOn(disk: SimulatedDisk) {
-  // Two records in a segment.
+  // This size fits two records in each segment.
   return openSegmentLog(
     directory,
     { disk, clock: new SimulatedClock(), random },
@@ -44,7 +44,7 @@ const flip = (segment: number, offset: number) => async (disk: SimulatedDisk) =>
 interface Case {
   readonly damage: (disk: SimulatedDisk) => Promise<void>;
   readonly applied: number;
-  /** Of seven records in the segments 1, 3, 5 and 7. */
+  /** Each case damages a log of seven records in the segments 1, 3, 5 and 7. */
   readonly lost: string;
   readonly head: number;
 }
@@ -74,7 +74,7 @@ const cases: Readonly<Record<string, Case>> = {
 };
 
 for (const [name, { damage, applied, lost, head }] of Object.entries(cases)) {
-  test(`cutLog() goes on after the loss of ${name}`, async () => {
+  test(`cutLog() makes the log usable after the loss of ${name}`, async () => {
     const disk = new SimulatedDisk(new SeededRandom(1));
     const first = await openOn(disk);
     await append(first, 7);

@@ -1,12 +1,13 @@
 /**
- * Repairs a log that cannot be read to its end, for `cronosdb repair`: the records behind the gap
- * are given up. planCut() returns which, and changes nothing.
+ * Repairs a log that cannot be read to its end, for `cronosdb repair`, by discarding the records
+ * from the damage onward. planCut() reports which records would be lost, and changes nothing.
  *
  *   log     1 ......... after | missing, or damaged ...... known end
  *   store   1 ... applied
  *
- * When the store has more than what is left of the log, the log begins anew behind that. If this is
- * interrupted, the file `end` (log-end.ts) keeps the log from being opened as if it were whole.
+ * If the store is ahead of the remaining log, a new log starts after the store's last record. If
+ * the repair is interrupted, the file `end` (log-end.ts) prevents the log from being opened as if
+ * it were complete.
  */
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
@@ -20,11 +21,14 @@ import { verifySegments } from "./verify-segments.ts";
 import type { LogProblem, SegmentReport } from "./verify-segments.ts";
 
 export interface LogCut {
-  /** Why; a sentence without its end. */
+  /** The reason for the cut, as a sentence without a final period. */
   readonly reason: string;
-  /** Records that are lost; undefined: none, the store has them all. */
+  /** The range of lost records, or undefined if the store already has them all. */
   readonly lost: { readonly first: number; readonly last: number | undefined } | undefined;
-  /** Where a file is cut, and those behind it removed; undefined: the files stay as they are. */
+  /**
+   * The file and offset at which to truncate. Later files are removed. Undefined if no file is
+   * truncated.
+   */
   readonly at: { readonly file: string; readonly offset: number } | undefined;
   /** The newest record that the store has. */
   readonly appliedIndex: number;
@@ -35,8 +39,8 @@ interface Damage extends LogProblem {
 }
 
 /**
- * The steps that make the log in `directory` usable; undefined: none. The store has the records up
- * to `appliedIndex`, so damage before that does not matter.
+ * Plans the repair of the log in `directory`, or returns undefined if it needs none. The store has
+ * the records up to `appliedIndex`, so earlier damage does not matter.
  */
 export async function planCut(
   disk: Disk,
@@ -81,7 +85,7 @@ function lostRecords(kept: number, last: number | undefined): LogCut["lost"] {
   return last !== undefined && last <= kept ? undefined : { first: kept + 1, last };
 }
 
-/** Makes the log in `directory` usable. */
+/** Applies a plan from planCut(), which makes the log in `directory` usable again. */
 export async function cutLog(
   disk: Disk,
   {
@@ -110,7 +114,9 @@ export async function cutLog(
   await end.finish();
 }
 
-/** Newest first, so that what is left is always the beginning of a log. */
+/**
+ * Truncates the log, removing the newest files first so that an interruption leaves a valid prefix.
+ */
 async function removeFrom(
   disk: Disk,
   directory: string,

@@ -1,9 +1,9 @@
 /**
- * Reads the records behind a known one from segments that are held (held-segments.ts), up to the
- * end of the log. That end may be written meanwhile: what is half written is read again.
+ * Reads the records after a given index from segments that are held open (held-segments.ts), up to
+ * the end of the log. The log may still be growing, so a half-finished write is read again.
  *
- *   segment ── write* ──> next segment ── write* ──> end ── all of `target`? ──> done
- *                                                     └── no: wait, and read on
+ *   segment ── write* ──> next segment ── write* ──> end ── reached `target`? ──> done
+ *                                                     └── no: wait, then continue reading
  */
 import { must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
@@ -22,16 +22,19 @@ import type { ScanEnd, ScanFault, ScanStart } from "./segment-scanner.ts";
 import { findMarkFor, firstMarkFrom } from "./segment-search.ts";
 import { corruption } from "./segment-tail.ts";
 
-/** How long a write that has begun may take. */
+/** How many times a half-finished write is read again before it counts as corrupt. */
 const TRIES_MAX = 100;
 const TRY_MS = 20;
 
 export interface HeldRange {
-  /** The first record that is wanted is the one behind it. */
+  /** Reading starts with the record after this index. */
   readonly after: number;
-  /** Known to be in the log: it does not end before. */
+  /** An index that the log is known to reach. An earlier end is an error. */
   readonly target: number;
-  /** Records behind `target` that are newer than this are not read: the log may grow as fast. */
+  /**
+   * After `target`, reading stops at records newer than this time, so that a growing log is not
+   * chased forever.
+   */
   readonly untilTime: number;
 }
 
@@ -49,8 +52,8 @@ export class HeldRecords {
   }
 
   /**
-   * The record at `after`, or the last one of a log that ends before. Known when the first bytes
-   * are there, or there are none.
+   * The position of record `after`, or of the last record if the log ends earlier. It is available
+   * once bytes() has yielded its first chunk or finished.
    */
   get before(): LogPosition {
     return must(this.#before ?? this.#position);
@@ -61,7 +64,7 @@ export class HeldRecords {
     return must(this.#position);
   }
 
-  /** The bytes of the records, headers and bodies, in pieces that end where a record does. */
+  /** Yields each record's encoded header and body. */
   async *bytes(): AsyncGenerator<Uint8Array, void> {
     const { after, target } = this.#range;
     let firstIndex = this.#segments.indexes.findLast((index) => index <= after + 1);
@@ -74,11 +77,14 @@ export class HeldRecords {
     if ((this.#position?.index ?? -1) < Math.min(after, target)) throw this.#missing();
   }
 
-  /** Returns the first index of the segment to go on with; undefined: this is the end. */
+  /**
+   * Yields the records of one segment. Returns the next segment's first index, or undefined at the
+   * end.
+   */
   async *#segment(firstIndex: number): AsyncGenerator<Uint8Array, number | undefined> {
     const file = this.#segments.file(firstIndex);
     const header = file && (await readSegmentHeader(file, firstIndex));
-    // The process died while it began this segment: nothing is in it.
+    // The writer died while creating this segment, so the segment has no records.
     if (file === undefined || header === undefined) return undefined;
     if (firstIndex <= this.#range.after + 1) this.#position = header.before;
     else this.#checkFollows(file, header);
@@ -116,7 +122,10 @@ export class HeldRecords {
     alive.cancel();
   }
 
-  /** Shortly before the write with the record at `after`, if that is in this segment. */
+  /**
+   * Returns a scan position shortly before record `after`, or the segment's start if the record is
+   * earlier.
+   */
   async #startIn(file: DiskFile, { salt, before }: SegmentHeader): Promise<ScanStart> {
     const begin = { offset: segmentHeaderBytes, index: before.index, chain: before.chain };
     const { after: index } = this.#range;
@@ -154,7 +163,10 @@ function scannerFrom(file: DiskFile, salt: Buffer, start: ScanStart): SegmentSca
   return new SegmentScanner(file, { salt, bodyBytesMax, start });
 }
 
-/** Behind damage there are marks that call more records durable than could be read. */
+/**
+ * Distinguishes the end of the log from damage. After damage, a later write mark declares records
+ * durable that could not be read.
+ */
 async function isEnd(
   file: DiskFile,
   salt: Buffer,

@@ -1,20 +1,20 @@
 /**
- * Holds on to the segments of a log that is written and trimmed meanwhile, maybe by another
- * process: a file that is open can be read after its name is gone.
+ * Keeps a log's segment files open while the log is written and trimmed, possibly by another
+ * process. An open file stays readable after it is deleted.
  */
 import { systemCode } from "../../base/any-realm.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { namedSegments } from "./log-directory.ts";
 
-/** A server fills a segment, and trims it, in no less than some seconds. */
+/** The polling interval for new segments. A server needs at least seconds to fill and trim one. */
 const LOOK_MS = 100;
 
 export class HeldSegments {
   readonly directory: string;
   readonly #disk: Disk;
   readonly #clock: Clock;
-  /** By first index. */
+  /** The open segment files, keyed by their first record index. */
   readonly #files = new Map<number, DiskFile>();
   #timer: Timer | undefined;
   #looking: Promise<void> = Promise.resolve();
@@ -35,14 +35,14 @@ export class HeldSegments {
     return this.#files.get(firstIndex);
   }
 
-  /** Opens the segments that there are, and from now on each new one. */
+  /** Opens the existing segments and starts polling for new ones. */
   async follow(): Promise<void> {
     await this.look();
     if (this.#isClosed) return;
     this.#timer = this.#clock.after(LOOK_MS, () => void this.follow().catch(() => {}));
   }
 
-  /** Opens the segments that are new. */
+  /** Opens any segments that were created since the last poll. */
   look(): Promise<void> {
     this.#looking = this.#looking.catch(() => {}).then(() => this.#look());
     return this.#looking;
@@ -63,7 +63,7 @@ export class HeldSegments {
       try {
         this.#files.set(firstIndex, await this.#disk.open(path, { mode: "read" }));
       } catch (error) {
-        // Trimmed a moment ago.
+        // ENOENT means that the segment was trimmed after the directory was listed.
         if (systemCode(error) !== "ENOENT") throw error;
       }
     }

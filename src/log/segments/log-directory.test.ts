@@ -15,7 +15,7 @@ import type { SegmentLog } from "./segment-log.ts";
 
 const disk = new RealDisk();
 const components = { disk, clock: new RealClock(), random: new RealRandom() };
-/** Two records in a segment. */
+/** This size fits two records in each segment. */
 const settings = { segmentBytes: 2500 };
 
 async function open(directory: string): Promise<SegmentLog> {
@@ -56,7 +56,7 @@ async function readsAll(dataDir: string, count = 5): Promise<void> {
   );
 }
 
-test("openLogDirectory() gives an old log its new names, and changes nothing then", async (t) => {
+test("openLogDirectory() renames a legacy log once", async (t) => {
   const dataDir = await oldData(t);
   assert.equal(await findLogDirectory(disk, dataDir), `${dataDir}/log`);
   await readsAll(dataDir);
@@ -66,7 +66,7 @@ test("openLogDirectory() gives an old log its new names, and changes nothing the
   await readsAll(dataDir, 6);
 });
 
-test("openLogDirectory() goes on where it was interrupted", async (t) => {
+test("openLogDirectory() resumes an interrupted rename", async (t) => {
   for (const renamed of [0, 1, 2, 3]) {
     const dataDir = await oldData(t);
     const directory = await openLogDirectory(disk, dataDir);
@@ -99,21 +99,21 @@ test("a log directory on another disk is renamed, or stays where it is", async (
   );
 });
 
-test("the empty log of an earlier version that was refused is passed over", async (t) => {
+test("an empty log that an older version left after a failed start is ignored", async (t) => {
   const dataDir = await oldData(t);
   await readsAll(dataDir);
   const empty = await open(`${dataDir}/log`);
   await empty.close();
   for (const name of await readdir(`${dataDir}/log`)) await renameBack(`${dataDir}/log/${name}`);
   await readsAll(dataDir, 6);
-  // Where the directory could not be renamed it lies between the others.
+  // If the directory could not be renamed, the empty legacy segment sits among the real ones.
   const [name = ""] = await readdir(`${dataDir}/log`);
   await rename(`${dataDir}/log/${name}`, `${dataDir}/records/${name}`);
   await readsAll(dataDir, 7);
   assert.ok(!(await readdir(`${dataDir}/records`)).includes(name));
 });
 
-test("openLogDirectory() refuses two logs, and takes an empty directory for none", async (t) => {
+test("openLogDirectory() refuses two logs, and ignores an empty directory", async (t) => {
   const dataDir = await oldData(t);
   await mkdir(`${dataDir}/records`);
   await readsAll(dataDir);

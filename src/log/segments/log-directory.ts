@@ -1,13 +1,13 @@
 /**
- * Where in a data directory the log is: `records/`, in files `*.segment`.
+ * Locates the log in a data directory: the `*.segment` files in `records/`.
  *
- * Earlier versions had it in `log/`, in files `*.log`, which the usual ignore files leave out of
- * repositories, images and copies. What has these names gets the new ones when it is opened, by
- * renaming, so that it can be interrupted at any point. A `log/` that cannot be renamed, because
- * another disk is mounted there, stays; its files are renamed all the same.
+ * Earlier versions used `log/*.log`, which common ignore files exclude from repositories, images
+ * and copies. Opening the log migrates these names using only renames, so it can be interrupted
+ * safely. If `log/` cannot be renamed because it is a mount point, it stays, but its files are
+ * still renamed.
  *
- * An earlier version that is started on a directory with new names creates its own empty log before
- * it finds that it cannot read the base tree. Such remains are ignored.
+ * An earlier version that is started on a migrated directory creates an empty log before it finds
+ * that it cannot read the base tree. That empty log is ignored.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -23,8 +23,8 @@ export interface NamedSegment {
 }
 
 /**
- * The directory of the log in `dataDir`, for reading: nothing is changed. Undefined when there are
- * no segments.
+ * Returns the log's directory in `dataDir` without migrating it, or undefined if there are no
+ * segments.
  */
 export async function findLogDirectory(disk: Disk, dataDir: string): Promise<string | undefined> {
   for (const directory of [`${dataDir}/records`, `${dataDir}/log`]) {
@@ -34,8 +34,8 @@ export async function findLogDirectory(disk: Disk, dataDir: string): Promise<str
 }
 
 /**
- * The directory of the log in `dataDir`, which is locked by the caller; all segments in it have
- * their new names. It need not be there yet. Throws CORRUPTION when there are two logs.
+ * Migrates legacy names and returns the log's directory, which may not exist yet. The caller must
+ * hold the lock on `dataDir`. Throws CORRUPTION if there are two logs.
  */
 export async function openLogDirectory(disk: Disk, dataDir: string): Promise<string> {
   const directory = await moveDirectory(disk, dataDir);
@@ -43,7 +43,10 @@ export async function openLogDirectory(disk: Disk, dataDir: string): Promise<str
   return directory;
 }
 
-/** The segments in `directory` by first index, under old and new names; none without it. */
+/**
+ * Lists the segments with current or legacy names, sorted by first index. A missing directory has
+ * none.
+ */
 export async function namedSegments(disk: Disk, directory: string): Promise<NamedSegment[]> {
   if (!(await disk.exists(directory))) return [];
   const segments: NamedSegment[] = [];

@@ -9,7 +9,7 @@ import type { SegmentLogSettings } from "./segment-appender.ts";
 import { openSegmentLog } from "./segment-log.ts";
 import type { SegmentLog } from "./segment-log.ts";
 
-/** Two records in a segment. */
+/** This size fits two records in each segment. */
 const segmentBytes = 2500;
 
 function openOn(disk: SimulatedDisk, fsyncMode: SegmentLogSettings["fsyncMode"]) {
@@ -22,7 +22,7 @@ async function append(log: SegmentLog): Promise<void> {
   await log.append({ index: logIndex(log.head + 1), time: 1, epoch: epoch(1), chunks });
 }
 
-test("openSegmentLog() never refuses what a power loss leaves, in any fsync mode", async () => {
+test("openSegmentLog() always succeeds after a power loss, in any fsync mode", async () => {
   for (const seed of seeds(300)) {
     const fsyncMode = seed % 2 === 0 ? "batch" : "periodic";
     let disk = new SimulatedDisk(new SeededRandom(seed));
