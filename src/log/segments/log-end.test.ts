@@ -11,7 +11,7 @@ import { segmentHeaderBytes, segmentName } from "./segment-format.ts";
 import { openSegmentLog } from "./segment-log.ts";
 import type { SegmentLog } from "./segment-log.ts";
 
-/** Two records in a segment. */
+/** This size fits two records in each segment. */
 const segmentBytes = 2500;
 const records = 5;
 
@@ -72,9 +72,9 @@ for (const [name, damage] of Object.entries(damages)) {
   }
 }
 
-test("openSegmentLog() takes a log of before, which had no such file", async () => {
+test("openSegmentLog() accepts a log from a version without the end file", async () => {
   const disk = await logOf(1, "kill");
-  // Without the flag in the header, as versions before wrote it.
+  // Clear the header's flag, which earlier versions did not set.
   await disk.remove(logEndPath("/log"));
   const path = `/log/${segmentName(5)}`;
   const file = await disk.open(path, { mode: "write" });
@@ -90,7 +90,7 @@ test("openSegmentLog() takes a log of before, which had no such file", async () 
   assert.equal(await readLogEnd(disk, "/log"), records + 1);
 });
 
-test("readLogEnd() knows nothing from a file that was not written whole", async () => {
+test("readLogEnd() returns 0 for an incomplete file", async () => {
   const disk = await logOf(1, "kill");
   assert.equal(await readLogEnd(disk, "/log"), records);
   const file = await disk.open(logEndPath("/log"), { mode: "write" });

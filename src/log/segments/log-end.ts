@@ -1,16 +1,16 @@
 /**
- * How far a log went, kept beside it. If the newest files of a log are missing or truncated, the
- * rest looks complete; only this file shows that there was more.
+ * Records the log's newest durable index in a separate file. If the newest segments are missing or
+ * truncated, the rest of the log looks complete, and only this file reveals the loss.
  *
- * `end`, in the directory of the segments, 20 bytes, little-endian:
+ * The file is called `end` and is in the segments' directory. It has 20 bytes, little-endian:
  *   0   8  "CRNSEND1"
  *   8   8  index of a record that was durable, as were all before it
  *   16  4  crc32 of the bytes from 0 to 16
  *
- * It is written in place after each sync of the log, before the records are answered, and synced
- * only when the log is closed. So it survives the death of the process; after a power loss it may
- * be as old as what the system had not written yet. It is never ahead of the log. Segments say in
- * their headers that it is there, so that a copy without it is noticed, too.
+ * The file is overwritten after each sync of the log, before the records are acknowledged, and is
+ * itself synced only when the log is closed. It therefore survives a process crash. After a power
+ * loss it may lag behind the log, but it is never ahead. Segment headers record that the file
+ * exists, so a copy of the log without it is also detected.
  */
 import { crc32 } from "node:zlib";
 import { systemCode } from "../../base/any-realm.ts";
@@ -21,19 +21,22 @@ import { readFrom } from "../../ports/whole-file.ts";
 const magic = Buffer.from("CRNSEND1", "latin1");
 const endBytes = 20;
 
-/** Path of the file for the log in `directory`. */
+/** Returns the path of the `end` file for the log in `directory`. */
 export function logEndPath(directory: string): string {
   return `${directory}/end`;
 }
 
-/** The newest record that is known to have been durable: 0 none, undefined without the file. */
+/**
+ * Returns the newest index known to be durable, 0 if the file is invalid, or undefined if it is
+ * missing.
+ */
 export async function readLogEnd(disk: Disk, directory: string): Promise<number | undefined> {
   const path = logEndPath(directory);
   if (!(await disk.exists(path))) return undefined;
   return readFrom(disk, path, async (file) => {
     const bytes = Buffer.alloc(endBytes);
     const count = await file.read(bytes, 0);
-    // A full disk, or a power loss when it was made, may have left less.
+    // A full disk, or a power loss during creation, may have left the file incomplete.
     if (count < endBytes || !bytes.subarray(0, 8).equals(magic)) return 0;
     return crc32(bytes.subarray(0, 16)) === bytes.readUInt32LE(16) ? readIndex(bytes) : 0;
   });
@@ -43,23 +46,28 @@ function readIndex(bytes: Buffer): number {
   return Number(bytes.readBigUInt64LE(8));
 }
 
-/** Where a log ends, and whether its newest segment says that the file exists. */
+/**
+ * The actual end of a log, and whether its newest segment's header says that an `end` file exists.
+ */
 export interface FoundEnd {
   readonly directory: string;
-  /** The file in which it ends. */
+  /** The path of the newest segment. */
   readonly file: string;
   readonly index: number;
   readonly hasEnd: boolean;
 }
 
-/** Throws CORRUPTION if the log went on behind `found`; `known` is what readLogEnd() gave. */
+/**
+ * Throws CORRUPTION if the log once had records after `found`. `known` is the result of
+ * readLogEnd().
+ */
 export function checkLogEnd(known: number | undefined, found: FoundEnd): void {
   const missing = missingEnd(known, found);
   if (missing === undefined) return;
   throw incompleteError(missing, found.file, { isRepairable: true });
 }
 
-/** The records that are missing behind `found`; undefined: none are known to be. */
+/** Describes the loss if records or the `end` file are missing. Returns undefined otherwise. */
 export function missingEnd(known: number | undefined, found: FoundEnd): string | undefined {
   const { index, directory, hasEnd } = found;
   const state = `Log ends at record ${index}, in ${found.file}`;
@@ -70,7 +78,7 @@ export function missingEnd(known: number | undefined, found: FoundEnd): string |
   return known > index ? `${state}, but had records up to ${known}` : undefined;
 }
 
-/** The file while the log is open. */
+/** Writes the `end` file while the log is open. */
 export class LogEnd {
   readonly #disk: Disk;
   readonly #path: string;
@@ -85,8 +93,8 @@ export class LogEnd {
   }
 
   /**
-   * Creates the file if it is missing; its name is durable then. A full disk may have no space for
-   * it.
+   * Opens or durably creates the file. If a full disk prevents that, the returned object writes
+   * nothing.
    */
   static async open(disk: Disk, directory: string): Promise<LogEnd> {
     const path = logEndPath(directory);
@@ -107,12 +115,12 @@ export class LogEnd {
     return new LogEnd(disk, path, writer);
   }
 
-  /** Whether there is such a file. */
+  /** Whether the `end` file could be opened and is being maintained. */
   get isKept(): boolean {
     return this.#writer !== undefined;
   }
 
-  /** The records up to `index` are durable. */
+  /** Notes in the file that all records up to `index` are durable. */
   reached(index: number): void {
     if (this.#writer === undefined) return;
     this.#bytes.writeUInt32LE(index % 2 ** 32, 8);
@@ -121,7 +129,7 @@ export class LogEnd {
     try {
       this.#writer.write(this.#bytes, 0);
     } catch {
-      // The old content stays true; errors of the disk are reported by the writer of the log.
+      // Ignore the error: the old index is still valid, and the log's writer reports disk failures.
     }
   }
 
@@ -129,7 +137,7 @@ export class LogEnd {
     this.#writer?.close();
   }
 
-  /** Closes it at the end of a log that is whole on the disk: so is the file then. */
+  /** Closes and syncs the file. Call this after the log itself has been synced. */
   async finish(): Promise<void> {
     if (this.#writer === undefined) return;
     this.close();
@@ -137,7 +145,7 @@ export class LogEnd {
       const file = await this.#disk.open(this.#path, { mode: "write" });
       await file.sync().finally(() => file.close());
     } catch {
-      // It is as old as after a power loss then.
+      // Ignore the error: at worst the file lags behind the log, as it can after a power loss.
     }
   }
 }

@@ -20,7 +20,7 @@ function append(log: SegmentLog, index: number): Promise<void> {
   return log.append({ index: logIndex(index), time: index, epoch: epoch(1), chunks: [] });
 }
 
-/** Makes segment `firstIndex` of the first `length` bytes of the header of segment 1. */
+/** Creates segment `firstIndex` from the first `length` bytes of segment 1's header. */
 async function leavePartOfHeader(disk: SimulatedDisk, firstIndex: number, length: number) {
   const first = await disk.open(`/log/${segmentName(1)}`, { mode: "read" });
   const header = Buffer.alloc(segmentHeaderBytes);
@@ -30,7 +30,7 @@ async function leavePartOfHeader(disk: SimulatedDisk, firstIndex: number, length
   await file.write([header.subarray(0, length)], 0);
 }
 
-test("openSegments() forgets a last segment whose header is not complete", async () => {
+test("openSegments() removes a last segment with an incomplete header", async () => {
   for (const length of [0, 1, 63]) {
     const disk = new SimulatedDisk(new SeededRandom(1));
     const log = await openOn(disk);
@@ -62,8 +62,8 @@ test("openSegments() refuses a log whose only segment, not the first, has no hea
 });
 
 /**
- * The last sync of a process fails, behind one that did not, and it dies. The next process sees
- * what was to be synced, and no sync of its own makes that durable: it must not build on it.
+ * A sync fails after a successful one, and the process dies. The next process can read the unsynced
+ * data, but syncing again does not make that data durable, so it must be rewritten.
  */
 async function expectKept(
   segmentBytes: number,

@@ -1,6 +1,6 @@
 /**
- * Opens the files of a segment log: finds them, reads the end of the last one, cuts it if it is
- * torn, and hands it to a writer. Nothing else of the log is read.
+ * Opens the files of a segment log. It reads the tail of the last segment, truncates a torn write,
+ * and hands the segment to a writer. The rest of the log is not read.
  */
 import type { Disk } from "../../ports/disk.ts";
 import { epoch } from "../../base/ids.ts";
@@ -23,7 +23,7 @@ import type { WriterOptions } from "./segment-writer.ts";
 export interface TornTail {
   readonly file: string;
   readonly offset: number;
-  /** Without the space that was allocated ahead. */
+  /** The number of bytes removed, not counting preallocated space. */
   readonly bytesCut: number;
 }
 
@@ -76,7 +76,10 @@ interface NewestSegment {
   readonly tail: HeadedTail;
 }
 
-/** The newest segment that was finished to begin; what is behind it goes. Undefined: none. */
+/**
+ * Finds the newest segment with a complete header and deletes any later ones. Returns undefined if
+ * none exists.
+ */
 export async function findNewest(
   disk: Disk,
   directory: string,
@@ -110,7 +113,9 @@ async function begin(
   return { firstIndexes: [1], position: positionOfNewLog, writer, end, tornTail: undefined };
 }
 
-/** First indexes of the segment files in `directory`, ascending; old names do not count. */
+/**
+ * Returns the first indexes of the segment files in ascending order, ignoring legacy file names.
+ */
 export async function listSegments(disk: Disk, directory: string): Promise<number[]> {
   const indexes: number[] = [];
   for (const name of await disk.list(directory)) {
@@ -126,8 +131,9 @@ interface HeaderSource {
 }
 
 /**
- * Reads and checks a segment's header; undefined when nothing, or not all of it was written: the
- * disk was full. A segment is used only when its header is durable.
+ * Reads and checks a segment's header. Returns undefined if the header is blank or incomplete, as
+ * on a full disk. Such a segment has no records, because they are written only after the header is
+ * durable.
  */
 export async function readSegmentHeader(
   file: HeaderSource,
@@ -154,7 +160,8 @@ export async function readTail(
 ): Promise<HeadedTail | undefined> {
   return readFrom(disk, segment.path, async (file) => {
     const size = await file.size();
-    // A full disk may have taken a part of the header. No record is written before it is durable.
+    // A full disk may have left a partial header. No record is written before the header is
+    // durable.
     if (size < segmentHeaderBytes) return undefined;
     const header = await readSegmentHeader(file, segment.firstIndex);
     if (header === undefined) {
@@ -181,9 +188,9 @@ async function resume(
   const place = { path, header, offset, size };
   const writer = await SegmentWriter.resume(disk, place, found.writer);
   try {
-    // From here on what was read counts. But if the last process was killed, the end may be in
-    // memory only, and a sync could not be trusted to write it: one may have failed before. That
-    // goes for the header, too: without it all of the segment would be unreadable.
+    // The records just read are now part of the log, but after a kill they may exist only in the
+    // page cache. A sync is not enough, because an earlier failed sync may have marked those pages
+    // clean. Rewrite the records, and also the header, without which the segment is unreadable.
     await writer.rewriteHeader();
     await writer.rewriteFrom(tail.unsure, found.bodyBytesMax);
     await disk.syncDirectory(found.directory);

@@ -1,18 +1,18 @@
 /**
- * The writing side of a segment log: queue, group commit, rolling over to a new segment, failure
- * and recovery.
+ * The writing side of a segment log: queueing, group commit, segment rollover, failure and
+ * recovery.
  *
- * One write to the disk is under way at a time; the records that arrive meanwhile go into the next
- * one together (fsync-mode every_event: each by itself). A write is begun with a mark and counts as
- * a whole or not at all (segment-format.ts).
+ * Only one disk write is in flight at a time. Records that arrive meanwhile share the next write,
+ * except in fsync-mode every_event. Each write starts with a mark and is recovered either
+ * completely or not at all (segment-format.ts).
  *
  *   open ──> writable ── a write or sync fails ──> broken ── recover() ──> writable
  *                └─────────── close() ──> closed <──────────────┘
  *
- *   synced ≤ head ≤ tip      synced: survives power loss; head: written, answered; tip: appended
+ *   synced ≤ head ≤ tip      synced: survives power loss; head: acknowledged; tip: appended
  *
- * In fsync-modes every_event and batch writes are durable by themselves and synced = head. In
- * periodic a timer syncs, and so does beginning a segment.
+ * In the fsync-modes every_event and batch, each write is durable, so synced = head. In periodic
+ * mode, the log is synced by a timer and before each new segment.
  */
 import { assert } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
@@ -27,7 +27,7 @@ import type { LogPosition } from "./segment-format.ts";
 import type { ScanStart } from "./segment-scanner.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 
-/** When an append is answered; see the settings of the same names. */
+/** Determines when appends are synced and acknowledged; see the `fsync-mode` setting. */
 export type FsyncMode = "every_event" | "batch" | "periodic";
 
 export interface SegmentLogSettings {
@@ -48,20 +48,22 @@ export interface SegmentLogComponents {
 
 /** Callbacks for the log that the appender belongs to. */
 export interface AppenderEvents {
-  /** Everything before `firstIndex` is durable, and writes go to a new segment from now on. */
+  /** Called when writes move to a new segment. All records before `firstIndex` are then durable. */
   segmentBegun(firstIndex: number): void;
   written(start: ScanStart): void;
   synced(durationMs: number): void;
 }
 
 export const bodyBytesMax = 64 * 1024 * 1024;
-/** One write under way, and enough behind it to fill the next one. */
+/**
+ * The limit on pending appends: one write in flight, plus enough records to fill the next write.
+ */
 export const inFlightMax = 4;
 
 interface PendingAppend {
   readonly chunks: readonly Uint8Array[];
   readonly byteLength: number;
-  /** Where the log stands when this is written. */
+  /** The log's position after this record is written. */
   readonly after: LogPosition;
   readonly resolve: () => void;
   readonly reject: (error: CronosError) => void;
@@ -76,7 +78,7 @@ export class SegmentAppender {
   #writer: SegmentWriter;
   #tip: LogPosition;
   #head: LogPosition;
-  /** What survives power loss, and where in the writer's segment that ends. */
+  /** The last record that would survive a power loss, and its end offset in the current segment. */
   #synced: { readonly position: LogPosition; readonly offset: number };
   #queue: PendingAppend[] = [];
   #inFlight = 0;
@@ -88,7 +90,7 @@ export class SegmentAppender {
   #broken: CronosError | undefined;
   #recovering: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
-  /** Something was written that close() has not ended with a mark. */
+  /** Whether records have been written since opening, so that close() must add a final mark. */
   #isOpenEnded = false;
 
   constructor(
@@ -118,7 +120,7 @@ export class SegmentAppender {
     return this.#head;
   }
 
-  /** Bytes that the file being written takes up. */
+  /** The size of the current segment file, including preallocated space. */
   get segmentBytes(): number {
     return this.#writer.size;
   }
@@ -160,15 +162,15 @@ export class SegmentAppender {
     try {
       await this.#sync();
     } catch (error) {
-      // What it covered is not on the disk, and a later sync that succeeds would not tell.
+      // Break the log: the unsynced data may be lost, and a later successful sync would hide that.
       this.#break(error);
       throw toCronosError(error);
     }
   }
 
   /**
-   * Begins a new segment between two writes, so that the one before it can be removed. If that
-   * fails, the log continues in the present one.
+   * Starts a new segment between two writes, so that the current one can be trimmed. If that fails,
+   * the log continues in the current segment.
    */
   beginSegment(): Promise<void> {
     if (this.#closing !== undefined || this.#broken !== undefined) return Promise.resolve();
@@ -215,7 +217,8 @@ export class SegmentAppender {
     try {
       if (this.#writer.offset > segmentHeaderBytes) await this.#roll();
     } catch {
-      // Nothing was lost; what the attempt left behind must not hide what is written from now on.
+      // No record was lost, but a leftover segment file would hide later writes to the current
+      // segment.
       await this.#repair().catch((error: unknown) => this.#break(error));
     }
     for (const resolve of waiting) resolve();
@@ -281,14 +284,14 @@ export class SegmentAppender {
   #planFlush(): void {
     this.#flushTimer ??= this.#components.clock.after(this.#settings.flushIntervalMs, () => {
       this.#flushTimer = undefined;
-      // A failure is kept as the log's state.
+      // The error can be ignored here, because #sync() has already marked the log as broken.
       this.#sync().catch(() => undefined);
     });
   }
 
   /**
-   * One at a time, and none after a failure: a sync that follows a failed one succeeds without
-   * having made durable what the failed one dropped.
+   * Runs one sync at a time, and refuses to sync after a failure. A later sync would succeed
+   * without making durable the data that the failed one dropped.
    */
   async #sync(): Promise<void> {
     while (this.#syncing !== undefined) await this.#syncing.catch(() => undefined);
@@ -350,7 +353,8 @@ export class SegmentAppender {
     const { disk } = this.#components;
     const failedPath = this.#nextSegmentPath();
     if (failedPath !== this.#writer.path) {
-      // Left behind by a roll; it would hide what is written to the present segment from now on.
+      // Remove the file left by a failed rollover, which would hide later writes to the current
+      // segment.
       if (await disk.exists(failedPath)) await disk.remove(failedPath);
       await disk.syncDirectory(this.#directory);
     }
@@ -379,8 +383,8 @@ export class SegmentAppender {
   }
 
   /**
-   * The failed records were answered as failed: they should not be there at the next start. When
-   * that cannot be done now it is no harm; when answered records cannot be made durable, it is.
+   * Tries to remove failed records on close, so that they do not reappear at the next start. An
+   * error is reported only if acknowledged records could not be made durable.
    */
   async #repairAtEnd(): Promise<void> {
     try {

@@ -16,7 +16,7 @@ const salt = Buffer.from("0102030405060708", "hex");
 const before = { index: 0xabcd, chain: 0xdeadbeef, time: 1_700_000_000_123, epoch: epoch(9) };
 const mark = { durableIndex: 5, firstIndex: 7, byteLength: 300, chain: 0xcafe };
 
-test("segmentName() and parseSegmentName() are inverse, other names are none", () => {
+test("parseSegmentName() inverts segmentName() and rejects other names", () => {
   assert.equal(segmentName(0x493e1), "00000000000493e1.segment");
   assert.equal(parseSegmentName("00000000000493e1.segment"), 0x493e1);
   for (const name of ["LOCK", "1.log", "00000000000493e1.log.old", "0000000000000000.log"]) {
@@ -43,7 +43,7 @@ test("decodeSegmentHeader() finds every flipped bit", () => {
   }
 });
 
-test("decodeMark() takes a mark only at its own offset, with its own salt", () => {
+test("decodeMark() accepts a mark only at its own offset and with its own salt", () => {
   const bytes = encodeMark({ offset: 4096, mark }, salt);
   assert.equal(bytes.subarray(4).toString("hex").slice(0, 8), "ffffffff");
   assert.deepEqual(decodeMark(bytes, 0, { offset: 4096, salt }), mark);
@@ -61,7 +61,7 @@ test("decodeMark() finds every flipped bit", () => {
   }
 });
 
-test("findMark() finds marks between what looks like them", () => {
+test("findMark() finds marks among bytes that resemble them", () => {
   const noise = Buffer.alloc(50, 0xff);
   const copied = encodeMark({ offset: 77, mark }, salt);
   const real = encodeMark({ offset: 1000 + noise.length + markBytes, mark }, salt);

@@ -41,7 +41,7 @@ const magic = Buffer.from("CRNSLOG1", "latin1");
 const markTag = Buffer.from([0xff, 0xff, 0xff, 0xff]);
 const saltBytes = 8;
 
-/** Where a log stands: everything that the next record depends on. */
+/** A position in the log, with everything that the next record depends on. */
 export interface LogPosition {
   /** Index, crc32, time and epoch of the last record; all 0 before the first. */
   readonly index: number;
@@ -52,7 +52,7 @@ export interface LogPosition {
 
 export interface SegmentHeader {
   readonly salt: Buffer;
-  /** Where the log stood when the segment was begun. */
+  /** The position of the last record before this segment. */
   readonly before: LogPosition;
   /** Whether the file `end` existed. */
   readonly hasEnd: boolean;
@@ -65,14 +65,14 @@ export interface WriteMark {
   readonly chain: number;
 }
 
-/** A mark and where it is in its file. */
+/** A write mark and its file offset. */
 export interface PlacedMark {
   readonly offset: number;
   readonly mark: WriteMark;
 }
 
 const namePattern = /^([0-9a-f]{16})\.segment$/;
-/** Of versions before; see log-directory.ts. */
+/** The segment file names of earlier versions; see log-directory.ts. */
 const oldNamePattern = /^([0-9a-f]{16})\.log$/;
 
 /** Name of the segment file that begins with record `firstIndex`. */
@@ -80,12 +80,12 @@ export function segmentName(firstIndex: number): string {
   return `${firstIndex.toString(16).padStart(16, "0")}.segment`;
 }
 
-/** First index of a segment file by its name; undefined for other files. */
+/** Returns the first record index from a segment's file name, or undefined for other files. */
 export function parseSegmentName(name: string): number | undefined {
   return indexIn(namePattern.exec(name));
 }
 
-/** First index of a segment file that has the name of earlier versions. */
+/** Returns the first record index from a legacy `*.log` file name, or undefined for other files. */
 export function parseOldSegmentName(name: string): number | undefined {
   return indexIn(oldNamePattern.exec(name));
 }
@@ -112,7 +112,9 @@ export function encodeSegmentHeader({ salt, before, hasEnd }: SegmentHeader): Bu
   return bytes;
 }
 
-/** Reads a header; a string says what is wrong with it. */
+/**
+ * Decodes a segment header. If the header is invalid, returns a string that describes the problem.
+ */
 export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | string {
   if (bytes.length < segmentHeaderBytes) return "the file is shorter than its header";
   if (!bytes.subarray(0, magic.length).equals(magic)) return "the file does not have a log header";
@@ -145,14 +147,17 @@ export function encodeMark({ offset, mark }: PlacedMark, salt: Buffer): Buffer {
   return bytes;
 }
 
-/** Reads the mark at `at` of `bytes`, which is `offset` in its file; undefined if none is there. */
+/**
+ * Decodes the mark at `bytes[at]`, whose file offset is `place.offset`. Returns undefined if it is
+ * invalid.
+ */
 export function decodeMark(
   bytes: Buffer,
   at: number,
   place: { readonly offset: number; readonly salt: Buffer },
 ): WriteMark | undefined {
   if (at + markBytes > bytes.length) return undefined;
-  // Cheap tests first: looking for marks comes here for every ff ff ff ff in the data.
+  // Do the cheap checks first, because findMark() calls this for every ff ff ff ff in the data.
   if (bytes[at + 15] !== 0 || bytes.readUInt32LE(at + 4) !== 0xffffffff) return undefined;
   const view = bytes.subarray(at, at + markBytes);
   if (view.readUInt32LE(0) !== markCrc(view, place)) return undefined;
@@ -164,10 +169,7 @@ export function decodeMark(
   };
 }
 
-/**
- * Finds the next mark in `bytes`, which are at `start` of their file, at or behind `at`; returns
- * the mark with its offset in the file.
- */
+/** Finds the first mark at or after `bytes[at]`. `place.start` is the file offset of `bytes`. */
 export function findMark(
   bytes: Buffer,
   at: number,

@@ -1,4 +1,7 @@
-/** What only the log on files does; what every log does is in test/contracts/log-contract.ts. */
+/**
+ * Tests behaviour specific to the file-based log. Shared behaviour is in
+ * test/contracts/log-contract.ts.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex } from "../../base/ids.ts";
@@ -39,7 +42,7 @@ test("SegmentLog.trim() frees a large segment that is still being written", asyn
   assert.equal(again.headTime, 21);
 });
 
-test("SegmentLog.trim() of a part ends the segment, which the next trim() frees", async () => {
+test("SegmentLog.trim() within the current segment closes it, so that the next trim() frees it", async () => {
   const log = await openOn(new SimulatedDisk(new SeededRandom(1)));
   await append(log, 20);
   await log.trim(logIndex(10));
@@ -50,7 +53,7 @@ test("SegmentLog.trim() of a part ends the segment, which the next trim() frees"
   assert.equal((await log.stats()).segments.length, 1);
 });
 
-test("SegmentLog keeps little room ahead, and none in segments that have ended", async () => {
+test("SegmentLog preallocates little space, and none in completed segments", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const log = await openOn(disk);
   await append(log, 20);
@@ -62,7 +65,7 @@ test("SegmentLog keeps little room ahead, and none in segments that have ended",
   assert.ok((await disk.freeBytes("/log")) > 1.7 * MiB, "half of it is written, a little is room");
 });
 
-test("SegmentLog goes on when there is no room for a new segment", async () => {
+test("SegmentLog keeps working when there is no space for a new segment", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const log = await openOn(disk);
   await append(log, 20);
@@ -78,7 +81,7 @@ test("SegmentLog goes on when there is no room for a new segment", async () => {
   assert.equal((await openOn(disk)).head, log.head);
 });
 
-test("SegmentLog.read() goes on where the last reader stopped", async () => {
+test("SegmentLog.read() resumes where the last reader stopped", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const log = await openOn(disk);
   const open = disk.open.bind(disk);

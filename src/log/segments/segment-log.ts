@@ -1,13 +1,13 @@
 /**
- * The Log on files: segments of records in one directory, the last one being written.
+ * Implements the Log as segment files in one directory. Only the last segment is written to.
  *
  *   …000001.segment         …0493e1.segment         …092711.segment
  *   ├─ complete, durable ─┤├─ complete, durable ─┤├─ writes ─┤ zeros
  *                                                            └ the next write
  *
- * A segment is begun only when all before it is durable, so only the end of the last one can be
- * torn (segment-tail.ts). Opening reads that end and nothing else; reading verifies what it passes.
- * Here: the set of segments, reading and trimming. Writing is segment-appender.ts.
+ * A segment is created only when all earlier records are durable, so only the tail of the last
+ * segment can be torn (segment-tail.ts). Opening reads just that tail; other data is verified when
+ * it is read. This file manages, reads and trims the segments; segment-appender.ts writes them.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
@@ -27,9 +27,9 @@ import type { ScannedWrite } from "./segment-scanner.ts";
 import { corruption } from "./segment-tail.ts";
 import { SparseIndex } from "./sparse-index.ts";
 
-/** Above this many index entries those of the oldest segments are forgotten. */
+/** The limit on sparse index entries. Beyond it, the indexes of the oldest segments are dropped. */
 const indexEntriesMax = 65_536;
-/** A segment of this size is ended early when something in it can be trimmed. */
+/** The size from which the current segment is closed early so that its records can be trimmed. */
 const trimmedBytesMin = 1024 * 1024;
 
 const settingsDefault: SegmentLogSettings = {
@@ -62,12 +62,12 @@ export async function openSegmentLog(
 export class SegmentLog implements Log {
   readonly bodyBytesMax = bodyBytesMax;
   readonly inFlightMax = inFlightMax;
-  /** What was cut when the log was opened; undefined when it ended well. */
+  /** The torn write that was truncated when the log was opened, if there was one. */
   readonly tornTail: TornTail | undefined;
   readonly #directory: string;
   readonly #disk: Disk;
   readonly #settings: SegmentLogSettings;
-  /** Ascending; never empty; the last one is being written. */
+  /** The segments, oldest first. There is always at least one, and the last is being written. */
   readonly #segments: SegmentFile[];
   readonly #appender: SegmentAppender;
   readonly #syncListeners: ((durationMs: number) => void)[] = [];
@@ -136,7 +136,9 @@ export class SegmentLog implements Log {
     return this.#read(from, this.head);
   }
 
-  /** Crc of the record before `next`, which is in the log or the one after its head. */
+  /**
+   * Returns the checksum of the record before `next`. `next` must be in the log or equal head + 1.
+   */
   async crcBefore(next: LogIndex): Promise<number> {
     if (next > this.head) return this.#appender.head.chain;
     for await (const { records } of this.#writes(next, next)) {
@@ -215,7 +217,8 @@ export class SegmentLog implements Log {
     await this.#removeSegments(before);
     const newest = this.#segments.at(-1)?.firstIndex ?? before;
     if (newest >= before || this.#appender.segmentBytes < trimmedBytesMin) return;
-    // What can go is in the segment that is being written: it ends here, and goes now or next time.
+    // The current segment has trimmable records. Close it, so that this trim or the next can delete
+    // it.
     await this.#appender.beginSegment();
     await this.#removeSegments(before);
   }
@@ -224,9 +227,10 @@ export class SegmentLog implements Log {
     for (;;) {
       const [oldest, next] = this.#segments;
       if (oldest === undefined || next === undefined || next.firstIndex > before) return;
-      // It is gone already when the sync of its removal failed.
+      // The file is already deleted if an earlier trim failed while syncing the directory.
       if (await this.#disk.exists(oldest.path)) await this.#disk.remove(oldest.path);
-      // One at a time: if a crash undid the removal of an older one only, there would be a gap.
+      // Sync after each removal. Otherwise a crash could restore only an older segment and leave a
+      // gap.
       await this.#disk.syncDirectory(this.#directory);
       this.#segments.shift();
       this.#completeBytes.delete(oldest.firstIndex);

@@ -1,6 +1,5 @@
 /**
- * Reads records of one segment that are known to be durable: here every byte that fails a check is
- * corruption, a torn end cannot be.
+ * Reads durable records from one segment. They cannot be torn, so every failed check is corruption.
  */
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -14,7 +13,7 @@ import type { ScannedWrite, ScanStart } from "./segment-scanner.ts";
 import { corruption } from "./segment-tail.ts";
 import type { SparseIndex } from "./sparse-index.ts";
 
-/** A segment as readers know it. */
+/** A segment's path, first record index and in-memory seek index. */
 export interface SegmentFile {
   readonly firstIndex: number;
   readonly path: string;
@@ -69,7 +68,10 @@ export async function* readSegment(
   }
 }
 
-/** The place to read from: by the sparse index, and where that is too sparse by looking for it. */
+/**
+ * Finds where to start reading, using the sparse index and then a binary search in the file if
+ * needed.
+ */
 async function seek(
   file: DiskFile,
   at: { segment: SegmentFile; header: SegmentHeader; read: SegmentRead },

@@ -1,9 +1,8 @@
 /**
- * Reads a segment file write by write, verifying marks, checksums and the chain, and says where and
- * how it ends. It judges nothing: whether a bad write is a torn tail or corruption is decided in
- * segment-tail.ts.
+ * Reads a segment file write by write, verifying marks, checksums and the chain, and reports where
+ * and why the scan stops. segment-tail.ts decides whether a bad write is a torn tail or corruption.
  *
- * Bodies are views of buffers that are never used again, so they stay valid.
+ * Record bodies stay valid, because the read buffers are never reused.
  */
 import type { DiskFile } from "../../ports/disk.ts";
 import { chainProblem, decodeRecord, isBlank } from "../record.ts";
@@ -15,7 +14,7 @@ import type { LogPosition, WriteMark } from "./segment-format.ts";
 export interface ScannedWrite {
   readonly kind: "write";
   readonly offset: number;
-  /** Offset behind its last byte. */
+  /** The file offset just after the write. */
   readonly end: number;
   readonly mark: WriteMark;
   readonly records: readonly DecodedRecord[];
@@ -29,9 +28,11 @@ export interface ScanEnd {
 
 export interface ScanFault {
   readonly kind: "fault";
-  /** Where the mark or record that cannot be read begins. */
+  /** The file offset of the unreadable mark or record. */
   readonly offset: number;
-  /** The write it belongs to, as far as its mark tells. */
+  /**
+   * The start of the write that contains the fault. `writeEnd` is its end according to its mark.
+   */
   readonly writeOffset: number;
   readonly writeEnd: number;
   readonly problem: string;
@@ -39,7 +40,10 @@ export interface ScanFault {
 
 export type ScanStep = ScannedWrite | ScanEnd | ScanFault;
 
-/** A place to read from: the offset of a mark (or where one is to come), and the record before. */
+/**
+ * A starting point for a scan: the offset of a write, and the index and checksum of the preceding
+ * record.
+ */
 export interface ScanStart {
   readonly offset: number;
   readonly index: number;
@@ -52,9 +56,9 @@ export interface ScanOptions {
   readonly start: ScanStart;
 }
 
-/** Bytes of one read from the disk; large enough to be sequential for any disk. */
+/** The size of one disk read, which is large enough for sequential throughput on any disk. */
 const readBytes = 2 * 1024 * 1024;
-/** Of the first read: a reader that follows the log wants a write or two each time. */
+/** The first read is smaller, because a reader that tails the log needs only one or two writes. */
 const firstReadBytes = 64 * 1024;
 
 export class SegmentScanner {
@@ -81,12 +85,12 @@ export class SegmentScanner {
     return this.#index;
   }
 
-  /** Its crc32. */
+  /** The crc32 of the last record that was read. */
   get chain(): number {
     return this.#chain;
   }
 
-  /** Reads the next write. After an end or a fault the same is returned again. */
+  /** Reads the next write. The scanner does not advance past an end or a fault. */
   async next(): Promise<ScanStep> {
     const offset = this.#offset;
     const available = await this.#load(markBytes);
@@ -136,7 +140,9 @@ export class SegmentScanner {
     return { kind: "fault", offset, writeOffset, writeEnd: writeOffset + writeBytes, problem };
   }
 
-  /** Brings `length` bytes from the current offset on into the buffer; returns how many it has. */
+  /**
+   * Tries to buffer `length` bytes from the current offset. Returns the number of bytes available.
+   */
   async #load(length: number): Promise<number> {
     const at = this.#offset - this.#bufferOffset;
     const held = this.#buffer.subarray(at);

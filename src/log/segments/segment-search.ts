@@ -7,9 +7,11 @@ import type { DiskFile } from "../../ports/disk.ts";
 import { findMark, markBytes, segmentHeaderBytes } from "./segment-format.ts";
 import type { PlacedMark } from "./segment-format.ts";
 
-/** Windows that the end of a segment is read in: at least what is allocated ahead at a time. */
+/**
+ * The read size for searching backward from the end of a segment, through its preallocated space.
+ */
 const tailWindowBytes = 4 * 1024 * 1024;
-/** Windows of a probe: a few writes of usual size. */
+/** The read size for one probe of the binary search, which covers a few typical writes. */
 const probeWindowBytes = 256 * 1024;
 
 /** The marks at the end of a segment, before verification. */
@@ -21,9 +23,9 @@ export interface TailMarks {
 }
 
 /**
- * Looks backwards from `size` for the last mark, and on for one whose write the last mark calls
- * durable: reading from there passes at least one record, and everything that may be torn. If there
- * is none (`from` undefined) the segment must be read from its header on.
+ * Searches backward from `size` for the last mark, and then for an earlier write that the last mark
+ * declares durable. A scan from that write covers at least one record and everything that may be
+ * torn. If `from` is undefined, the segment must be scanned from its header.
  */
 export async function findTailMarks(
   file: DiskFile,
@@ -48,8 +50,8 @@ export async function findTailMarks(
 }
 
 /**
- * Finds a mark whose write begins at or before record `index` and not more than `distanceMax` bytes
- * before the write that holds it, between a mark known to be so (`low`) and an offset (`high`).
+ * Binary-searches between the offsets `low` and `high` for a mark at most about `distanceMax` bytes
+ * before record `index`. Returns undefined if the scan should simply start at `low`.
  */
 export async function findMarkFor(
   file: DiskFile,
@@ -76,7 +78,7 @@ export async function findMarkFor(
   return found;
 }
 
-/** Finds the first mark that begins at or behind `start` and before `end`. */
+/** Finds the first mark that begins at or after `start` and before `end`. */
 export async function firstMarkFrom(
   file: DiskFile,
   range: { readonly start: number; readonly end: number; readonly salt: Buffer },

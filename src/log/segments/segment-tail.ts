@@ -1,21 +1,21 @@
 /**
- * Finds where a log ends, and distinguishes a torn end after a crash from corruption. Only the tail
- * of the last segment is read: older segments were complete and durable before it was begun, and
- * what is in the middle is verified when it is read.
+ * Finds where a log ends, and distinguishes a write torn by a crash from corruption. Only the tail
+ * of the last segment is read. Older segments were durable before it was created, and earlier
+ * records are verified when they are read.
  *
- * What is known. A write is begun when all before it is written (durable, unless fsync-mode is
- * periodic), into space that holds zeros or behind the end of the file. A power loss leaves any
- * subset of its sectors; sectors of 512 bytes are written whole or not at all. No record of a write
- * that did not finish was acknowledged, so such a write is cut as a whole. Hence, when reading
- * forward meets a write that cannot be read:
+ * A write starts only after all earlier writes have finished (and are durable, unless fsync-mode is
+ * periodic). It goes into zeroed space or extends the file. A power loss leaves any subset of its
+ * 512-byte sectors, each written completely or not at all. No record of an unfinished write was
+ * acknowledged, so the whole write is removed. An unreadable write is classified as follows:
  *
- *   a later mark says it was durable                      -> corruption: it was whole once
- *   some sector of what cannot be read holds only zeros   -> torn: cut the file here
- *   the file ends inside the write                        -> torn: cut the file here
- *   every sector was written, and yet it is wrong         -> corruption, even in the last write
+ *   a later mark says that it was durable                 -> corruption: it was complete once
+ *   a sector of the unreadable part holds only zeros      -> torn: truncate the file here
+ *   the file ends inside the write                        -> torn: truncate the file here
+ *   every sector was written, but a check fails           -> corruption, even in the last write
  *
- * What cannot be known: a last write with a sector of zeros of its own and a flipped bit looks
- * torn. close() ends the log with a mark, so this can befall only the last write before a crash.
+ * One case is ambiguous: a last write that has a flipped bit and legitimately contains a sector of
+ * zeros looks torn. close() ends the log with a mark, so this can affect only the last write before
+ * a crash.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { DiskFile } from "../../ports/disk.ts";
@@ -31,27 +31,27 @@ const sectorBytes = 512;
 const blankWindowBytes = 1024 * 1024;
 
 export interface SegmentTail {
-  /** The last record, or what the header says of the one before the segment. */
+  /** The position of the last record. For an empty segment, it comes from the header. */
   readonly position: LogPosition;
-  /** Where the next write goes. */
+  /** The file offset of the next write. */
   readonly offset: number;
   /**
-   * Where the writes begin that no mark calls durable; `offset` if there are none. The last one is
-   * among them also when it is only the mark of close(): were it lost, nothing behind the hole that
-   * it leaves would be found.
+   * The first write that no mark declares durable, or `offset` if there is none. The last write is
+   * always included, even if it is only the mark from close(), because losing it would leave a hole
+   * that hides all later writes.
    */
   readonly unsure: ScanStart;
-  /** Bytes of the file: behind `offset` is space that was allocated ahead. */
+  /** The size of the file, including the preallocated space after `offset`. */
   readonly size: number;
-  /** There may be bytes behind `offset` that must be cut before anything is written. */
+  /** Whether the file must be truncated at `offset` before anything is written. */
   readonly isTorn: boolean;
-  /** How many of them there are, up to the last that is not zero. */
+  /** The number of bytes from `offset` through the last nonzero byte. */
   readonly tornBytes: number;
 }
 
 export interface TailOptions {
   readonly bodyBytesMax: number;
-  /** A write to begin at: what is before it is known. */
+  /** The earliest write to scan. The caller has already checked everything before it. */
   readonly known?: ScanStart;
 }
 
@@ -134,7 +134,7 @@ async function isTornWrite(file: DiskFile, fault: ScanFault, size: number): Prom
   return false;
 }
 
-/** Where the last byte ends that is not zero; `from` if there is none behind it. */
+/** Returns the offset after the file's last nonzero byte, or `from` if only zeros follow `from`. */
 async function writtenEnd(file: DiskFile, from: number, size: number): Promise<number> {
   const window = Buffer.allocUnsafeSlow(Math.min(blankWindowBytes, Math.max(0, size - from)));
   const zeros = Buffer.alloc(window.length);

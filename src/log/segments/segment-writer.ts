@@ -1,17 +1,16 @@
 /**
- * The segment file that is being written: where the next write goes, and the space allocated ahead
- * of it.
+ * Writes the current segment file and preallocates space ahead of the writes.
  *
  *   0        header   writes            offset        allocatedEnd = size of the file
  *   ├──────────┴─────────────────────────┤ ....zeros.... ┤
  *
- * Space is allocated by writing zeros in steps, in the background: a synced write into blocks that
- * exist takes half the time of one that makes the file longer, because the file system has no
- * metadata to commit. A write never overlaps a step that is under way (it waits), and a step never
- * touches what was written, so zeros cannot land on data.
+ * Space is preallocated in the background by writing zeros in steps. A synced write into existing
+ * blocks takes half the time of one that extends the file, because the file system has no metadata
+ * to commit. A write waits for a step that it would overlap, and a step never touches written
+ * bytes, so zeros cannot overwrite data.
  *
- * After a failed write the content behind `offset` is unknown; nothing may be written until cut()
- * has removed it.
+ * After a failed write, the contents after `offset` are unknown. Nothing may be written until cut()
+ * has removed them.
  */
 import type { Disk, DiskFile, WriteHint } from "../../ports/disk.ts";
 import { encodeSegmentHeader, segmentHeaderBytes } from "./segment-format.ts";
@@ -27,16 +26,21 @@ export interface WriterOptions {
   readonly segmentBytes: number;
 }
 
-/** Size of one allocation step: little at first, so that a small log stays small. */
+/** The size of the first preallocation step. Steps start small, so that a small log stays small. */
 const firstStepBytes = 256 * 1024;
 const stepBytesMax = 8 * 1024 * 1024;
-/** The allocated space is at most this part of the free disk space. */
+/** The maximum fraction of the free disk space that is preallocated. */
 const roomPartOfFree = 1 / 16;
-/** What cut() writes to see that there is space again. */
+/** The number of bytes that cut() writes to check that the disk has space again. */
 const probeBytes = 64 * 1024;
-/** Zeros are written in pieces of this: a larger one holds up the writes beside it for longer. */
+/**
+ * The buffer of zeros for preallocation. A larger one would delay concurrent log writes for longer.
+ */
 const zeros = Buffer.alloc(1024 * 1024);
-/** While writes are smaller than `smallWriteBytes`, zeros are cached in pages of their size. */
+/**
+ * While log writes average less than this, zeros are written in pieces of similar size (see
+ * `WriteHint`).
+ */
 const smallWriteBytes = 32 * 1024;
 const pageBytes = 4096;
 const smallPieceBytes = 256 * 1024;
@@ -53,7 +57,7 @@ export class SegmentWriter {
   #step: Promise<void> | undefined;
   /** The average size of recent writes. */
   #writeBytes = 0;
-  /** Allocating ahead failed; it is retried when the next write has to extend the file itself. */
+  /** Whether preallocation has failed. It then stays off until cut() succeeds. */
   #stepFailed = false;
 
   private constructor(
@@ -79,7 +83,7 @@ export class SegmentWriter {
     const { directory, path, header } = place;
     const file = await open(disk, path, options);
     try {
-      // A file of this name is what a roll that failed left behind.
+      // A failed rollover may have left a file with this name.
       await file.truncate(0);
       await file.write([encodeSegmentHeader(header)], 0);
       await file.sync();
@@ -92,7 +96,10 @@ export class SegmentWriter {
     return new SegmentWriter(disk, { file, header, offset: size, size }, options);
   }
 
-  /** Goes on with a segment file at `offset`; everything behind it is zeros up to `size`. */
+  /**
+   * Reopens a segment to continue writing at `offset`. The bytes from there to `size` must be
+   * zeros.
+   */
   static async resume(
     disk: Disk,
     place: { path: string; header: SegmentHeader; offset: number; size: number },
@@ -102,17 +109,17 @@ export class SegmentWriter {
     return new SegmentWriter(disk, { ...place, file }, options);
   }
 
-  /** Where the next write goes. */
+  /** The file offset of the next write. */
   get offset(): number {
     return this.#offset;
   }
 
-  /** Bytes that the file takes up. */
+  /** The size of the file, including preallocated space. */
   get size(): number {
     return this.#allocatedEnd;
   }
 
-  /** Writes the chunks, `byteLength` bytes together, at the offset and moves it. */
+  /** Appends the chunks, whose total size is `byteLength`, and advances the offset. */
   async write(chunks: readonly Uint8Array[], byteLength: number): Promise<void> {
     const end = this.#offset + byteLength;
     if (end > this.#allocatedEnd && this.#step !== undefined) await this.#step;
@@ -127,12 +134,11 @@ export class SegmentWriter {
     await this.#file.sync();
   }
 
-  /**
-   * Durably removes what failed writes left behind the offset, and checks that there is disk space.
-   */
+  /** Durably truncates the remains of failed writes, and checks that the disk has space. */
   async cut(): Promise<void> {
     await this.#step;
-    // A file whose sync failed may report the failure once more, or never: begin with a new one.
+    // Reopen the file, because a descriptor whose sync failed may or may not report that error
+    // again.
     await this.#file.close();
     this.#file = await open(this.#disk, this.path, this.options);
     await this.#file.truncate(this.#offset);
@@ -149,8 +155,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Writes everything from `start` to the offset once more and syncs it: a sync that failed may
-   * have dropped it from what is still to be written. Throws CORRUPTION if it cannot be read back.
+   * Rewrites and syncs everything from `start` to the offset, because a failed sync may have marked
+   * those pages clean without writing them. Throws CORRUPTION if the data cannot be read back.
    */
   async rewriteFrom(start: ScanStart, bodyBytesMax: number): Promise<void> {
     const { salt } = this.header;
@@ -174,10 +180,10 @@ export class SegmentWriter {
     await this.#file.close();
   }
 
-  /** Closes a file that nothing more is written to, without the unused space at its end. */
+  /** Closes a finished segment after releasing its unused preallocated space. */
   async complete(): Promise<void> {
     await this.#step;
-    // Zeros that stay behind do no harm but for the space they take.
+    // Ignore a failure, because leftover zeros only waste space.
     await this.#file.truncate(this.#offset).catch(() => {});
     await this.#file.close();
   }

@@ -1,10 +1,10 @@
 /**
- * Where some of a segment's writes begin: about one entry per interval of bytes, so that reading
- * from an index need not start at the front. It lives in memory only: it is filled by writing and
- * by reading, and what it does not hold can be searched in the file (segment-search.ts), so opening
- * a log reads no index and a crash cannot leave a wrong one.
+ * Maps record indexes to file offsets, with about one entry per `intervalBytes`, so that a read
+ * need not start at the beginning of a segment. The index exists only in memory. Writes and reads
+ * fill it, and gaps are covered by searching the file (segment-search.ts). Opening a log therefore
+ * loads no index, and a crash cannot corrupt one.
  *
- * Invariant: entries are sorted, by index and by offset alike.
+ * The entries are sorted by both index and offset.
  */
 import { partitionPoint } from "../../base/partition-point.ts";
 import type { ScanStart } from "./segment-scanner.ts";
@@ -13,8 +13,8 @@ export class SparseIndex {
   readonly #intervalBytes: number;
   #entries: ScanStart[] = [];
   /**
-   * Where the last reader stopped. One that follows the log goes on there after each write, and
-   * must not read up to an interval again every time.
+   * The position at which the last reader stopped. A reader that tails the log resumes here,
+   * instead of rescanning up to a whole interval after each write.
    */
   reached: ScanStart | undefined;
 
@@ -26,7 +26,7 @@ export class SparseIndex {
     return this.#entries.length;
   }
 
-  /** Adds the begin of a write, unless an entry closer than the interval is there. */
+  /** Records the start of a write, unless another entry is less than one interval away. */
   note(start: ScanStart): void {
     const last = this.#entries.at(-1);
     if (last === undefined || start.offset >= last.offset + this.#intervalBytes) {
@@ -43,7 +43,7 @@ export class SparseIndex {
 
   /** The entries around the write that holds record `index`. */
   around(index: number): { readonly before?: ScanStart; readonly after?: ScanStart } {
-    // An entry says which record is before its write.
+    // An entry's index is that of the last record before its write.
     const at = this.#countUpTo(index - 1);
     const before = this.#entries[at - 1];
     const after = this.#entries[at];

@@ -36,7 +36,7 @@ function problemsOf(reports: readonly SegmentReport[]): string[] {
   );
 }
 
-test("verifySegments() counts what a sound log holds", async () => {
+test("verifySegments() counts the contents of an intact log", async () => {
   const disk = await makeLog();
   const seen: number[] = [];
   const reports: SegmentReport[] = [];
@@ -56,7 +56,7 @@ test("verifySegments() counts what a sound log holds", async () => {
   );
 });
 
-test("verifySegments() reports each flipped bit once, and goes on behind it", async () => {
+test("verifySegments() reports each flipped bit once and continues after it", async () => {
   const disk = await makeLog();
   const [first, second] = (await disk.list(directory)).map((name) => `${directory}/${name}`);
   assert.ok(first !== undefined && second !== undefined);
@@ -86,7 +86,7 @@ test("verifySegments() reports zeros and a missing segment", async () => {
   assert.match(problems[1] ?? "", /segment 0 the previous segment ends with record \d+$/);
 });
 
-test("verifySegments() tells a torn tail from a problem, and changes nothing", async () => {
+test("verifySegments() distinguishes a torn tail from corruption, and changes nothing", async () => {
   const disk = await makeLog(false);
   const last = `${directory}/${(await disk.list(directory)).at(-2)}`;
   const [tail] = (await verify(disk)).slice(-1);

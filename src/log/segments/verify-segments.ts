@@ -1,10 +1,9 @@
 /**
- * Verifies every checksum of a segment log, without changing anything: for `cronosdb inspect`, and
- * for backups. A log that is being written can be verified beside it; what is written meanwhile may
- * look like a torn tail.
+ * Verifies every checksum of a segment log without modifying it, for `cronosdb inspect` and
+ * backups. The log may be in use, although a concurrent write can look like a torn tail.
  *
- * After a fault it continues at the next mark, so one flipped bit is one problem and not the rest
- * of the file.
+ * After a fault, verification resumes at the next mark, so one flipped bit is reported as one
+ * problem.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
@@ -22,7 +21,7 @@ import { readSegmentTail } from "./segment-tail.ts";
 export interface LogProblem {
   readonly offset: number;
   readonly problem: string;
-  /** The newest record before it. */
+  /** The index of the last readable record before the problem. */
   readonly after: number;
 }
 
@@ -35,7 +34,7 @@ export interface SegmentReport {
   /** Size of the file, and how much of it is written. */
   readonly bytes: number;
   readonly bytesWritten: number;
-  /** Bytes that a crash left half written, which opening the log will cut; no problem. */
+  /** The size of a write torn by a crash. This is not corruption; opening the log removes it. */
   readonly tornTailBytes: number;
   /** The header says that the file `end` is there (log-end.ts). */
   readonly hasEnd: boolean;
@@ -68,14 +67,14 @@ export async function* verifySegments(
   }
 }
 
-/** How a segment ended: what the next one must follow. */
+/** The index and checksum of a segment's last record, which the next segment must chain to. */
 interface Ending {
   readonly index: number;
   readonly chain: number;
 }
 
 class SegmentVerification {
-  /** Undefined when the end could not be read. */
+  /** The segment's last record, or undefined if the end of the segment was unreadable. */
   ending: Ending | undefined;
   readonly #file: DiskFile;
   readonly #firstIndex: number;
@@ -151,7 +150,7 @@ class SegmentVerification {
     }
   }
 
-  /** Something is wrong with the segment as a whole. */
+  /** Records a problem that affects the whole segment. */
   #report(problem: string): void {
     const after = Math.min(this.#firstIndex - 1, this.#before?.index ?? Number.POSITIVE_INFINITY);
     this.#problems.push({ offset: 0, problem, after });

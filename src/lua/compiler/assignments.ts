@@ -15,7 +15,10 @@ interface FieldTarget {
   readonly assign: ReturnType<typeof assignerAt>;
 }
 
-/** Each execution creates a new variable: closures from earlier ones keep theirs. */
+/**
+ * Returns a function that initializes a local. Each run creates a new cell, so earlier closures
+ * keep theirs.
+ */
 export function initializer({ slot, isCell }: Local): Store {
   if (isCell) return (frame, value) => void (frame.slots[slot] = { value });
   return (frame, value) => void (frame.slots[slot] = value);

@@ -1,6 +1,6 @@
 /**
- * Closures for the binary operators. Each operator has a function of its own, so that V8 compiles
- * its case of two numbers without a further call.
+ * Builds the closures for binary operators. Each operator has a separate function, so that V8 can
+ * inline the common case of two numbers.
  */
 import {
   add,

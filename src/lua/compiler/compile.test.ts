@@ -10,7 +10,7 @@ test("compile() follows Lua 5.1", () => {
   for (const [source, shown] of languageCases) assert.equal(lua(showing(source)), shown, source);
 });
 
-test("compile() shares a function between runs only if no script can tell", () => {
+test("compile() shares a function between runs only if no script can observe it", () => {
   const sources = [
     "local function f(n) if n == 0 then return 1 end return n * f(n - 1) end return f(4) == 24",
     "local function f() return 1 end local function g() return f() end f = math.max; " +

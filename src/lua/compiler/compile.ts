@@ -41,7 +41,8 @@ export function compile(source: string, chunk: string, globals: Table): Closure 
   const pass = (): Prototype => {
     return compileBody(unit.tree.body, new Scope(unit), { parameters: [], hasVarargs: true });
   };
-  // Only at the end of a pass is it known which variables need cells, and which never change.
+  // The first pass finds out which variables are captured or never reassigned. A second pass uses
+  // that.
   const first = pass();
   usage.isComplete = true;
   return new Closure(usage.captured.size === 0 ? first : pass(), []);
@@ -71,7 +72,10 @@ function compilePrototype(node: ast.FunctionDeclaration, scope: Scope): Prototyp
   return compileBody(node.body, scope, { parameters, hasVarargs });
 }
 
-/** A source is a slot of the outer function, or the complement of one of its upvalues. */
+/**
+ * Builds the code that creates a closure. Each source is a slot of the outer function or, if
+ * negative, the bitwise complement of an upvalue index.
+ */
 function instantiating(code: Prototype, sources: readonly number[]): Evaluate {
   return ({ slots, upvalues }) => {
     allocate(CLOSURE_BYTES + UPVALUE_BYTES * sources.length);
@@ -151,8 +155,9 @@ function compileDeclaration(node: ast.FunctionDeclaration, scope: Scope): Execut
 }
 
 /**
- * Whether one closure can serve all runs. Scripts of job queues begin with dozens of functions, and
- * call few of them. A function that is only called cannot be compared with another.
+ * Returns whether a local function can be created once and shared by all runs. This helps job queue
+ * scripts, which define dozens of functions and call few. Sharing is unobservable if the function
+ * is only ever called, never compared or stored.
  */
 function isFixed(node: ast.FunctionDeclaration, own: ast.Identifier, scope: Scope): boolean {
   const { isComplete, assigned, read, outerNames } = scope.unit.usage;
@@ -160,7 +165,9 @@ function isFixed(node: ast.FunctionDeclaration, own: ast.Identifier, scope: Scop
   return must(outerNames.get(node)).every((name) => name === own.name || scope.find(name)?.fixed);
 }
 
-/** The variable exists before the function, which may use it. */
+/**
+ * Declares a local function. Its variable is created first, so that the function can call itself.
+ */
 function declaring({ slot, isCell }: Local, closure: Evaluate): Execute {
   if (!isCell) return (frame) => void (frame.slots[slot] = closure(frame));
   return (frame) => {

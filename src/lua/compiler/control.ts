@@ -8,13 +8,13 @@ import { isTruthy, listOf } from "../runtime/values.ts";
 import type { Frame, Results, Value } from "../runtime/values.ts";
 import type { Evaluate } from "./scope.ts";
 
-/** How a statement has ended; undefined: the next one follows. */
+/** The way a statement ended. Undefined means that execution continues with the next statement. */
 type Exit = "break" | "return" | undefined;
 export type Execute = Evaluate<Exit>;
 /** Gives a variable a value. */
 export type Store = (frame: Frame, value: Value) => void;
 
-/** A statement whose work the compiler has done. */
+/** A no-op, for statements that were fully evaluated at compile time. */
 export const nothing: Execute = () => undefined;
 export const breaking: Execute = () => "break";
 
@@ -29,7 +29,10 @@ export function discarding(results: Evaluate<Results>): Execute {
   return (frame) => void results(frame);
 }
 
-/** Every loop and function has a block as its body, so this is where Lua code pays its steps. */
+/**
+ * Runs statements in order and charges `steps` to the meter. Every loop and function body passes
+ * through here.
+ */
 export function sequence(all: readonly Execute[], steps: number): Execute {
   const statements = all.filter((statement) => statement !== nothing);
   return (frame) => {

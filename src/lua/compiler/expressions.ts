@@ -13,7 +13,7 @@ import type { Evaluate, Scope } from "./scope.ts";
 
 type Call = ast.CallExpression | ast.StringCallExpression | ast.TableCallExpression;
 
-/** The expression's first value. */
+/** Compiles an expression, keeping only its first value. */
 export function compileValue(node: ast.Expression, scope: Scope): Evaluate {
   if (node.type === "Identifier") scope.note(node.name, "read");
   return compileCallee(node, scope);
@@ -75,7 +75,10 @@ function interned(text: string): string {
   return Object.keys({ __proto__: null, [text]: true })[0] as string;
 }
 
-/** The value of `type` or `redis.call`: scripts cannot change these, so no run looks them up. */
+/**
+ * Resolves a read-only name such as `type` or `redis.call` at compile time. Returns undefined for
+ * others.
+ */
 export function libraryValue(node: ast.Expression, scope: Scope): Value {
   if (node.type === "MemberExpression" && node.base.type === "Identifier") {
     const library = libraryValue(node.base, scope);
@@ -93,7 +96,8 @@ function ifFixed(value: Value): Value {
 
 function compileVariable(node: ast.Identifier, scope: Scope): Evaluate {
   const fixed = scope.find(node.name)?.fixed;
-  // A function that calls itself: it gets its value when it is compiled.
+  // Read the value lazily, because a recursive function refers to itself before it is fully
+  // compiled.
   if (fixed !== undefined) return () => fixed.value;
   const variable = scope.resolve(node.name);
   if (variable === undefined) {
@@ -135,7 +139,10 @@ export function isCall(node: ast.Expression): node is Call {
   return node.type.endsWith("CallExpression");
 }
 
-/** Whether the last expression of a list yields all its values. `parent` has it as an argument. */
+/**
+ * Returns whether an expression can yield several values: a call or `...` that is not in
+ * parentheses. `parent` is the call that has the expression as an argument, if any.
+ */
 export function isOpen(node: ast.Expression, scope: Scope, parent?: Call): boolean {
   if (!isCall(node) && node.type !== "VarargLiteral") return false;
   const closer = scope.unit.closers.get(endOf(node));
@@ -147,7 +154,7 @@ function compileOpen(node: ast.Expression, scope: Scope): Evaluate<Results> {
   return scope.leave(isCall(node) ? compileCall(node, scope) : (frame) => frame.varargs);
 }
 
-/** Evaluates to a new array. */
+/** Compiles an expression list. Each evaluation returns a new array. */
 export function compileList(
   nodes: readonly ast.Expression[],
   scope: Scope,
@@ -162,7 +169,7 @@ export function compileList(
   return (frame) => appendResults(head(frame), rest(frame));
 }
 
-/** A function of its own, so that no closure of a script keeps the syntax tree in memory. */
+/** This is a separate function so that the compiled closures do not capture the syntax tree. */
 function compileEach(nodes: readonly ast.Expression[], scope: Scope): Evaluate[] {
   return nodes.map((node) => compileValue(node, scope));
 }
@@ -194,7 +201,10 @@ function argumentsOf(node: Call): readonly ast.Expression[] {
   return [node.type === "TableCallExpression" ? node.arguments : node.argument];
 }
 
-/** A tail call of a closure is left to the caller: see `Frame.tailCallee`. */
+/**
+ * Compiles a call. A tail call to a Lua function only sets `Frame.tailCallee`, for callClosure() to
+ * run.
+ */
 export function compileCall(node: Call, scope: Scope, isTail = false): Evaluate<Results> {
   const { base } = node;
   const site = scope.site(base, base);
@@ -223,7 +233,7 @@ export function compileCall(node: Call, scope: Scope, isTail = false): Evaluate<
 }
 
 interface Field {
-  /** Undefined: it takes the next position. */
+  /** The field's key, or undefined for a positional field. */
   readonly key: Evaluate | undefined;
   readonly value: Evaluate<Results>;
 }

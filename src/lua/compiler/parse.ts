@@ -1,10 +1,10 @@
 /**
- * Parses with luaparse, and makes up for the ways in which it differs from Lua 5.1:
+ * Parses Lua with luaparse, and works around these differences from Lua 5.1:
  *
- * - Its tree has no parentheses, but `(f())` has one value where `f()` has several.
- * - It takes the string "end" for the keyword. So it is told to drop the values of strings.
+ * - Its tree omits parentheses, although `(f())` has one value where `f()` has several.
+ * - It mistakes the string "end" for the keyword, so we make it drop the values of strings.
  * - It rejects a semicolon after `break`, and skips a first line that starts with `#!`.
- * - It has no limits.
+ * - It has no resource limits.
  */
 import luaparse from "luaparse";
 import type { Chunk, Node } from "luaparse";
@@ -12,11 +12,11 @@ import { allocate, isStackOverflow, spend } from "../runtime/meter.ts";
 import { errorAt } from "../runtime/state.ts";
 import type { LuaError } from "../runtime/state.ts";
 
-/** What a token costs until it is compiled. */
+/** The steps and memory that are charged for parsing and compiling one token. */
 const TOKEN_STEPS = 100;
 const TOKEN_BYTES = 500;
 export const SOURCE_BYTES_MAX = 4 * 1024 * 1024;
-/** The lexer's time grows with the product of a long bracket's level and the text in it. */
+/** Long brackets of this level are rejected, because lexing time grows with level × text length. */
 const overlongBracket = `[${"=".repeat(128)}`;
 const END_OF_FILE = 1;
 const options = { luaVersion: "5.1", encodingMode: "none", comments: false } as const;
@@ -24,7 +24,7 @@ export const tooDeepMessage = "chunk has too many syntax levels";
 
 export interface Parsed {
   readonly tree: Chunk;
-  /** For each `)`: from the end of the token before it to its own end. */
+  /** Maps the end offset of each token that precedes a `)` to the end offset of that `)`. */
   readonly closers: ReadonlyMap<number, number>;
 }
 

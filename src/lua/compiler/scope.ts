@@ -1,4 +1,6 @@
-/** The variables of a function that is being compiled, and what its code will cost. */
+/**
+ * Tracks the variables of the function being compiled, and the steps that its code will be charged.
+ */
 import type { Expression, FunctionDeclaration, Node } from "luaparse";
 import { spend } from "../runtime/meter.ts";
 import type { Origin, Site } from "../runtime/state.ts";
@@ -12,7 +14,10 @@ const NESTING_MAX = 1_000;
 
 export type Evaluate<T = Value> = (frame: Frame) => T;
 
-/** What the first pass over a chunk finds out. Variables are given by their declarations. */
+/**
+ * The variable usage that the compiler's first pass collects. A declaration node identifies each
+ * variable.
+ */
 export class Usage {
   isComplete = false;
   /** Variables that inner functions use. */
@@ -25,12 +30,12 @@ export class Usage {
   readonly outerNames = new Map<Node, readonly string[]>();
 }
 
-/** What the functions of a chunk share. */
+/** The compiler state that all functions of one Lua chunk share. */
 export interface Unit extends Parsed {
   readonly chunk: string;
   readonly globals: Table;
   readonly usage: Usage;
-  /** Expressions contain statements, which contain expressions: this avoids an import cycle. */
+  /** Compiles a function expression. It is injected to avoid an import cycle with compile.ts. */
   readonly compileFunction: (node: FunctionDeclaration, outer: Scope) => Evaluate;
 }
 
@@ -40,17 +45,17 @@ export interface Local {
   readonly slot: number;
   /** The slot holds a Cell instead of the value. */
   readonly isCell: boolean;
-  /** Its value in every run, if the compiler knows it. The slot is then unused. */
+  /** The variable's value if it is a compile-time constant. The slot is then unused. */
   readonly fixed: Cell | undefined;
 }
 
 export class Scope {
   readonly unit: Unit;
-  /** The variables of outer functions that it uses, with their indexes in `Frame.upvalues`. */
+  /** The outer variables that this function uses, with their indexes in `Frame.upvalues`. */
   readonly upvalues = new Map<string, number>();
   slots = 0;
   nesting = 0;
-  /** Nodes of the current block, without those of its inner blocks. */
+  /** The number of syntax nodes in the current block, excluding nested blocks. */
   steps = 0;
   readonly #outer: Scope | undefined;
   readonly #locals: Local[] = [];
@@ -73,7 +78,7 @@ export class Scope {
     return local;
   }
 
-  /** A variable of this function or an outer one. Unlike resolve(), it creates no upvalue. */
+  /** Finds a variable in this function or an outer one. Unlike resolve(), it creates no upvalue. */
   find(name: string): Local | undefined {
     spend(1 + this.#locals.length);
     return this.#locals.findLast((local) => local.name === name) ?? this.#outer?.find(name);
@@ -84,7 +89,7 @@ export class Scope {
     if (variable !== undefined) this.unit.usage[use].add(variable.declaration);
   }
 
-  /** A local variable, the index of an upvalue, or undefined for a global variable. */
+  /** Resolves a name to a local variable, an upvalue index, or undefined for a global. */
   resolve(name: string): Local | number | undefined {
     spend(1 + this.#locals.length);
     const own = this.#locals.findLast((local) => local.name === name) ?? this.upvalues.get(name);
@@ -95,7 +100,7 @@ export class Scope {
     return this.upvalues.set(name, this.upvalues.size).size - 1;
   }
 
-  /** Variables that `compile` declares end with it. */
+  /** Runs `compile` in a new block. Variables that it declares go out of scope afterwards. */
   block<T>(compile: () => T): T {
     const { length } = this.#locals;
     const { steps } = this;
@@ -106,7 +111,7 @@ export class Scope {
     return compiled;
   }
 
-  /** Counts a node; leave() follows when it is compiled. */
+  /** Counts a syntax node and checks the nesting limit. Call leave() after compiling the node. */
   enter(node: Node): void {
     this.steps++;
     this.nesting = Math.max(this.nesting, ++this.#level);
@@ -118,7 +123,7 @@ export class Scope {
     return compiled;
   }
 
-  /** A site on the last line of `node`. */
+  /** Returns the source location for runtime errors in `node`, using the node's last line. */
   site(node: Node, ...operands: readonly Expression[]): Site {
     const origins = operands.map((operand) => this.#originOf(operand));
     return { chunk: this.unit.chunk, line: node.loc?.end.line ?? 0, operands: origins };

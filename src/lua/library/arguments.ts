@@ -8,7 +8,7 @@ import type { Native, Value } from "../runtime/values.ts";
 export type Arguments = readonly Value[];
 export type Functions = Readonly<Record<string, Native>>;
 
-/** Arguments and results of a library function together, as in Lua. */
+/** The maximum number of arguments plus results of a library function, as in Lua. */
 export const VALUES_MAX = 8_000;
 
 export function badArgument(at: number, reason: string): LuaError {

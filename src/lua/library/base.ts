@@ -1,4 +1,4 @@
-/** Lua's basic functions, as far as Redis has them. */
+/** Implements the Lua base functions that Redis provides. */
 import { callBack, metamethod, metatableOf, protect } from "../runtime/calls.ts";
 import { allocate, meter, spend } from "../runtime/meter.ts";
 import { beforeZero, toNumber, toText, trimSpace } from "../runtime/numbers.ts";
@@ -27,7 +27,10 @@ import {
 import type { Arguments, Functions } from "./arguments.ts";
 
 const ADDRESS_BYTES = 400;
-/** Numbered in the order of their first use, so that a run can be repeated. */
+/**
+ * Fake addresses for tostring(). They are assigned in order of first use, to keep runs
+ * deterministic.
+ */
 const addresses = perRun(() => new Map<Value, number>());
 
 export const baseFunctions: Functions = {
@@ -95,7 +98,9 @@ function nextItem(args: Arguments): Results {
   return value === undefined ? noValues : [key, value];
 }
 
-/** As in Redis, an error reply is caught as its text. */
+/**
+ * Implements pcall(). As in Redis, a caught error table {err = text} is returned as just its text.
+ */
 function pcall(args: Arguments): Results {
   const callee = valueAt(args, 0);
   const outcome = protect(() => callBack(callee, args.slice(1)));
@@ -146,7 +151,7 @@ function tonumber(args: Arguments): Results {
   const given = stringAt(args, 0);
   if (base < 2 || base > 36) throw badArgument(1, "base out of range");
   spend(10 * given.length);
-  // The rest is C's strtoul(), which saturates, and negates without a sign.
+  // Mimic C's strtoul(), which saturates on overflow and wraps negative numbers around 2^64.
   const text = trimSpace(beforeZero(given));
   const digits = text.replace(base === 16 ? /^[+-]?(?:0x)?/i : /^[+-]?/, "");
   for (const digit of digits) if (Number.isNaN(Number.parseInt(digit, base))) return undefined;

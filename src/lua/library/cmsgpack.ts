@@ -45,13 +45,15 @@ function pack(value: Value, result: TextBuilder, depth: number): void {
   } else result.add("\u00c0");
 }
 
-/** The tag, and the bytes that were written to `scratch` from 1 to `end`. */
+/** Returns the tag byte followed by the payload that the caller wrote to scratch[1 … end). */
 function tagged(tag: number, end: number): string {
   scratch[0] = tag;
   return scratch.toString("latin1", 0, end);
 }
 
-/** In 1, 2 or 4 bytes, whose tags are consecutive. */
+/**
+ * Encodes an unsigned integer in 1, 2 or 4 bytes, with the type tag `tag`, `tag` + 1 or `tag` + 2.
+ */
 function unsigned(tag: number, value: number): string {
   return value <= 0xff ? String.fromCharCode(tag, value) : wideUnsigned(tag + 1, value);
 }

@@ -31,7 +31,7 @@ const libraries = {
   cmsgpack: readOnlyTable(cmsgpackFunctions),
 };
 
-/** The standard libraries and the host's own variables. */
+/** Creates the globals table from the standard libraries and the host's variables. */
 export function createGlobals(ofHost: Readonly<Record<string, Value>>): Table {
   state.stringMetatable ??= readOnlyTable({ __index: libraries.string });
   const load = (read: () => string, name: string): Results => {

@@ -1,4 +1,4 @@
-/** cjson.decode(). It accepts what cjson does, such as hexadecimal numbers and raw line breaks. */
+/** Implements cjson.decode(). Like cjson, it accepts hexadecimal numbers and raw line breaks. */
 import { spend } from "../runtime/meter.ts";
 import { beforeZero, readNumber } from "../runtime/numbers.ts";
 import { libraryError } from "../runtime/state.ts";
@@ -12,7 +12,7 @@ export interface DecoderSettings {
 }
 
 const TOKEN_STEPS = 8;
-/** Tokens have the names that error messages show. An invalid token is named by its fault. */
+/** The token names that cjson's error messages use. An invalid token is named by its error text. */
 const punctuation = new Map([
   ["{", "T_OBJ_BEGIN"],
   ["}", "T_OBJ_END"],
@@ -24,14 +24,14 @@ const punctuation = new Map([
 ]);
 const scalars = new Set(["T_STRING", "T_NUMBER", "T_BOOLEAN", "T_NULL"]);
 const notJsonNumber = /^(?:\+|-?(?:0[\dx]|inf|nan))/i;
-/** A surrogate pair, or a code unit that is no surrogate. */
+/** Matches the \u escape of a surrogate pair or of a single non-surrogate code unit. */
 const unicodeEscape = /^\\u(?:(d[89ab][\da-f]{2})\\u(d[c-f][\da-f]{2})|(?!d[89a-f])([\da-f]{4}))/i;
 
 export class JsonDecoder {
   readonly #text: string;
   readonly #settings: DecoderSettings;
   #at = 0;
-  /** Of the last token. */
+  /** The start offset of the most recent token. */
   #start = 0;
   #scalar: Value;
 

@@ -11,10 +11,13 @@ export interface EncoderSettings {
   encodeDepth: number;
   precision: number;
   encodesInvalidNumbers: boolean | "null";
-  /** An array is too sparse if its highest index is above `sparseSafe` and this × its values. */
+  /**
+   * An array is too sparse if its highest index exceeds both `sparseSafe` and this ratio × its
+   * value count.
+   */
   sparseRatio: number;
   sparseSafe: number;
-  /** Such an array becomes an object instead of an error. */
+  /** Whether an array that is too sparse is encoded as an object instead of raising an error. */
   convertsSparse: boolean | "null";
 }
 
@@ -95,7 +98,7 @@ export class JsonEncoder {
     this.#text.add("}");
   }
 
-  /** 0 if the table is encoded as an object. */
+  /** Returns the table's length as a JSON array, or 0 if it must be encoded as an object. */
   #arrayLength(table: Table, keys: readonly Value[]): number {
     let length = 0;
     for (const key of keys) {

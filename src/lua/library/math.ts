@@ -62,7 +62,7 @@ function extreme(isBetter: (x: number, best: number) => boolean): Native {
   };
 }
 
-/** x · 2^exponent, in three factors because the power alone may not be finite. */
+/** Returns x · 2^exponent. It multiplies in three steps, because the power alone may overflow. */
 function scale(x: number, exponent: number): number {
   const bounded = Math.max(-3_000, Math.min(exponent, 3_000));
   const third = Math.trunc(bounded / 3);

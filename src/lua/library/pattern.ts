@@ -1,4 +1,7 @@
-/** Lua's patterns: a backtracking matcher that pays a step for everything it examines. */
+/**
+ * A backtracking matcher for Lua patterns. All of its work is charged against the script's step
+ * limit.
+ */
 import { spend, spendBytes } from "../runtime/meter.ts";
 import { beforeZero, isSpace } from "../runtime/numbers.ts";
 import { libraryError } from "../runtime/state.ts";
@@ -20,7 +23,9 @@ export const isLower = between(0x61, 0x7a);
 const isLetter = (byte: number): boolean => isLower(byte) || isUpper(byte);
 const isWord = (byte: number): boolean => isLetter(byte) || isDigit(byte);
 
-/** By the code of the letter after `%`: whether each byte is in the class. */
+/**
+ * Byte membership tables for the character classes, indexed by the code of the letter after `%`.
+ */
 const classes = new Array<readonly boolean[] | undefined>(256);
 for (const [letter, has] of Object.entries<(byte: number) => boolean>({
   a: isLetter,
@@ -43,9 +48,9 @@ function isInClass(byte: number, letter: number): boolean {
   return classes[letter]?.[byte] ?? byte === letter;
 }
 
-/** In its methods, `at` is an offset in the text and `item` an offset in the pattern. */
+/** Matches a pattern against a text. `at` is always a text offset, and `item` a pattern offset. */
 export class Matcher {
-  /** Of the last match. */
+  /** The start offset of the most recent match. */
   start = 0;
   end = 0;
   readonly isAnchored: boolean;

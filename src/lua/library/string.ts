@@ -13,7 +13,9 @@ import { isLower, isUpper, Matcher } from "./pattern.ts";
 import { bytesOf, substring, TextBuilder } from "./text-builder.ts";
 
 const MATCHER_BYTES = 300;
-/** indexOf() cannot be interrupted, and its worst case grows with the length of the needle. */
+/**
+ * The longest needle passed to indexOf(), which cannot be interrupted and is slow for long needles.
+ */
 const NEEDLE_BYTES_MAX = 16;
 
 export const stringFunctions: Functions = {

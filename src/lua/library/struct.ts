@@ -9,7 +9,7 @@ import { bytesOf, substring, TextBuilder } from "./text-builder.ts";
 
 const FIELD_STEPS = 40;
 const INTEGER_BYTES_MAX = 32;
-/** After i, I, c and !, a number may replace the default. */
+/** The default size of each format option. After i, I, c and !, a number may override it. */
 const sizes: ReadonlyMap<string, number> = new Map([
   ...Object.entries({ b: 1, B: 1, h: 2, H: 2, i: 4, I: 4, l: 8, L: 8, T: 8 }),
   ...Object.entries({ f: 4, d: 8, x: 1, c: 1, s: 0, "!": 8, "<": 0, ">": 0, " ": 0 }),

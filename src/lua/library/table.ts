@@ -96,8 +96,9 @@ function sort(args: Arguments): Results {
   const order = args[1] === undefined ? undefined : functionAt(args, 1);
   allocate(2 * VALUE_BYTES * table.length);
   const values = table.items.slice(0, table.length);
-  // Positions are sorted, because JavaScript would not pass nil to the function. V8 only asks
-  // whether the result is negative, so one call of the order function is enough.
+  // Sort indexes instead of values, because JavaScript never passes undefined (nil) to a
+  // comparator. V8 only checks whether the result is negative, so one call of the order function is
+  // enough.
   const sorted = [...values.keys()].sort((left, right) => {
     spend(4);
     const a = values[left];

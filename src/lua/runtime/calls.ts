@@ -6,7 +6,10 @@ import { Closure, isFunction, noValues, Table, typeName } from "./values.ts";
 import type { Frame, Results, Value } from "./values.ts";
 
 const CALL_STEPS = 4;
-/** Stack frames of a library function that calls back, such as table.sort(). */
+/**
+ * The estimated stack frames used by a library function that calls back into Lua, such as
+ * table.sort().
+ */
 const LIBRARY_NESTING = 30;
 
 export function metatableOf(value: Value): Table | undefined {
@@ -18,14 +21,14 @@ export function metamethod(value: Value, name: string): Value {
   return metatableOf(value)?.get(name);
 }
 
-/** "local 'x' (a nil value)" */
+/** Describes an operand for an error message, as in "local 'x' (a nil value)". */
 export function describeOperand(value: Value, site: Site | undefined, operand = 0): string {
   const origin = site?.operands[operand];
   const type = `a ${typeName(value)} value`;
   return origin === undefined ? type : `${origin.kind} '${origin.name}' (${type})`;
 }
 
-/** The callee may change `args`. */
+/** Calls a function, or a value with a __call metamethod. The callee may modify `args`. */
 export function call(callee: Value, args: Value[], site?: Site): Results {
   if (typeof callee === "function") {
     state.site = site;
@@ -37,7 +40,7 @@ export function call(callee: Value, args: Value[], site?: Site): Results {
   throw errorAt(site, `attempt to call ${describeOperand(callee, site)}`);
 }
 
-/** A call by a library function. */
+/** Calls a Lua value from inside a library function, accounting for the extra depth and stack. */
 export function callBack(callee: Value, args: Value[]): Results {
   const { site } = state;
   spend(CALL_STEPS + args.length);

@@ -36,7 +36,7 @@ test("a run ends at its deadline", () => {
   assert.throws(() => lua("while true do end", { monotonicMs }), { limit: "timeMs" });
 });
 
-test("collected garbage does not count as memory, nor a caught error as depth", () => {
+test("collected garbage does not count as memory, and a caught error restores the call depth", () => {
   const appending = "local s = '' for i = 1, 5000 do s = s .. 'a' end return #s";
   assert.equal(lua(appending, { memoryBytes: 1e6, heapBytes: () => 0 }), 5_000);
   assert.equal(lua("for i = 1, 300 do pcall(function() error() end) end return 1"), 1);

@@ -13,7 +13,7 @@ import { isError } from "../../base/any-realm.ts";
 export interface Limits {
   readonly steps: number;
   readonly memoryBytes: number;
-  /** Of nested calls. */
+  /** The maximum depth of nested calls. */
   readonly depth: number;
   readonly timeMs: number;
 }
@@ -23,7 +23,9 @@ export interface Gauges {
   heapBytes(): number;
 }
 
-/** Ends a run. Lua code cannot catch it. "stack" is the fixed size of the JavaScript stack. */
+/**
+ * Aborts a run and cannot be caught by Lua code. The limit "stack" is a JavaScript stack overflow.
+ */
 export class LimitExceeded extends Error {
   readonly limit: keyof Limits | "stack";
 
@@ -35,7 +37,7 @@ export class LimitExceeded extends Error {
 
 const SLICE_STEPS = 50_000;
 const BYTES_PER_STEP = 32;
-/** Below the longest string of V8. */
+/** The largest single allocation, which is just below V8's maximum string length. */
 const ALLOCATION_BYTES_MAX = 500 * 1024 * 1024;
 /** Up to this nesting, most of the stack is certainly free. */
 const SHALLOW_NESTING = 400;
@@ -46,9 +48,9 @@ interface Run {
   readonly limits: Limits;
   readonly gauges: Gauges;
   readonly deadline: number;
-  /** Steps that are not granted yet. */
+  /** The remaining step budget, excluding the current slice. */
   steps: number;
-  /** The smallest heap that was seen. */
+  /** The smallest heap size seen during the run, from which heap growth is measured. */
   heapBytes: number;
 }
 
@@ -64,7 +66,7 @@ export const meter = {
 
 let current: Run | undefined;
 
-/** Throws LimitExceeded. */
+/** Runs `work` under the given limits. Throws LimitExceeded if it exceeds one. */
 export function metered<T>(limits: Limits, gauges: Gauges, work: () => T): T {
   assert(current === undefined, "Scripts must not be nested");
   meter.slice = Math.min(limits.steps, SLICE_STEPS);
@@ -89,19 +91,19 @@ export function spend(steps: number): void {
   if ((meter.slice -= steps) < 0) nextSlice(0);
 }
 
-/** Counts one pass of native code over so many bytes. */
+/** Charges the steps for one pass of native code over `bytes` bytes. */
 export function spendBytes(bytes: number): void {
   spend((bytes / BYTES_PER_STEP) | 0);
 }
 
-/** To be called before the memory is taken. */
+/** Charges an allocation against the run's limits. Call this before allocating. */
 export function allocate(bytes: number): void {
   if (bytes > ALLOCATION_BYTES_MAX) throw new LimitExceeded("memoryBytes");
   meter.allocatedBytes += bytes;
   if ((meter.slice -= (bytes / BYTES_PER_STEP) | 0) < 0) nextSlice(bytes);
 }
 
-/** For work of the host, which steps do not measure. */
+/** Throws if the deadline has passed. Use it after work in the host, which steps do not measure. */
 export function checkTime(): void {
   if (current !== undefined && current.gauges.monotonicMs() > current.deadline) {
     throw new LimitExceeded("timeMs");
@@ -116,7 +118,7 @@ export function reserveStack(): void {
 function nextSlice(neededBytes: number): void {
   const run = current;
   if (run === undefined) {
-    // The libraries are being built.
+    // No script is running, as when the libraries are first built, so no limit applies.
     meter.slice = SLICE_STEPS;
     return;
   }

@@ -27,7 +27,7 @@ export function isSpace(byte: number): boolean {
   return byte === 0x20 || (byte >= 0x09 && byte <= 0x0d);
 }
 
-/** The part of a string that C functions see. */
+/** Returns the text before the first NUL byte, which is all that C string functions would see. */
 export function beforeZero(text: string): string {
   const end = text.indexOf("\0");
   return end < 0 ? text : text.slice(0, end);
@@ -70,23 +70,26 @@ export function toText(value: Value): string | undefined {
   return typeof value === "number" ? formatNumber(value, 14) : undefined;
 }
 
-/** C's conversion to a 64-bit integer on x86: what does not fit becomes the lowest value. */
+/** Converts to a 64-bit integer like C on x86, where an out-of-range value becomes -2^63. */
 export function toInteger(value: number): number {
   return Math.abs(value) < 2 ** 63 ? Math.trunc(value) + 0 : -(2 ** 63);
 }
 
-/** The same for an unsigned integer. */
+/** Converts to an unsigned 64-bit integer like C on x86. */
 export function toUnsigned(value: number): bigint {
   if (value >= 2 ** 64) return 0n;
   return BigInt.asUintN(64, BigInt(value >= 2 ** 63 ? value : toInteger(value)));
 }
 
-/** NaN counts as negative, as the result of 0/0 is on x86. */
+/**
+ * Returns whether C prints a minus sign for the value. That includes NaN, because 0/0 is negative
+ * on x86.
+ */
 export function hasMinus(value: number): boolean {
   return !(value > 0) && !Object.is(value, 0);
 }
 
-/** %.{precision}g */
+/** Formats a number like printf's %.{precision}g. */
 export function formatNumber(value: number, precision: number): string {
   spend(CONVERSION_STEPS);
   const size = Math.abs(value);
@@ -99,7 +102,7 @@ export function formatNumber(value: number, precision: number): string {
   return sign + withoutTrailingZeros(generalForm(size, precision));
 }
 
-/** %g with trailing zeros. Here and below, `size` is finite and not negative. */
+/** Formats a finite, non-negative number like printf's %g, but keeps trailing zeros. */
 export function generalForm(size: number, precision: number): string {
   const text = exponentForm(size, precision - 1);
   const exponent = Number(text.slice(text.indexOf("e") + 1));
@@ -114,7 +117,7 @@ export function withoutTrailingZeros(text: string): string {
   return text.includes(".") ? text.replace(/\.?0*(e.*)?$/, "$1") : text;
 }
 
-/** %e */
+/** Formats a finite, non-negative number like printf's %e. */
 export function exponentForm(size: number, places: number): string {
   spend(10 * CONVERSION_STEPS);
   const [digits = "", exponent = ""] = size.toExponential(places).split("e");
@@ -122,14 +125,14 @@ export function exponentForm(size: number, places: number): string {
   return `${rounded}e${exponent.charAt(0)}${exponent.slice(1).padStart(2, "0")}`;
 }
 
-/** %f */
+/** Formats a finite, non-negative number like printf's %f. */
 export function fixedForm(size: number, places: number): string {
   spend(10 * CONVERSION_STEPS);
   if (size < 1e21) return tieToEven(size.toFixed(places), size, places);
   return String(BigInt(size)) + (0).toFixed(places).slice(1);
 }
 
-/** JavaScript rounds an exact half up, C to the even digit. */
+/** Corrects the last digit of an exact tie, which JavaScript rounds up but C rounds to even. */
 function tieToEven(digits: string, size: number, places: number): string {
   const last = Number(digits.at(-1));
   if (last % 2 === 0) return digits;

@@ -1,4 +1,7 @@
-/** Lua's operators in full: coercions, metamethods and errors. Libraries pass no site. */
+/**
+ * Implements Lua's operators with their coercions, metamethods and errors. `site` is the source
+ * location for errors, and is omitted when a library function is the caller.
+ */
 import { call, callBack, describeOperand, metamethod } from "./calls.ts";
 import { allocate, spend, spendBytes } from "./meter.ts";
 import { toNumber, toText } from "./numbers.ts";
@@ -9,7 +12,10 @@ import type { Value } from "./values.ts";
 
 const METATABLE_CHAIN_MAX = 100;
 export const STRING_BYTES = 32;
-/** V8 joins strings lazily. Longer ones are copied at once, so that the heap shows their size. */
+/**
+ * The longest string that V8 may concatenate lazily. Longer ones are copied, so that they count as
+ * heap.
+ */
 const LAZY_BYTES_MAX = 256;
 export const readOnlyMessage = "Attempt to modify a readonly table";
 
@@ -51,7 +57,7 @@ export function checkKey(key: Value, site?: Site): void {
   if (Number.isNaN(key)) throw errorAt(site, "table index is NaN");
 }
 
-/** The function that runs `base[key] = value` at a site. */
+/** Returns a function that performs `base[key] = value` and reports errors at `site`. */
 export function assignerAt(site: Site): (base: Value, key: Value, value: Value) => unknown {
   return (base, key, value) => {
     for (let object = base, hops = 0; hops < METATABLE_CHAIN_MAX; hops++) {
@@ -96,7 +102,9 @@ export const multiply = arithmetic("__mul", (a, b) => a * b);
 export const divide = arithmetic("__div", (a, b) => a / b);
 export const modulo = arithmetic("__mod", (a, b) => a - Math.floor(a / b) * b);
 export const raise = arithmetic("__pow", power);
-/** Takes its operand twice, as its metamethod does. */
+/**
+ * Implements unary minus. The operand is passed twice, as Lua passes it to the __unm metamethod.
+ */
 export const negate = arithmetic("__unm", (a) => -a);
 
 export function concatenate(left: Value, right: Value, site: Site): Value {

@@ -3,16 +3,18 @@ import { allocate, meter, metered, spend } from "./meter.ts";
 import type { Gauges, Limits } from "./meter.ts";
 import type { Table, Value } from "./values.ts";
 
-/** Throwing an exception is slow. */
+/**
+ * The steps charged for raising an error, which are high because JavaScript exceptions are slow.
+ */
 const ERROR_STEPS = 300;
 
-/** How the source refers to a value: local 'x'. */
+/** The variable or field that a value came from, for error messages such as "local 'x'". */
 export interface Origin {
   readonly kind: "local" | "upvalue" | "global" | "field" | "method";
   readonly name: string;
 }
 
-/** An operation in the source. */
+/** The source location of an operation and the origins of its operands, for error messages. */
 export interface Site {
   readonly chunk: string;
   readonly line: number;
@@ -20,9 +22,12 @@ export interface Site {
 }
 
 interface State {
-  /** The call of the running library function; undefined if another one has called it. */
+  /**
+   * The call site of the running library function, or undefined if another library function called
+   * it.
+   */
   site: Site | undefined;
-  /** The same for each active function, up to `meter.depth`. */
+  /** The call site of each active function. Only the first `meter.depth` entries are valid. */
   readonly callers: (Site | undefined)[];
   stringMetatable: Table | undefined;
   seed: number;
@@ -40,11 +45,14 @@ export const state: State = {
 export interface RunOptions {
   readonly limits: Limits;
   readonly gauges: Gauges;
-  /** Of math.random(). */
+  /** The seed for math.random(). */
   readonly seed: number;
 }
 
-/** Compiling and calling must happen inside `work`. Throws LuaError and LimitExceeded. */
+/**
+ * Runs `work` under the limits. All compiling and calling of Lua code must happen inside it. Throws
+ * LuaError or LimitExceeded.
+ */
 export function runLua<T>({ limits, gauges, seed }: RunOptions, work: () => T): T {
   state.seed = seed;
   try {
@@ -63,7 +71,9 @@ export function perRun<T>(create: () => T): () => T {
   };
 }
 
-/** What pcall() catches. It is no Error, because a JavaScript stack trace would only cost time. */
+/**
+ * An error that pcall() can catch. It does not extend Error, to avoid the cost of a stack trace.
+ */
 export class LuaError {
   readonly value: Value;
   /** The innermost position in Lua code. */

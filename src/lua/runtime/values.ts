@@ -11,17 +11,17 @@
 import { allocate, spend, spendBytes } from "./meter.ts";
 
 export type Value = undefined | null | boolean | number | string | Table | Closure | Native;
-/** What a call returns. A single value needs no array. */
+/** The return values of a call. A single value need not be wrapped in an array. */
 export type Results = Value | readonly Value[];
-/** It may change `args`. */
+/** A Lua function implemented in JavaScript. It may modify `args`. */
 export type Native = (args: Value[]) => Results;
 
 export const noValues: readonly Value[] = [];
-/** Memory of an array's element, with spare capacity and a boxed number. */
+/** The estimated memory of one array element, including spare capacity and a boxed number. */
 export const VALUE_BYTES = 24;
 const TABLE_BYTES = 200;
 const ENTRY_BYTES = 80;
-/** Up to so many keys are searched without an index. */
+/** A table with at most this many non-array keys is searched linearly, without a hash index. */
 const SCANNED_KEYS_MAX = 8;
 
 /** A local variable that an inner function uses. */
@@ -34,7 +34,7 @@ export interface Frame {
   readonly slots: (Value | Cell)[];
   readonly upvalues: readonly Cell[];
   readonly varargs: readonly Value[];
-  /** What it returns, or the arguments for `tailCallee`. */
+  /** The call's return values, or the arguments for `tailCallee`. */
   results: Results;
   tailCallee: Closure | undefined;
 }
@@ -44,7 +44,7 @@ export interface Prototype {
   readonly parameters: number;
   readonly hasVarargs: boolean;
   readonly slots: number;
-  /** Depth of its syntax tree. */
+  /** The depth of the function's syntax tree, which estimates its use of the JavaScript stack. */
   readonly nesting: number;
   readonly body: (frame: Frame) => unknown;
 }
@@ -59,14 +59,20 @@ export class Closure {
   }
 }
 
-/** Traversal visits `items`, then the other keys in the order of their insertion. */
+/**
+ * A Lua table. Traversal visits the array part (`items`) and then the other keys in insertion
+ * order.
+ */
 export class Table {
   /** Values of the keys 1 to n, some of which may be nil. The key n + 1 never has a value. */
   readonly items: Value[];
   metatable: Table | undefined = undefined;
-  /** Scripts cannot change it, so all runs can share it. */
+  /** Whether scripts are prevented from modifying the table, so that all runs can share it. */
   isReadOnly = false;
-  /** Key, value, key, value. A removed key stays for a while, because next() may be given it. */
+  /**
+   * Alternating keys and values. A removed key stays until a rebuild, because it may be passed to
+   * next().
+   */
   #entries: Value[] | undefined = undefined;
   #index: Map<Value, number> | undefined = undefined;
   #removed = 0;
