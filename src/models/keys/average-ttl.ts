@@ -1,15 +1,15 @@
-/** The time that the keys of a namespace have left, for figures about it. */
+/** Estimates the average time to live of a namespace's keys, for statistics. */
 import { keyU48 } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { KeyContext } from "./keys.ts";
 import { expiryPrefix, expiryPrefixEnd, readExpiryKey } from "./rows.ts";
 
-/** Keys that are looked at from each end. */
+/** The number of keys sampled from each end of the expiry index. */
 const KEYS_SEEN = 500;
 
 /**
- * Milliseconds until a key with an expiry is removed, on average; 0: there is none. An estimate if
- * the server has more such keys than are looked at: of those that expire first and last.
+ * Returns the average time to live in ms of the keys that have an expiry, or 0 if there are none.
+ * With many keys, the result is estimated from the keys that expire first and last.
  */
 export function averageTtl(view: ReadView, { space, now }: KeyContext): number {
   let sum = 0;

@@ -11,7 +11,7 @@ const span = fc
     return { bytes, first: Math.min(first, end), last: Math.min(last, end) };
   });
 
-test("countOnes, findBit: say what looking at every bit says", () => {
+test("countOnes, findBit: agree with a bit-by-bit scan", () => {
   fc.assert(
     fc.property(span, fc.constantFrom<0 | 1>(0, 1), ({ bytes, first, last }, bit) => {
       const bits = Array.from({ length: last - first + 1 }, (_, at) => bitAt(bytes, first + at));
@@ -22,7 +22,7 @@ test("countOnes, findBit: say what looking at every bit says", () => {
   );
 });
 
-test("putInteger: what was written is read, and the bits around stay", () => {
+test("putInteger: round-trips the value and preserves the surrounding bits", () => {
   const type = fc.tuple(fc.boolean(), fc.integer({ min: 1, max: 63 }));
   fc.assert(
     fc.property(type, fc.nat(40), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n }), (t, at, n) => {

@@ -1,12 +1,14 @@
-/** Bits of byte strings, counted from the highest bit of the first byte; 0 after the end. */
+/**
+ * Bit operations on byte strings. Bit 0 is the highest bit of the first byte; bits past the end
+ * read as 0.
+ */
 
-/** The bit at `offset`. */
 export function bitAt(bytes: Uint8Array, offset: number): 0 | 1 {
   const byte = bytes[Math.floor(offset / 8)] ?? 0;
   return ((byte >> (7 - (offset % 8))) & 1) as 0 | 1;
 }
 
-/** Sets a bit; the byte must be there. */
+/** Sets the bit at `offset`, which must be within `bytes`. */
 export function putBit(bytes: Uint8Array, offset: number, bit: 0 | 1): void {
   const at = Math.floor(offset / 8);
   const mask = 0x80 >> (offset % 8);
@@ -20,7 +22,7 @@ const onesOf = Uint8Array.from({ length: 256 }, (_, byte) => {
   return ones;
 });
 
-/** How many bits are 1 among first … last, in bits. */
+/** Counts the 1 bits from bit offset `first` through `last`. */
 export function countOnes(bytes: Uint8Array, first: number, last: number): number {
   let ones = 0;
   let at = first;
@@ -30,7 +32,10 @@ export function countOnes(bytes: Uint8Array, first: number, last: number): numbe
   return ones;
 }
 
-/** Where the first such bit is among first … last, in bits; -1 if there is none. */
+/**
+ * Returns the offset of the first bit in `first` … `last` that equals `bit`, or -1 if there is
+ * none.
+ */
 export function findBit(
   bytes: Uint8Array,
   bit: 0 | 1,
@@ -47,7 +52,7 @@ export function findBit(
 
 export type BitOperation = "AND" | "OR" | "XOR" | "NOT";
 
-/** The operation over all sources, as long as the longest; missing bytes are 0. */
+/** Combines the sources bitwise, as BITOP does. Shorter sources are padded with zeros. */
 export function combineBits(operation: BitOperation, sources: readonly Uint8Array[]): Buffer {
   const length = sources.reduce((longest, each) => Math.max(longest, each.length), 0);
   const result = Buffer.alloc(length);
@@ -67,7 +72,7 @@ export function combineBits(operation: BitOperation, sources: readonly Uint8Arra
   return result;
 }
 
-/** An integer made of bits: u1 … u63 and i1 … i64. */
+/** An integer type of the BITFIELD command: u1 … u63 or i1 … i64. */
 export interface IntegerType {
   readonly signed: boolean;
   readonly bits: number;
@@ -75,7 +80,7 @@ export interface IntegerType {
 
 export type Overflow = "WRAP" | "SAT" | "FAIL";
 
-/** The integer at bit `offset`. */
+/** Reads the integer that starts at bit `offset`. */
 export function integerAtBit(bytes: Uint8Array, type: IntegerType, offset: number): bigint {
   let value = 0n;
   for (let at = 0; at < type.bits; at++) {
@@ -84,7 +89,7 @@ export function integerAtBit(bytes: Uint8Array, type: IntegerType, offset: numbe
   return type.signed ? BigInt.asIntN(type.bits, value) : value;
 }
 
-/** Writes the lowest bits of `value`; the bytes must be there. */
+/** Writes the low bits of `value` at bit `offset`. The buffer must be long enough. */
 export function putInteger(
   bytes: Uint8Array,
   { bits }: IntegerType,
@@ -96,7 +101,7 @@ export function putInteger(
   }
 }
 
-/** `value` as the type can hold it; undefined when it cannot and that shall fail. */
+/** Wraps or saturates `value` to fit the type. Returns undefined if it overflows in FAIL mode. */
 export function fitInteger(
   value: bigint,
   { signed, bits }: IntegerType,

@@ -8,7 +8,7 @@ import { countKeys, putCounts } from "./keys.ts";
 import { getString, setString, setStringIf } from "./strings.ts";
 
 const value = Buffer.from("v");
-/** Later than the time of the test. */
+/** An expiry time that the test never reaches. */
 const EXPIRY = Date.UTC(2090, 0, 1);
 const long = "long".repeat(300);
 
@@ -32,7 +32,7 @@ async function filled(): Promise<KeysFixture> {
   return db;
 }
 
-/** Repairs what is found, and returns it. */
+/** Finds and repairs all faults, and returns their descriptions. */
 function repaired(db: KeysFixture): string[] {
   const faults = [...findKeysFaults(db.shard.tip)];
   for (const { steps } of faults) {
@@ -42,11 +42,11 @@ function repaired(db: KeysFixture): string[] {
   return faults.map(({ problem }) => problem);
 }
 
-test("findKeysFaults() finds nothing where all is right", async () => {
+test("findKeysFaults() finds nothing in consistent data", async () => {
   assert.deepEqual(repaired(await filled()), []);
 });
 
-test("findKeysFaults(): fields without their hash go, whatever has taken its name", async () => {
+test("findKeysFaults(): orphaned fields are deleted, even if another key has the hash's name", async () => {
   const db = await filled();
   db.run((tx, keys) => {
     tx.delete(keys.space.header("h\0"));
@@ -61,7 +61,7 @@ test("findKeysFaults(): fields without their hash go, whatever has taken its nam
   assert.equal(String(getString(db.shard.tip, db.context(), "s")), "v");
 });
 
-test("findKeysFaults(): a hash counts the fields it has, and goes without any", async () => {
+test("findKeysFaults(): a hash's field count is corrected, and an empty hash is deleted", async () => {
   const db = await filled();
   db.run((tx, keys) => {
     tx.delete(`${keys.space.hashFields("h")}a`);
@@ -77,7 +77,7 @@ test("findKeysFaults(): a hash counts the fields it has, and goes without any", 
   assert.equal(countKeys(db.shard.tip, db.context().space), 5);
 });
 
-test("findKeysFaults(): a key that expires is found when its time comes", async () => {
+test("findKeysFaults(): a missing expiry row is restored", async () => {
   const db = await filled();
   db.run((tx, keys) => tx.delete(keys.space.expiry("timed", EXPIRY)));
   assert.deepEqual(repaired(db), ['Key "timed" expires without an expiry row']);

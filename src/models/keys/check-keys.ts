@@ -1,15 +1,14 @@
 /**
- * Finds rows of keys that contradict one another, for `cronosdb inspect`, and what makes them
- * right, for `cronosdb repair`. docs/design/formats/keys.md says what can be relied on. Directories
- * may hold such rows from versions in which a command that was rejected inside a transaction left
- * some.
+ * Finds inconsistent rows of keys for `cronosdb inspect`, and provides fixes for `cronosdb repair`.
+ * docs/design/formats/keys.md lists the invariants. Older versions could leave such rows when a
+ * command was rejected inside a transaction.
  *
- *   fields without their hash        the command that wrote them was refused: they go
- *   a hash with another count        counts the fields that are there; without any it goes
- *   a collection that lacks rows     is rebuilt from the others (salvage/)
- *   elements without their key       only the header had the name: they go
- *   a key that expires unnoticed     gets its expiry row
- *   a wrong count of keys            is the number of keys that are there
+ *   fields without their hash        deleted, because the command that wrote them was rejected
+ *   a hash with a wrong count        recounted, or deleted if it has no fields
+ *   a collection that lacks rows     rebuilt from its other rows (salvage/)
+ *   elements without their key       deleted, because only the lost header had the key's name
+ *   a key without its expiry row     the expiry row is added
+ *   a wrong count of keys            recounted
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyBytes, readKeyBytes, readKeyU32 } from "../../base/key.ts";
@@ -41,21 +40,21 @@ import type { CollectionFault, RepairSteps } from "./salvage/check-collection.ts
 import { countRows } from "./salvage/survey.ts";
 
 export interface KeysFault {
-  /** What contradicts what; a sentence without its end. */
+  /** A description of the inconsistency, as a sentence without a final period. */
   readonly problem: string;
-  /** Ends it. What is right already stays as it is. */
+  /** The steps that repair the fault. They leave correct rows unchanged. */
   readonly steps: RepairSteps;
-  /** The repair gives up data. */
+  /** Whether the repair loses data. */
   readonly isLoss?: boolean;
 }
 
-/** Where the namespace stands in row keys, and what is after it. */
+/** The offsets of the namespace id, and of the bytes after it, in a row key. */
 const NAMESPACE_AT = 2;
 const TAIL_AT = 6;
 
 /**
- * Reads all rows of keys. The faults are to be repaired in their order, all of them. `arriving` has
- * the prefixes of elements that came from another shard ahead of their headers.
+ * Scans all rows of keys and yields the faults, which must all be repaired in that order.
+ * `arriving` has the prefixes of elements that came from another shard ahead of their headers.
  */
 export function* findKeysFaults(
   view: ReadView,
@@ -101,7 +100,7 @@ export function* findKeysFaults(
 
 interface FoundKey {
   readonly space: Keyspace;
-  /** The key as row keys have it. */
+  /** The key's name as it appears in row keys, where long names are shortened. */
   readonly tail: Key;
   readonly header: Uint8Array;
 }
@@ -149,7 +148,7 @@ function unnoticedExpiry(found: FoundKey): KeysFault {
   };
 }
 
-/** Fields whose key does not exist, or is no hash. */
+/** Finds hash fields whose key is missing or is not a hash. */
 function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeysFault, void> {
   const end = keyAfterPrefix(fieldKind);
   for (let from: Key | undefined = fieldKind; from !== undefined;) {
@@ -172,7 +171,7 @@ function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeysFa
   }
 }
 
-/** Rows of collections under an id that no header has. */
+/** Finds collection rows whose id does not appear in any header. */
 function* lostElements(view: ReadView, owned: OwnedPrefixes): Generator<KeysFault, void> {
   for (let from: Key | undefined = elementKind; from !== undefined;) {
     const [first] = view.range(from, keyAfterPrefix(elementKind), { limit: 1 });
@@ -189,7 +188,10 @@ function* lostElements(view: ReadView, owned: OwnedPrefixes): Generator<KeysFaul
   }
 }
 
-/** Divided by their last byte, because one Set holds at most 16 million. */
+/**
+ * A set of row prefixes. It is partitioned by last byte, because a Set holds at most 16 million
+ * entries.
+ */
 class OwnedPrefixes {
   readonly #sets: Set<Key>[] = [];
 

@@ -1,6 +1,7 @@
 /**
- * What lists, sets, sorted sets and streams share: a header with a count, an id and the type's own
- * state, and rows under that id. So RENAME moves only the header, and DEL deletes one range.
+ * The common storage of lists, sets, sorted sets and streams. The header has a count, an id and
+ * type-specific state, and the elements are rows under that id. RENAME therefore moves only the
+ * header, and DEL deletes one range.
  *
  * Invariant: every read of a collection reads its header, and every change writes it. The header
  * therefore stands for the whole key in conflicts, WATCH, locks and blocking commands.
@@ -31,11 +32,13 @@ import type { KeyContext } from "./keys.ts";
 
 const noBytes = Buffer.alloc(0);
 
-/** One key during one command. Two objects for the same key do not see each other's changes. */
+/**
+ * A handle on one collection for one command. Two handles on a key do not see each other's changes.
+ */
 export class Collection {
   readonly key: Key;
   readonly type: KeyType;
-  /** Of its rows. What follows belongs to the type, and may have 1,880 bytes. */
+  /** The prefix of the collection's row keys. The type may append up to 1,880 bytes. */
   readonly prefix: Key;
   /** Number of elements. */
   count: number;
@@ -45,24 +48,30 @@ export class Collection {
   readonly #id: Key;
   #header: Uint8Array | undefined;
 
-  /** For reading; undefined if the key does not exist. Throws WRONGTYPE. */
+  /**
+   * Opens a collection for reading. Returns undefined if the key does not exist. Throws WRONGTYPE.
+   */
   static read(view: CheckedView, keys: KeyContext, which: HeaderStart): Collection | undefined {
     const header = readHeader(view, keys, which.key);
     return header && new Collection(keys, which, header);
   }
 
-  /** The same for a change. */
+  /**
+   * Opens a collection for writing. Returns undefined if the key does not exist. Throws WRONGTYPE.
+   */
   static find(tx: Transaction, keys: KeyContext, which: HeaderStart): Collection | undefined {
     const header = findForWrite(tx, keys, which.key);
     return header && new Collection(keys, which, header);
   }
 
-  /** For a change that may create the key; it exists only after save(). */
+  /** Opens a collection for writing, or starts a new one, which is stored only by save(). */
   static open(tx: Transaction, keys: KeyContext, which: HeaderStart): Collection {
     return new Collection(keys, which, findForWrite(tx, keys, which.key));
   }
 
-  /** A new one in the place of a key of any type, which is removed without a notification. */
+  /**
+   * Starts a new collection, first removing any existing key of that name without a notification.
+   */
   static replacing(tx: Transaction, keys: KeyContext, which: HeaderStart): Collection {
     const row = findForWrite(tx, keys, which.key);
     if (row !== undefined) removeKey(tx, keys, { key: which.key, row });
@@ -85,15 +94,16 @@ export class Collection {
     return this.#header === undefined;
   }
 
-  /** Deletes all of its rows. */
+  /** Deletes all rows of the collection except its header. */
   clear(tx: Transaction): void {
     tx.deleteRange(this.prefix, keyAfterPrefix(this.prefix));
     this.count = 0;
   }
 
   /**
-   * Ends a change, with its keyspace notification. A key without elements is removed; the caller
-   * has deleted its rows, because a range for each emptied queue would slow down all reads.
+   * Writes the header and queues the keyspace notification. An empty collection's header is removed
+   * instead. The caller must already have deleted the element rows, because a range delete for each
+   * emptied queue would slow down all reads.
    */
   save(tx: Transaction, event: string | undefined): void {
     const { key, type, count, state } = this;

@@ -1,6 +1,6 @@
 /**
- * Overwrites damaged rows. A command that does not need the old value works without it: SET and DEL
- * without a key's header, HSET and HDEL without a field's.
+ * Lets commands overwrite corrupt rows if they do not need the old value. SET and DEL work despite
+ * a corrupt header, and HSET and HDEL despite a corrupt field.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -11,10 +11,12 @@ import { headerSize, keyTypes, writeHeaderStart } from "./header.ts";
 import { expiryPrefix, expiryPrefixEnd, readExpiryKey } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
 
-/** Expiry rows that are looked through for the one of a damaged key: about 0.1 s. */
+/**
+ * The maximum number of expiry rows to scan for a corrupt key's expiry, which takes about 0.1 s.
+ */
 const EXPIRY_ROWS_MAX = 100_000;
 
-/** Whether there is such a row, be it damaged. */
+/** Returns whether the row exists, even if it is corrupt. */
 export function isRowThere(view: ReadView, row: Key): boolean {
   try {
     return view.get(row) !== undefined;
@@ -25,9 +27,9 @@ export function isRowThere(view: ReadView, row: Key): boolean {
 }
 
 /**
- * Puts an empty string in the place of the damaged key, so that it can be written over, or removed,
- * as any other. It expires as the key did; the fields go, if it was a hash. The rows of a
- * collection stay until `cronosdb repair`, because only the header had their id.
+ * Replaces a corrupt key with an empty string, so that it can be overwritten or deleted normally.
+ * The expiry is kept and any hash fields are deleted. The rows of a collection remain until
+ * `cronosdb repair`, because only the header had their id.
  */
 export function emptyDamagedKey(tx: Transaction, space: Keyspace, key: Key): Uint8Array {
   const fields = space.hashFields(key);
@@ -38,7 +40,9 @@ export function emptyDamagedKey(tx: Transaction, space: Keyspace, key: Key): Uin
   return header;
 }
 
-/** When the key expires, by its expiry row; 0: it has none among the first `rowsMax`. */
+/**
+ * Searches the first `rowsMax` expiry rows for the key. Returns its expiry time, or 0 if not found.
+ */
 export function findExpiry(
   view: ReadView,
   space: Keyspace,

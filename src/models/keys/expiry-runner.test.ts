@@ -12,7 +12,7 @@ import { getString, setString, setStringIf } from "./strings.ts";
 
 const value = Buffer.from("v");
 
-test("ExpiryRunner: removes keys nobody reads when their time comes", async () => {
+test("ExpiryRunner: removes expired keys that are never read", async () => {
   const db = await keysFixture();
   const now = db.clock.now();
   db.run((tx, keys) => {
@@ -30,7 +30,7 @@ test("ExpiryRunner: removes keys nobody reads when their time comes", async () =
   assert.equal([...db.shard.durable.range("", undefined)].length, 1, "The count alone is left");
 });
 
-test("ExpiryRunner: an expiry that was taken back removes nothing", async () => {
+test("ExpiryRunner: keeps a key whose expiry was removed", async () => {
   const db = await keysFixture();
   const now = db.clock.now();
   const key = "k";
@@ -53,7 +53,7 @@ test("ExpiryRunner: works through many keys in batches", async () => {
   assert.equal(db.told.filter((line) => line.startsWith("expired")).length, 1000);
 });
 
-test("findForWrite: a key that expired is gone for the writer, which says so", async () => {
+test("findForWrite: treats an expired key as missing and reports the expiry", async () => {
   const db = await keysFixture();
   const key = "k";
   db.run((tx, keys) => setStringIf(tx, keys, { key, value, expiry: keys.now + 10 }));
@@ -65,7 +65,7 @@ test("findForWrite: a key that expired is gone for the writer, which says so", a
   assert.equal(countKeys(db.shard.tip, db.context().space), 0);
 });
 
-test("ExpiryRunner: is no conflict for transactions to which the key was gone", async () => {
+test("ExpiryRunner: does not conflict with a transaction that saw the key as expired", async () => {
   const db = await keysFixture();
   const space = db.context().space;
   const key = "k";
@@ -114,7 +114,7 @@ test("ExpiryRunner: is a conflict for a transaction that saw the key", async () 
   await assert.rejects(transaction.commit(), hasCode("CONFLICT"));
 });
 
-test("removeAllKeys: in a transaction counts what is written after it only", async () => {
+test("removeAllKeys: in a transaction, only later writes count as keys", async () => {
   const db = await keysFixture();
   db.run((tx, keys) => setString(tx, keys, { key: "a", value }));
   await db.shard.tipDurable();
@@ -129,7 +129,7 @@ test("removeAllKeys: in a transaction counts what is written after it only", asy
   }
 });
 
-test("ExpiryRunner: removes what a transaction has set, whatever expired meanwhile", async () => {
+test("ExpiryRunner: expires a key set by a transaction, even if others expired meanwhile", async () => {
   const db = await keysFixture();
   db.run((tx, keys) => setStringIf(tx, keys, { key: "early", value, expiry: keys.now + 10 }));
   await db.shard.tipDurable();
@@ -142,7 +142,7 @@ test("ExpiryRunner: removes what a transaction has set, whatever expired meanwhi
   assert.equal(countKeys(db.shard.tip, keys.space), 0);
 });
 
-test("ExpiryRunner: removes what a transaction sets to expire as one that is gone", async () => {
+test("ExpiryRunner: expires a key that a transaction sets with the expiry of a removed key", async () => {
   const db = await keysFixture();
   db.run((tx, keys) => {
     setStringIf(tx, keys, { key: "early", value, expiry: keys.now + 10 });

@@ -1,8 +1,8 @@
 /**
- * Active expiry: removes keys when their time has come, in batches, including those that are never
- * read. Readers do not depend on it: for them a key is gone the moment it expires.
+ * Removes expired keys in the background, in batches, even if they are never read. Reads do not
+ * depend on this, because they treat a key as missing from the moment it expires.
  *
- *   idle ── a key expires some time ──> armed ── its time comes ──> running ──> armed or idle
+ *   idle ── a key gets an expiry ──> armed ── the timer fires ──> running ──> armed or idle
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -12,7 +12,7 @@ import { firstExpiry, removeExpired } from "./generic.ts";
 import type { ExpiryScan } from "./generic.ts";
 import type { KeyContext } from "./keys.ts";
 
-/** Keys removed in one operation: the event loop must not be held up. */
+/** The maximum number of keys removed in one operation, so that the event loop is not blocked. */
 const BATCH_KEYS = 200;
 /** How long to wait after the shard could not be written to. */
 const RETRY_MS = 1000;
@@ -22,9 +22,15 @@ export interface ExpiryRunnerOptions {
   /** Runs an operation; resolves when it is durable. */
   readonly execute: <T>(operation: (tx: Transaction) => T) => Promise<T>;
   readonly contextOf: (namespaceId: number, now: number) => KeyContext;
-  /** Resolves when the pause of all writes ends; undefined: there is none. */
+  /**
+   * Returns a promise for the end of the current write pause, or undefined if writes are not
+   * paused.
+   */
   readonly pause?: () => Promise<void> | undefined;
-  /** An operation failed, and not because nothing can be written now. It is tried again. */
+  /**
+   * Called when a batch fails for a reason other than temporary unavailability. The batch is
+   * retried.
+   */
   readonly onError: (error: unknown) => void;
 }
 
@@ -39,18 +45,21 @@ export class ExpiryRunner {
     this.#options = options;
   }
 
-  /** When it looks next, Unix ms; infinite: never. */
+  /** The time of the next run in Unix ms, or Infinity if no key has an expiry. */
   get nextExpiry(): number {
     return this.#next;
   }
 
-  /** Loads the state from the rows: at the start, and when the tip rolled back. */
+  /**
+   * Reads the earliest expiry from the rows. Called at startup and after uncommitted writes roll
+   * back.
+   */
   load(view: ReadView): void {
     this.#next = firstExpiry(view) ?? Number.POSITIVE_INFINITY;
     this.#arm();
   }
 
-  /** A key expires at `time`. */
+  /** Reports that a key expires at `time`, and moves the next run earlier if needed. */
   expiresAt(time: number): void {
     if (time >= this.#next) return;
     this.#next = time;

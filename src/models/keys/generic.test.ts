@@ -20,7 +20,7 @@ import { getString, setString, setStringIf } from "./strings.ts";
 
 const value = Buffer.from("v");
 
-test("listKeys: pages show every key once, those of other namespaces never", async () => {
+test("listKeys: pages contain each key once, and no keys of other namespaces", async () => {
   const db = await keysFixture();
   const names = Array.from({ length: 100 }, (_, at) => `k${at}`);
   db.run((tx, keys) => {
@@ -40,7 +40,7 @@ test("listKeys: pages show every key once, those of other namespaces never", asy
   assert.deepEqual(seen, names.toSorted());
 });
 
-test("removeAllKeys, removeKeysEverywhere: one namespace, all of them", async () => {
+test("removeAllKeys clears one namespace, and removeKeysEverywhere clears all", async () => {
   const db = await keysFixture();
   const other = { ...db.context(), space: new Keyspace(7) };
   db.run((tx, keys) => {
@@ -57,7 +57,7 @@ test("removeAllKeys, removeKeysEverywhere: one namespace, all of them", async ()
   assert.equal([...db.shard.tip.range("", undefined)].length, 0);
 });
 
-test("removeAllKeys: an expiry row that is left does not touch a new key", async () => {
+test("removeAllKeys: a leftover expiry row does not affect a new key", async () => {
   const db = await keysFixture();
   const key = "k";
   db.run((tx, keys) => setStringIf(tx, keys, { key, value, expiry: keys.now + 100 }));
@@ -68,7 +68,7 @@ test("removeAllKeys: an expiry row that is left does not touch a new key", async
   assert.equal(countKeys(db.shard.tip, db.context().space), 1);
 });
 
-test("expireKey: conditions take a key without expiry for one that never expires", async () => {
+test("expireKey: conditions treat a missing expiry as infinitely late", async () => {
   const db = await keysFixture();
   const key = "k";
   const now = db.clock.now();
@@ -85,7 +85,7 @@ test("expireKey: conditions take a key without expiry for one that never expires
   assert.equal(expiryOfKey(db.shard.tip, db.context(), key), now + 60);
 });
 
-test("renameKey, copyKey: take fields and expiry along and replace what was there", async () => {
+test("renameKey, copyKey: keep fields and expiry, and replace the target", async () => {
   const db = await keysFixture();
   const expiresAt = db.clock.now() + 100;
   db.run((tx, keys) => {
@@ -120,7 +120,7 @@ test("randomKey: finds some key among few and many", async () => {
   }
 });
 
-test("encodingOfKey: is what Redis would say", async () => {
+test("encodingOfKey: returns the same encoding as Redis", async () => {
   const db = await keysFixture();
   const encoding = (text: string): string | undefined => {
     db.run((tx, keys) => setString(tx, keys, { key: "k", value: Buffer.from(text) }));

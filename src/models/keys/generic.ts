@@ -51,7 +51,7 @@ export function typeOfKey(view: ReadView, keys: KeyContext, key: Key): KeyType |
   return row === undefined ? undefined : headerType(row);
 }
 
-/** DEL of one key: returns whether it was there. */
+/** Implements DEL for one key. Returns whether the key existed. */
 export function deleteKey(tx: Transaction, keys: KeyContext, key: Key): boolean {
   const row = findForChange(tx, keys, { key, restsOn: "presence" });
   if (row === undefined) return false;
@@ -60,7 +60,10 @@ export function deleteKey(tx: Transaction, keys: KeyContext, key: Key): boolean 
   return true;
 }
 
-/** Condition of an EXPIRE: against the expiry that exists (none counts as infinitely late). */
+/**
+ * The NX, XX, GT and LT options of EXPIRE. A key without an expiry counts as expiring infinitely
+ * late.
+ */
 export interface ExpireCondition {
   readonly onlyNone?: boolean;
   readonly onlySome?: boolean;
@@ -68,7 +71,10 @@ export interface ExpireCondition {
   readonly onlyEarlier?: boolean;
 }
 
-/** EXPIRE and the like: returns whether the expiry was set. A time that has passed deletes. */
+/**
+ * Implements EXPIRE and its variants. Returns whether the expiry was set. A past time deletes the
+ * key.
+ */
 export function expireKey(
   tx: Transaction,
   keys: KeyContext,
@@ -92,7 +98,7 @@ export function expireKey(
   return true;
 }
 
-/** PERSIST: returns whether there was an expiry. */
+/** Implements PERSIST. Returns whether the key had an expiry. */
 export function persistKey(tx: Transaction, keys: KeyContext, key: Key): boolean {
   const row = findForWrite(tx, keys, key);
   if (row === undefined || headerExpiry(row) === 0) return false;
@@ -101,7 +107,7 @@ export function persistKey(tx: Transaction, keys: KeyContext, key: Key): boolean
   return true;
 }
 
-/** Expiry in Unix ms; -1 when there is none, -2 when there is no key. */
+/** Returns the expiry in Unix ms, -1 if the key has no expiry, or -2 if the key does not exist. */
 export function expiryOfKey(view: ReadView, keys: KeyContext, key: Key): number {
   const row = readHeader(view, keys, key);
   if (row === undefined) return -2;
@@ -109,7 +115,9 @@ export function expiryOfKey(view: ReadView, keys: KeyContext, key: Key): number 
   return expiry === 0 ? -1 : expiry;
 }
 
-/** RENAME and RENAMENX: returns whether it was renamed. Throws when there is no such key. */
+/**
+ * Implements RENAME and RENAMENX. Returns whether the key was renamed. Throws if it does not exist.
+ */
 export function renameKey(
   tx: Transaction,
   keys: KeyContext,
@@ -136,11 +144,11 @@ export interface CopyRequest {
   readonly from: Key;
   readonly to: Key;
   readonly replace: boolean;
-  /** The namespace of the copy, if it is another. */
+  /** The target namespace. Default: the source's namespace. */
   readonly into?: KeyContext;
 }
 
-/** COPY: returns whether it was copied. */
+/** Implements COPY. Returns whether the key was copied. */
 export function copyKey(tx: Transaction, keys: KeyContext, request: CopyRequest): boolean {
   const { from, to, replace, into = keys } = request;
   const row = findForWrite(tx, keys, from);
@@ -151,7 +159,10 @@ export function copyKey(tx: Transaction, keys: KeyContext, request: CopyRequest)
   return true;
 }
 
-/** MOVE to another namespace, unless the key exists there: returns whether it was moved. */
+/**
+ * Implements MOVE to another namespace. Returns false if the key is missing or already exists
+ * there.
+ */
 export function moveKey(tx: Transaction, keys: KeyContext, target: PlacedKey): boolean {
   const { key } = target;
   const row = findForWrite(tx, keys, key);
@@ -163,15 +174,17 @@ export function moveKey(tx: Transaction, keys: KeyContext, target: PlacedKey): b
   return true;
 }
 
-/** A page of a listing: the keys, and where to continue; undefined at the end. */
+/**
+ * One page of a key listing. `next` is the cursor for the next page, or undefined on the last page.
+ */
 export interface KeyPage {
   readonly keys: readonly { readonly key: Key; readonly type: KeyType }[];
   readonly next: Key | undefined;
 }
 
 /**
- * Up to `limit` rows of the namespace from row-key tail `from` on, in key order. A key that is
- * there all the time while the pages are read one after another is in one of them.
+ * Lists the live keys among the next `limit` rows from the cursor `from`, in key order. A key that
+ * exists throughout a paged scan appears in exactly one page.
  */
 export function listKeys(
   view: ReadView,
@@ -191,7 +204,10 @@ export function listKeys(
   return { keys: listed, next: undefined };
 }
 
-/** FLUSHDB: removes every key of the namespace. Expiry rows go when they are due. */
+/**
+ * Implements FLUSHDB by removing every key of the namespace. Expiry rows are deleted later, when
+ * due.
+ */
 export function removeAllKeys(tx: Transaction, space: Keyspace): void {
   for (const { start, end } of space.ranges) tx.deleteRange(start, end);
   tx.delete(space.countKey);
@@ -203,12 +219,13 @@ export function removeKeysEverywhere(tx: Transaction): void {
   tx.deleteRange(countPrefix, countPrefixEnd);
 }
 
-/** Keys among which one is drawn evenly. */
+/** The number of consecutive keys from which randomKey() picks uniformly. */
 const EVEN_DRAW_KEYS = 256;
 
 /**
- * Some key that has not expired; undefined when there is none. Of few keys each is as likely as the
- * others; of many, one whose bytes are near a drawn place between the first and the last.
+ * Returns a random unexpired key, or undefined if there is none. The choice is uniform in a small
+ * namespace. In a large one, the key is picked near a random position between the first and last
+ * key.
  */
 export function randomKey(view: ReadView, keys: KeyContext, random: Random): Key | undefined {
   const from = randomPlace(view, keys.space, random);
@@ -218,7 +235,9 @@ export function randomKey(view: ReadView, keys: KeyContext, random: Random): Key
   return some[random.below(Math.max(1, some.length))]?.key;
 }
 
-/** A row-key tail between the first and the last; "" when there are so few keys that all fit. */
+/**
+ * Returns a random scan cursor between the first and last key, or "" if all keys fit into one page.
+ */
 function randomPlace(view: ReadView, space: Keyspace, random: Random): Key {
   if (countKeys(view, space) <= EVEN_DRAW_KEYS) return "";
   const { headers, headersEnd } = space;
@@ -232,7 +251,7 @@ function randomPlace(view: ReadView, space: Keyspace, random: Random): Key {
   const lowest = low.length > same ? low.charCodeAt(same) : 0;
   const highest = high.length > same ? high.charCodeAt(same) : 0xff;
   let place = low.slice(0, same) + keyU8(lowest + random.below(highest - lowest + 1));
-  // What follows looks like the rest of some key: digits stay digits.
+  // Draw further bytes from the range that real keys use, which always includes the digits.
   for (let index = same + 1; index < Math.min(low.length, high.length, same + 9); index++) {
     const a = Math.min(low.charCodeAt(index), high.charCodeAt(index), 0x30);
     const b = Math.max(low.charCodeAt(index), high.charCodeAt(index), 0x39);
@@ -241,15 +260,15 @@ function randomPlace(view: ReadView, space: Keyspace, random: Random): Key {
   return place;
 }
 
-/** What active expiry found. */
+/** The result of one batch of background expiry. */
 export interface ExpiryScan {
-  /** Rows it looked at. */
+  /** The number of expiry rows that were processed. */
   readonly seen: number;
-  /** When the next key expires; undefined: none does. */
+  /** The time at which the next key expires, or undefined if no key has an expiry. */
   readonly next: number | undefined;
 }
 
-/** Removes keys whose time has come, looking at no more than `limit` rows. */
+/** Removes expired keys, processing at most `limit` expiry rows. */
 export function removeExpired(
   tx: Transaction,
   options: {
@@ -272,7 +291,8 @@ export function removeExpired(
     tx.delete(row);
     const keys = contextOf(namespaceId);
     const header = tx.get(keys.space.headers + tail);
-    // FLUSHDB leaves rows behind, of keys that are gone or there again with another expiry.
+    // FLUSHDB leaves stale expiry rows, whose keys are missing or were recreated with another
+    // expiry.
     if (header === undefined || headerExpiry(header) !== due) continue;
     const key = headerKey(tail, header);
     removeKey(tx, keys, { key, row: header });
@@ -281,7 +301,7 @@ export function removeExpired(
   return { seen: rows.length, next };
 }
 
-/** When the first key expires that is known to; undefined: none does. */
+/** Returns the earliest time in the expiry index, or undefined if the index is empty. */
 export function firstExpiry(view: ReadView): number | undefined {
   for (const [row] of view.range(expiryPrefix, expiryPrefixEnd, { limit: 1 })) {
     return readExpiryKey(row).at;
@@ -290,8 +310,8 @@ export function firstExpiry(view: ReadView): number | undefined {
 }
 
 /**
- * Bytes of the key's rows, names included; for its elements an estimate from the first `samples`
- * rows. Undefined if there is no such key.
+ * Returns the stored size of a key, including its row keys, or undefined if it does not exist. The
+ * size of its elements is estimated from the first `samples` rows.
  */
 export function bytesOfKey(
   view: ReadView,
@@ -319,14 +339,15 @@ export function bytesOfKey(
   return bytes + Math.round(perElement * size(row));
 }
 
-/** Fields, and bytes of each, up to which Redis packs a hash. */
+/** The maximum field count and field size for which Redis stores a hash as a listpack. */
 const PACKED_FIELDS_MAX = 128;
 const PACKED_BYTES_MAX = 64;
-/** Bytes up to which Redis embeds a string. */
+/** The maximum length for which Redis reports a string's encoding as "embstr". */
 const EMBEDDED_BYTES_MAX = 44;
 
 /**
- * OBJECT ENCODING's word for a key: what Redis would hold it as; undefined if it does not exist.
+ * Implements OBJECT ENCODING. Returns the encoding that Redis would use, or undefined for a missing
+ * key.
  */
 export function encodingOfKey(view: ReadView, keys: KeyContext, key: Key): string | undefined {
   const row = findHeader(view, keys, key);

@@ -13,7 +13,7 @@ import {
 
 const value = Buffer.from("v");
 
-test("setFields: names of any bytes and length are fields of their own", async () => {
+test("setFields: names of any bytes and length are distinct fields", async () => {
   const db = await keysFixture();
   const long = "n".repeat(5000);
   const names = ["", "\0", "\0\u0001", "n", long, `${long}1`, long.slice(0, 900)];
@@ -36,7 +36,7 @@ test("setFields: names of any bytes and length are fields of their own", async (
   }
 });
 
-test("listFields: pages behind one another are the whole hash", async () => {
+test("listFields: consecutive pages cover the whole hash", async () => {
   const db = await keysFixture();
   const key = "h";
   const names = Array.from({ length: 50 }, (_, at) => `f${at}`);
@@ -52,7 +52,7 @@ test("listFields: pages behind one another are the whole hash", async () => {
   assert.deepEqual(seen, names.toSorted());
 });
 
-test("deleteFields: a name given twice counts once; the last field takes the key", async () => {
+test("deleteFields: a repeated name counts once, and deleting the last field deletes the key", async () => {
   const db = await keysFixture();
   const key = "h";
   db.run((tx, keys) =>
@@ -76,7 +76,7 @@ test("deleteFields: a name given twice counts once; the last field takes the key
   assert.equal([...db.shard.tip.range("", undefined)].length, 1, "The count alone is left");
 });
 
-test("incrementField: makes hash and field, and refuses to overflow", async () => {
+test("incrementField: creates the hash and field, and rejects overflow", async () => {
   const db = await keysFixture();
   const at = { key: "h", name: "n" };
   const largest = 2n ** 63n - 1n;

@@ -1,6 +1,6 @@
 /**
- * Hashes, as Redis 7 has them: a header with the count of fields, and a row per field, so that a
- * hash may have any number of them. Field order is that of their bytes.
+ * Implements the hashes of Redis 7. A header holds the field count and each field has its own row,
+ * so a hash can be of any size. Fields are ordered by the bytes of their names.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { isInt64 } from "../../base/bigints.ts";
@@ -29,14 +29,17 @@ import { isLong, shortened } from "./rows.ts";
 
 const LONG = 0x80;
 
-/** What setting a field rests on: the count of fields. Which value it replaces does not matter. */
+/**
+ * Setting a field conflicts only if the field's existence changes, because that affects the field
+ * count.
+ */
 const staysAbsent: Assumption = { holds: (row) => row === undefined, mend: () => {} };
 const staysPresent: Assumption = { holds: (row) => row !== undefined, mend: () => {} };
 
 /** A field and its value. */
 export type Field = readonly [name: Key, value: Buffer];
 
-/** HGET. */
+/** Implements HGET. */
 export function getField(
   view: ReadView,
   keys: KeyContext,
@@ -48,7 +51,7 @@ export function getField(
   return row === undefined ? undefined : fieldValue(row);
 }
 
-/** HMGET: one entry per name. */
+/** Implements HMGET. Returns one entry per name, which is undefined for a missing field. */
 export function getFields(
   view: ReadView,
   keys: KeyContext,
@@ -62,7 +65,7 @@ export function getFields(
   });
 }
 
-/** Every field after `after` (all if undefined), at most `limit`. */
+/** Returns up to `limit` fields, starting after the field `after` or at the beginning. */
 export function listFields(
   view: ReadView,
   keys: KeyContext,
@@ -80,13 +83,13 @@ export function listFields(
   return fields;
 }
 
-/** HLEN. */
+/** Implements HLEN. */
 export function countFields(view: ReadView, keys: KeyContext, key: Key): number {
   const header = hashHeader(view, keys, key);
   return header === undefined ? 0 : hashCount(header);
 }
 
-/** HSET: how many fields are new. */
+/** Implements HSET. Returns the number of new fields. */
 export function setFields(
   tx: Transaction,
   keys: KeyContext,
@@ -123,7 +126,9 @@ export function setFieldIfAbsent(
   return true;
 }
 
-/** HDEL: how many were there. The last one takes the key with it. */
+/**
+ * Implements HDEL. Returns the number of deleted fields. Deleting the last field deletes the key.
+ */
 export function deleteFields(
   tx: Transaction,
   keys: KeyContext,
@@ -148,7 +153,7 @@ export function deleteFields(
   return removed;
 }
 
-/** HINCRBY: the new value. */
+/** Implements HINCRBY. Returns the new value. */
 export function incrementField(
   tx: Transaction,
   keys: KeyContext,
@@ -161,7 +166,7 @@ export function incrementField(
   return value;
 }
 
-/** HINCRBYFLOAT: the new value as it is stored. */
+/** Implements HINCRBYFLOAT. Returns the new value as stored. */
 export function incrementFieldFloat(
   tx: Transaction,
   keys: KeyContext,
@@ -230,7 +235,10 @@ function putCount(
   row.writeUInt32LE(count, row.length - 4);
 }
 
-/** For transactions: others may add fields until the commit. */
+/**
+ * Adds to a header's field count. Transactions apply this at commit, as others may add fields until
+ * then.
+ */
 function withFields(header: Uint8Array | undefined, added: number): Buffer {
   const copy = Buffer.from(must(header, "A hash that gets more fields is there"));
   copy.writeUInt32LE(hashCount(copy) + added, copy.length - 4);

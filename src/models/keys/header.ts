@@ -14,15 +14,15 @@ const LONG = 0x80;
 const FIXED_BYTES = 7;
 const COUNT_BYTES = 6;
 export const ID_BYTES = 12;
-/** Of the body of a collection, before the state of its type. */
+/** The size of the count and id in a collection's header, which precede the type-specific state. */
 export const COLLECTION_BYTES = COUNT_BYTES + ID_BYTES;
 
-/** The type in a header. */
+/** Returns the key's type from its header. */
 export function headerType(row: Uint8Array): KeyType {
   return ((row[0] as number) & ~LONG) as KeyType;
 }
 
-/** Expiry of a key, Unix ms; 0 = none. */
+/** Returns the key's expiry in Unix ms, or 0 if it has none. */
 export function headerExpiry(row: Uint8Array): number {
   const high = (row[5] as number) | ((row[6] as number) << 8);
   const low =
@@ -31,18 +31,18 @@ export function headerExpiry(row: Uint8Array): number {
   return high * 0x100000000 + low;
 }
 
-/** Where what belongs to the type starts: of a string, its bytes. */
+/** Returns the offset of the header's type-specific body, which for a string is its value. */
 export function bodyAt(row: Uint8Array): number {
   if (((row[0] as number) & LONG) === 0) return FIXED_BYTES;
   return FIXED_BYTES + 4 + asBuffer(row).readUInt32LE(FIXED_BYTES);
 }
 
-/** A string's value: a view of the row. */
+/** Returns a string's value as a view of its header row. */
 export function stringValue(row: Uint8Array): Buffer {
   return asBuffer(row).subarray(bodyAt(row));
 }
 
-/** A hash's count of fields. */
+/** Returns the number of fields from a hash's header. */
 export function hashCount(row: Uint8Array): number {
   return asBuffer(row).readUInt32LE(bodyAt(row));
 }
@@ -56,13 +56,18 @@ export function collectionId(row: Uint8Array): Key {
   return latin1Of(asBuffer(row), at, at + ID_BYTES);
 }
 
-/** Into a header whose start is written. */
+/**
+ * Writes a collection's count and id. writeHeaderStart() must have been called on the row first.
+ */
 export function writeCollectionBody(row: Buffer, count: number, id: Key): void {
   const at = row.writeUIntLE(count, bodyAt(row), COUNT_BYTES);
   for (let i = 0; i < ID_BYTES; i++) row[at + i] = id.charCodeAt(i);
 }
 
-/** The whole key of a header row; `tail` is the row key after the prefix. */
+/**
+ * Returns the full name of a key, which is in the header if it is long. `tail` is the row key's
+ * suffix.
+ */
 export function headerKey(tail: Key, row: Uint8Array): Key {
   if (((row[0] as number) & LONG) === 0) return tail;
   const bytes = asBuffer(row);
@@ -70,18 +75,20 @@ export function headerKey(tail: Key, row: Uint8Array): Key {
   return bytes.toString("latin1", start, start + bytes.readUInt32LE(FIXED_BYTES));
 }
 
-/** What a header says beside its expiry and its body. */
+/** The name and type of a key. */
 export interface HeaderStart {
   readonly key: Key;
   readonly type: KeyType;
 }
 
-/** Bytes of a header with a body of `bodyBytes`. */
+/** Returns the size of a header whose body has `bodyBytes` bytes. */
 export function headerSize(key: Key, bodyBytes: number): number {
   return FIXED_BYTES + (isLong(key) ? 4 + key.length : 0) + bodyBytes;
 }
 
-/** Writes everything before the body; returns where the body goes. Expiry: Unix ms; 0 = none. */
+/**
+ * Writes the type, expiry (Unix ms, or 0 for none) and any long name. Returns the body's offset.
+ */
 export function writeHeaderStart(into: Buffer, { key, type }: HeaderStart, expiry: number): number {
   const long = isLong(key);
   into[0] = long ? type | LONG : type;

@@ -6,7 +6,7 @@ import { copyOf, replaceKey } from "./key-copies.ts";
 import { countKeys, countTimedKeys } from "./keys.ts";
 import { expiryPrefixEnd } from "./rows.ts";
 
-test("replaceKey() makes a key of its copy, with expiry and count, and tells nobody", async (t) => {
+test("replaceKey() restores a key with its expiry and count, without notifications", async (t) => {
   const { engine: from } = await memoryEngine();
   const { engine: to } = await memoryEngine();
   t.after(() => Promise.all([from.close(), to.close()]));

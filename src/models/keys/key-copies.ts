@@ -1,4 +1,7 @@
-/** A key with all that belongs to it, on its way to another shard. Nobody is notified here. */
+/**
+ * Copies a key with all its rows, for transfer to another shard. No keyspace notifications are
+ * sent.
+ */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -9,7 +12,7 @@ import { putHeader, removeKey } from "./keys.ts";
 import type { KeyContext, KeyWatcher } from "./keys.ts";
 import type { Keyspace } from "./rows.ts";
 
-/** What is behind elementsPrefix() in the key of a row, and the row's value. */
+/** An element row: the part of its row key after elementsPrefix(), and its value. */
 export type FieldRow = readonly [tail: Key, value: Uint8Array];
 
 export interface KeyCopy {
@@ -17,7 +20,7 @@ export interface KeyCopy {
   readonly fields: readonly FieldRow[];
 }
 
-/** Of the key with this header; of its fields only those that make about so many bytes. */
+/** Copies a key's header and up to about `bytesMax` bytes of its element rows. */
 export function copyOf(
   view: ReadView,
   space: Keyspace,
@@ -28,7 +31,9 @@ export function copyOf(
   return { header: Buffer.from(header), fields };
 }
 
-/** The rows with the prefix of a key behind one of them, until they make so many bytes. */
+/**
+ * Copies the rows under `prefix` that follow the suffix `after`, until they total `bytesMax` bytes.
+ */
 export function fieldRows(
   view: ReadView,
   prefix: Key,
@@ -45,7 +50,7 @@ export function fieldRows(
   return rows;
 }
 
-/** Replaces the key by a copy of it; without one, removes it. */
+/** Replaces the key with `copy`, or deletes the key if `copy` is undefined. */
 export function replaceKey(
   tx: Transaction,
   { space, now, watcher }: KeyContext,
@@ -65,7 +70,7 @@ export function replaceKey(
   for (const [tail, value] of fields) tx.put(prefix + tail, value);
 }
 
-/** The same watcher without notifications. */
+/** Wraps a watcher so that it tracks expiries and reads but sends no keyspace notifications. */
 export function silent(watcher: KeyWatcher): KeyWatcher {
   return {
     reads: watcher.reads,

@@ -2,15 +2,21 @@
  * Errors of the keys model, in Redis' words: RESP clients get them unchanged.
  */
 
-/** The first word is the error's code. */
+/** An error with a Redis message, whose first word is the error code. */
 export class KeyError extends Error {
   override readonly name = "KeyError";
 }
 
-/** A limit that is lower than in Redis, where the command would have succeeded. */
+/**
+ * An error for exceeding a limit that is lower than Redis's, so that Redis would have accepted the
+ * command.
+ */
 export class KeyLimitError extends KeyError {}
 
-/** The library's message also names the two types. */
+/**
+ * A WRONGTYPE error. It keeps the actual and expected types for the library's more detailed
+ * message.
+ */
 export class WrongTypeError extends KeyError {
   readonly found: string;
   readonly expected: string;
@@ -35,7 +41,7 @@ export const stringTooLong = "ERR string exceeds maximum allowed size (proto-max
 export const offsetOutOfRange = "ERR offset is out of range";
 export const noSuchKey = "ERR no such key";
 
-/** Longest string, in bytes: what one record of the log holds with room to spare. */
+/** The maximum size of a string value, chosen to fit comfortably into one log record. */
 export const STRING_BYTES_MAX = 16 * 1024 * 1024;
 /** The default of proto-max-bulk-len in Redis. */
 export const REDIS_STRING_BYTES_MAX = 512 * 1024 * 1024;

@@ -1,9 +1,9 @@
-/** Listings are held against a plain model in engine/monitor/list-keys.test.ts. */
+/** engine/monitor/list-keys.test.ts compares whole listings with a reference model. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { levelOf } from "./key-levels.ts";
 
-test("levelOf() ends with the first separator behind the prefix", () => {
+test("levelOf() ends at the first separator after the prefix", () => {
   const cases = [
     ["a:b:c", "", ":", "a:"],
     ["a:b:c", "a:", ":", "a:b:"],

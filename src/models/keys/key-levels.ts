@@ -1,6 +1,6 @@
 /**
- * Keys by prefix, as an object store lists them: keys that go on with a separator are one *level*,
- * which costs one seek however many keys it has.
+ * Lists keys by prefix, like folders in an object store. Keys that are equal up to the next
+ * separator form one *level*, which costs one seek however many keys it has.
  */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -10,43 +10,55 @@ import type { KeyTypeName } from "./header.ts";
 import { typeRowOf } from "./key-types.ts";
 import type { Keyspace } from "./rows.ts";
 
-/** Bytes of a key that stand in its row as they are, however long it is: see shortened(). */
+/**
+ * The number of leading bytes that appear unchanged in the row key of even a long key; see
+ * shortened().
+ */
 const SAME_BYTES_MAX = 800;
-/** What one slice reads. A string's value is in its row. */
+/**
+ * The limits of one scan slice. Bytes are limited too, because a string's value is in its header
+ * row.
+ */
 const SLICE_ROWS = 256;
 const SLICE_BYTES = 1024 * 1024;
 
 export interface ListedKey {
   readonly key: Key;
   readonly type: KeyTypeName;
-  /** Bytes of a string; otherwise the number of elements. */
+  /** The length of a string in bytes, or the number of elements for other types. */
   readonly size: number;
   readonly expiresAt?: number;
 }
 
 export interface KeyScan {
   readonly space: Keyspace;
-  /** Wall clock: keys that have expired are left out. */
+  /** The wall-clock time, which is used to skip expired keys. */
   readonly now: number;
   readonly prefix: Key;
 }
 
 export interface KeySlice {
-  /** Rows that were looked at. */
+  /** The number of rows scanned. */
   readonly scanned: number;
-  /** Where to go on; undefined: the keys with the prefix are at their end. */
+  /** The cursor for the next slice, or undefined if there are no more keys with the prefix. */
   readonly next: Key | undefined;
 }
 
-/** "stop": it belongs to the next slice. A key: it is taken, and so is all that begins so. */
+/**
+ * A visitor's decision about a key. "taken" continues the scan, "stop" leaves the key for the next
+ * slice, and `{ level }` ends the slice and skips all keys with that prefix.
+ */
 export type Taking = "taken" | "stop" | { readonly level: Key };
 
-/** Where the keys with a prefix begin. */
+/** Returns the scan cursor at which the keys with `prefix` begin. */
 export function placeOf(prefix: Key): Key {
   return prefix.slice(0, SAME_BYTES_MAX);
 }
 
-/** Offers keys with the prefix from a place on, in the order of their bytes, and then returns. */
+/**
+ * Scans one bounded slice from the cursor `from`, calling `take` for each matching key in byte
+ * order.
+ */
 export function scanKeySlice(
   view: ReadView,
   { space, now, prefix }: KeyScan,
@@ -70,15 +82,20 @@ export function scanKeySlice(
   return { scanned, next: undefined };
 }
 
-/** The key up to and with the first separator behind the prefix; undefined: it has none. */
+/**
+ * Returns the key through the first separator after the prefix, or undefined if there is no
+ * separator.
+ */
 export function levelOf(key: Key, prefix: Key, separator: Key): Key | undefined {
   const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
   const end = at + separator.length;
-  // The rows of what has a longer beginning in common are not next to each other.
+  // A longer level cannot be skipped with one seek, because the rows of its keys are not adjacent.
   return at < 0 || end > SAME_BYTES_MAX ? undefined : key.slice(0, end);
 }
 
-/** The nearest key before or behind those with the prefix, if a slice finds one that is wanted. */
+/**
+ * Returns the wanted key nearest to `prefix` in the given direction, scanning at most one slice.
+ */
 export function neighbourOf(
   view: ReadView,
   { space, now, prefix }: KeyScan,
@@ -96,7 +113,7 @@ export function neighbourOf(
   return undefined;
 }
 
-/** Undefined: it has expired. */
+/** Describes a key for a listing. Returns undefined if the key has expired. */
 function listedKey(place: Key, row: Uint8Array, now: number): ListedKey | undefined {
   const expiresAt = headerExpiry(row);
   if (expiresAt !== 0 && expiresAt <= now) return undefined;

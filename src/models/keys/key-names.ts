@@ -1,6 +1,7 @@
 /**
- * Which keys some rows belong to. A key is named by the row of its header, which has its namespace.
- * Rows of other models, and those that only follow from keys (expiry, counts), belong to none.
+ * Collects the keys to which a set of rows belongs. Each key is identified by the row key of its
+ * header, which includes the namespace. Rows of other models and derived rows (expiry, counts) are
+ * ignored.
  */
 import { keyAfterPrefix, readKeyBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -11,10 +12,10 @@ import { countPrefix, expiryPrefix, fieldKind, headerKind } from "./rows.ts";
 const NAMESPACE_END = 6;
 
 export class KeyNames implements WriteSink {
-  /** Undefined: it may be any key. */
+  /** The header row keys of the affected keys, or undefined if any key may be affected. */
   names: Set<Key> | undefined = new Set();
 
-  /** The same for rows that were read: the count depends on all keys. */
+  /** A sink for rows that were read. Reading the key count makes the reader depend on all keys. */
   readonly reads: WriteSink = {
     put: (row) => this.reads.delete(row),
     delete: (row) => (row.startsWith(countPrefix) ? (this.names = undefined) : this.put(row)),

@@ -1,6 +1,6 @@
 /**
- * The table of key types: what deleting, copying, moving, listing and checking a key must know
- * about its type. Code that treats all types alike reads it here, and names no type itself.
+ * Describes each key type for the code that deletes, copies, moves, lists and checks keys, so that
+ * this code needs no cases for individual types.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -16,15 +16,18 @@ import type { KeyTypeName } from "./header.ts";
 import type { Keyspace } from "./rows.ts";
 
 export interface KeyTypeRow {
-  /** As TYPE returns it; also its class of keyspace notifications. */
+  /** The name that TYPE returns, which is also the type's class of keyspace notifications. */
   readonly name: KeyTypeName;
-  /** Its rows beside the header are found by the key's name, or by an id in the header. */
+  /**
+   * Whether element rows are stored under the key's name or under an id. Undefined if there are
+   * none.
+   */
   readonly rowsBy: "name" | "id" | undefined;
-  /** Bytes of a string; otherwise the number of elements. */
+  /** Returns the length of a string in bytes, or the number of elements for other types. */
   readonly size: (header: Uint8Array) => number;
-  /** If it also has other rows: the prefixes of the rows that each element has. */
+  /** The prefixes of the rows that exist once per element, for types that also have other rows. */
   readonly elementRows?: readonly Key[];
-  /** Its keyspace notifications. */
+  /** The type's keyspace notification events, separated by white space. */
   readonly events: string;
   /** What OBJECT ENCODING returns for a small and for a large collection. */
   readonly encodings?: readonly [string, string];
@@ -93,12 +96,14 @@ export function typeRowOf(header: Uint8Array): KeyTypeRow {
   return keyTypeRow(headerType(header));
 }
 
-/** The type that a keyspace notification is about; undefined: any. */
+/**
+ * Returns the key type of a keyspace notification, or undefined for a generic event such as "del".
+ */
 export function typeOfEvent(event: string): KeyTypeName | undefined {
   return byEvent.get(event);
 }
 
-/** The prefix of all rows of a key beside its header; undefined if it has none. */
+/** Returns the prefix of all of a key's rows other than its header, or undefined for a string. */
 export function elementsPrefix(space: Keyspace, key: Key, header: Uint8Array): Key | undefined {
   const { rowsBy } = typeRowOf(header);
   if (rowsBy === undefined) return undefined;

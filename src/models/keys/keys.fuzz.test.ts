@@ -1,6 +1,7 @@
 /**
- * Strings, hashes and expiry against a plain model: after every operation both show the same, and
- * the rows are whole: the count is right, every expiry has its row, no field is without its hash.
+ * Compares strings, hashes and expiry with a reference model after every operation. It also checks
+ * that the rows are consistent: the count is right, every expiry has its row, and every field has
+ * its hash.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -141,7 +142,7 @@ class Pair {
     this.#checkRows();
   }
 
-  /** What must be true of the rows whatever is visible. */
+  /** Checks the invariants of the stored rows. */
   #checkRows(): void {
     const { tip } = this.real.shard;
     const { space } = this.real.context();
@@ -220,7 +221,7 @@ const step: fc.Arbitrary<(pair: Pair) => void | Promise<void>> = fc.oneof(
   fc.constant((pair: Pair) => pair.flush()),
 );
 
-test("keys model: shows what a plain model shows", async () => {
+test("keys model: agrees with a reference model", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
       const pair = new Pair(await keysFixture());

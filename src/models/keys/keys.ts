@@ -18,13 +18,16 @@ import { elementsPrefix, keyTypeRow, typeRowOf } from "./key-types.ts";
 import { countPrefix, countPrefixEnd } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
 
-/** Something durable that happened to a key. */
+/** A change to a key that has become durable. */
 export interface KeyChange {
   readonly namespaceId: number;
-  /** As Redis' keyspace notifications name it; "new" comes before what made the key. */
+  /**
+   * The event's name in Redis keyspace notifications. "new" precedes the event that created the
+   * key.
+   */
   readonly event: string;
   readonly key: Key;
-  /** The context of the operation, which tells whose it was. */
+  /** The context of the operation that made the change, which identifies the client. */
   readonly by: KeyContext;
 }
 
@@ -36,23 +39,26 @@ export interface KeyReads {
 
 /** Notified of changes to keys. */
 export interface KeyWatcher {
-  /** Counted here by the operations that read keys. */
+  /** The hit and miss counters, which read operations increment. */
   readonly reads: KeyReads;
   /** Whether changed() is to be called at all. */
   readonly enabled: boolean;
   changed(change: KeyChange): void;
-  /** An expired key was removed. For figures, so it does not wait for the disk. */
+  /**
+   * Called when an expired key is removed. It serves statistics, so it does not wait for
+   * durability.
+   */
   expired?(): void;
   /** The earliest known expiry of a key, Unix ms. */
   readonly nextExpiry: number;
-  /** A key expires before that. */
+  /** Called when a key gets an expiry that is earlier than `nextExpiry`. */
   expiresAt(time: number): void;
-  /** For a new collection: see collection-ids.ts. */
+  /** Generates the id of a new collection; see collection-ids.ts. */
   readonly newId: () => Key;
 }
 
 /**
- * The keys that an operation works on, and the time. The object may be reused after the operation.
+ * The namespace, current time and watcher for an operation. The object may be reused afterwards.
  */
 export interface KeyContext {
   readonly space: Keyspace;
@@ -83,7 +89,7 @@ export function findHeader(view: CheckedView, keys: KeyContext, key: Key): Uint8
   return undefined;
 }
 
-/** The same for an operation that a client reads a key with: it is counted. */
+/** Works like findHeader(), and also counts the read as a hit or a miss. */
 export function readHeader(view: CheckedView, keys: KeyContext, key: Key): Uint8Array | undefined {
   const row = findHeader(view, keys, key);
   countRead(keys, row);
@@ -96,21 +102,25 @@ export function countRead({ watcher: { reads } }: KeyContext, row: Uint8Array | 
 }
 
 /**
- * What a write rests on, so that another's write to the key conflicts with it only if that changes:
+ * The part of a key's old state that a write depends on. A concurrent write conflicts only if it
+ * changes that part:
  *
- *   key        all of the header
- *   type       that the key is there and of its type; of the header it changes only the count
- *   presence   whether the key is there; if it is, its header is replaced or removed
- *   nothing    the header is replaced, whatever is there
+ *   key        the whole header
+ *   type       the key's existence and type; the write changes only the header's count
+ *   presence   the key's existence; the write replaces or removes the header
+ *   nothing    no part; the write replaces the header unconditionally
  */
 export type RestsOn = "key" | "type" | "presence" | "nothing";
 
-/** The same for an operation that then writes: an expired key is removed. */
+/**
+ * Returns the key's header for a write, or undefined if it is missing. An expired key is removed
+ * first.
+ */
 export function findForWrite(tx: Transaction, keys: KeyContext, key: Key): Uint8Array | undefined {
   return findForChange(tx, keys, { key, restsOn: "key" });
 }
 
-/** The same, for an operation that rests on less than the whole key. */
+/** Works like findForWrite(), but conflicts only with changes to the state that `restsOn` names. */
 export function findForChange(
   tx: Transaction,
   keys: KeyContext,
@@ -157,12 +167,16 @@ function stays(wasThere: boolean, now: number): Assumption["holds"] {
 function typeStays(type: KeyType, now: number): Assumption {
   return {
     holds: (row) => row !== undefined && isThere(row, now) && headerType(row) === type,
-    // Nothing to correct, but a write depends on it.
+    // There is nothing to correct, but the callback's presence shows that a write depends on this
+    // row.
     mend: () => {},
   };
 }
 
-/** For a write that replaces a row in a transaction: another may have changed it until commit. */
+/**
+ * Returns the commit-time check for a write that replaces a header, which others may change until
+ * then.
+ */
 function replacing(
   { space, now, watcher }: KeyContext,
   write: { readonly key: Key; readonly seen: Uint8Array | undefined; readonly restsOn: RestsOn },
@@ -172,13 +186,15 @@ function replacing(
   const expiryWas = seen === undefined ? 0 : headerExpiry(seen);
   const prefixOf = (row: Uint8Array | undefined) => row && elementsPrefix(space, key, row);
   const removed = prefixOf(seen);
-  // The write deletes the rows under the id that it has seen. After a RENAME they are another's.
+  // The write deletes the rows under the id that it read. After a RENAME, they belong to another
+  // key.
   const needsSameRows = seen !== undefined && typeRowOf(seen).rowsBy === "id";
   const holds = restsOn === "nothing" ? () => true : stays(isThere(seen, now), now);
   return {
     holds: needsSameRows ? (row) => holds(row) && prefixOf(row) === removed : holds,
-    // Count and expiry were computed for replacing the row that was seen, and are corrected for the
-    // one that is there. If it is the same nothing is written, as the size of the commit assumes.
+    // The count and expiry rows were updated for the header that was read, so correct them for the
+    // header that exists now. If it is unchanged, nothing is written, which the commit's size
+    // estimate relies on.
     mend: (tx, row) => {
       const is = countOf(row);
       const delta = { keys: was.keys - is.keys, timed: was.timed - is.timed };
@@ -194,7 +210,7 @@ function replacing(
   };
 }
 
-/** What a row adds to the count of keys. */
+/** Returns a header's contribution to the key counts. */
 function countOf(row: Uint8Array | undefined): { readonly keys: number; readonly timed: number } {
   if (row === undefined) return { keys: 0, timed: 0 };
   return { keys: 1, timed: headerExpiry(row) === 0 ? 0 : 1 };
@@ -212,30 +228,30 @@ export function requireType(row: Uint8Array | undefined, type: KeyType): void {
  */
 export type NewExpiry = number | "none" | "keep";
 
-/** Unix ms; 0 = none. */
+/** Resolves a `NewExpiry` to Unix ms, or to 0 for no expiry. */
 export function expiryTimeOf(expiry: NewExpiry, before: Uint8Array | undefined): number {
   if (typeof expiry === "number") return expiry;
   return expiry === "none" || before === undefined ? 0 : headerExpiry(before);
 }
 
-/** What a new header replaces, and what it holds. */
+/** Describes a header to write. */
 export interface NewHeader extends HeaderStart {
   readonly expiry: NewExpiry;
-  /** The header that was there. */
+  /** The header being replaced, or undefined for a new key. */
   readonly before: Uint8Array | undefined;
   readonly bodyBytes: number;
 }
 
 /**
- * Stores a header and keeps expiry row and count in step; returns the body to fill. Fields of a
- * hash that was there before must be gone already.
+ * Stores a header, updates the expiry row and key count, and returns the body for the caller to
+ * fill. If it replaces a hash, the caller must already have deleted the fields.
  */
 export function putHeader(tx: Transaction, keys: KeyContext, header: NewHeader): Buffer {
   const row = putHeaderRow(tx, keys, header);
   return row.subarray(row.length - header.bodyBytes);
 }
 
-/** The same, returning the row: its last `bodyBytes` are the body. */
+/** Works like putHeader(), but returns the whole row. Its last `bodyBytes` bytes are the body. */
 export function putHeaderRow(tx: Transaction, keys: KeyContext, header: NewHeader): Buffer {
   const { key, before } = header;
   const expiry = expiryTimeOf(header.expiry, before);
@@ -254,7 +270,7 @@ export function putHeaderRow(tx: Transaction, keys: KeyContext, header: NewHeade
   return row;
 }
 
-/** Stores the same body with another expiry. */
+/** Changes a key's expiry and keeps its value. An expiry of 0 means none. */
 export function putExpiry(
   tx: Transaction,
   keys: KeyContext,
@@ -307,7 +323,7 @@ export function removeHeader(
   addToCount(tx, keys.space, { keys: -1, timed: expiry === 0 ? 0 : -1 });
 }
 
-/** Removes the rows beside the header. */
+/** Removes a key's element rows, but not its header. */
 export function removeBody(
   tx: Transaction,
   keys: KeyContext,
@@ -322,25 +338,25 @@ export function countKeys(view: ReadView, space: Keyspace): number {
   return countsOf(view.get(space.countKey)).keys;
 }
 
-/** The same of all namespaces together. */
+/** Returns the total number of keys in all namespaces. */
 export function countAllKeys(view: ReadView): number {
   const counts = Array.from(view.range(countPrefix, countPrefixEnd), ([, row]) => countsOf(row));
   return counts.reduce((sum, { keys }) => sum + keys, 0);
 }
 
-/** How many of a namespace's keys expire some time. */
+/** Returns the number of keys in the namespace that have an expiry. */
 export function countTimedKeys(view: ReadView, space: Keyspace): number {
   return countsOf(view.get(space.countKey)).timed;
 }
 
-/** How many keys a namespace has, and how many of them expire some time. */
+/** The number of keys in a namespace, and the number of those that have an expiry. */
 export interface KeyCounts {
   readonly keys: number;
   readonly timed: number;
 }
 
 export function addToCount(tx: Transaction, space: Keyspace, delta: KeyCounts): void {
-  // Without reading it in the transaction: two that add keys do not conflict.
+  // modify() does not count as a read, so two transactions that add keys do not conflict.
   tx.modify(space.countKey, (before) => {
     const { keys, timed } = countsOf(before);
     return countsRow({ keys: keys + delta.keys, timed: timed + delta.timed });
@@ -360,7 +376,7 @@ export function countsOf(row: Uint8Array | undefined): KeyCounts {
 
 function countsRow({ keys, timed }: KeyCounts): Uint8Array {
   const row = Buffer.allocUnsafe(COUNT_BYTES);
-  // Below zero if the same transaction removed the row, which had counted these keys.
+  // A count can go negative if the same transaction deleted the count row, so clamp it at zero.
   row.writeUIntLE(Math.max(0, keys), 0, 6);
   row.writeUIntLE(Math.max(0, timed), 6, 6);
   return row;

@@ -1,11 +1,11 @@
-/** The longest common subsequence of two byte strings, by the usual table of lengths. */
+/** Finds the longest common subsequence of two byte strings by dynamic programming. */
 
 export interface LcsTable {
   readonly first: Uint8Array;
   readonly second: Uint8Array;
-  /** Row by row: the length for the first i and j bytes, at i * (second.length + 1) + j. */
+  /** The subsequence length for the first i and j bytes, stored at i * (second.length + 1) + j. */
   readonly lengths: Uint32Array;
-  /** Length of the whole. */
+  /** The length of the longest common subsequence. */
   readonly length: number;
 }
 
@@ -23,9 +23,9 @@ export function lcsTable(first: Uint8Array, second: Uint8Array): LcsTable {
   return { first, second, lengths, length: lengths.at(-1) as number };
 }
 
-/** A run of bytes that both have. */
+/** A contiguous run of bytes that occurs in both strings. */
 export interface LcsMatch {
-  /** Where it starts. */
+  /** The run's offset in the first string. */
   readonly first: number;
   readonly second: number;
   readonly length: number;
@@ -60,7 +60,7 @@ export function findMatches({ first, second, lengths }: LcsTable): LcsMatch[] {
   return matches;
 }
 
-/** The subsequence itself. */
+/** Returns the bytes of the longest common subsequence. */
 export function subsequence(table: LcsTable): Buffer {
   const parts = findMatches(table).toReversed();
   return Buffer.concat(parts.map((run) => table.first.subarray(run.first, run.first + run.length)));

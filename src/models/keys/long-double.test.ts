@@ -21,13 +21,13 @@ test("sumText: an infinite sum is refused", () => {
   assert.throws(() => sum("1.1e4932", "1.1e4932"), /NaN or Infinity/);
 });
 
-test("parseLongDouble: refuses what is no number", () => {
+test("parseLongDouble: rejects text that is not a number", () => {
   for (const text of ["", " 1", "1 ", "nan", "1e", ".", "1e99999", "1e-99999", "one", "--1"]) {
     assert.throws(() => parse(text), /not a valid float/, text);
   }
 });
 
-test("formatLongDouble: integers of 63 bits come back as they were", () => {
+test("formatLongDouble: 63-bit integers round-trip", () => {
   fc.assert(
     fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n }), (value) => {
       const read = parse(String(value));
@@ -39,7 +39,7 @@ test("formatLongDouble: integers of 63 bits come back as they were", () => {
   );
 });
 
-test("formatLongDouble: small numbers with up to 9 decimals come back as they were", () => {
+test("formatLongDouble: small numbers with up to 9 decimals round-trip", () => {
   fc.assert(
     fc.property(fc.integer({ min: -60, max: 60 }), fc.nat(10 ** 9 - 1), (whole, fraction) => {
       const text = `${whole}.${String(fraction).padStart(9, "0")}`;
@@ -50,6 +50,6 @@ test("formatLongDouble: small numbers with up to 9 decimals come back as they we
   );
 });
 
-test("formatLongDouble: larger ones show where 64 bits end", () => {
+test("formatLongDouble: larger numbers show the limit of 64-bit precision", () => {
   assert.equal(sum("-10449.6", "0"), "-10449.59999999999999964");
 });

@@ -22,7 +22,9 @@ const DECIMALS = 17;
 /** Longest text that is read: more digits do not change the result in practice. */
 const TEXT_BYTES_MAX = 5 * 1024;
 
-/** A number, or "infinite" for a text like "-inf". Throws a KeyError for anything else. */
+/**
+ * Parses a number, returning "infinite" for text like "-inf". Throws a KeyError for invalid text.
+ */
 export function parseLongDouble(
   text: Uint8Array,
   error: string = notFloat,
@@ -46,7 +48,7 @@ export function parseLongDouble(
   return value;
 }
 
-/** 0x, digits with a point somewhere, and a power of two after a "p". */
+/** Converts a hexadecimal floating-point literal, such as 0x1.8p3. */
 function hexadecimal(match: RegExpExecArray, sign: bigint, error: string): LongDouble {
   const [, whole = "", fraction = "", power = "0"] = match;
   if (whole + fraction === "") throw new KeyError(error);
@@ -58,7 +60,7 @@ function hexadecimal(match: RegExpExecArray, sign: bigint, error: string): LongD
   return value;
 }
 
-/** The sum; undefined when it is infinite. */
+/** Returns the sum, or undefined if it overflows. */
 export function addLongDoubles(a: LongDouble, b: LongDouble): LongDouble | undefined {
   const exponent = Math.min(a.exponent, b.exponent);
   const total =
@@ -87,10 +89,10 @@ export function sumText(a: LongDouble | "infinite", b: LongDouble | "infinite"):
   return formatLongDouble(sum);
 }
 
-/** The quotient with 64 bits. */
+/** Returns the quotient, rounded to 64 bits of precision. */
 function rounded(numerator: bigint, denominator: bigint): LongDouble {
   if (numerator === 0n) return { mantissa: 0n, exponent: 0 };
-  // Lengths alone leave open whether the quotient has 64 or 65 bits.
+  // The operands' bit lengths do not determine whether the quotient has 64 or 65 bits, so check it.
   let shift = PRECISION_BITS - (bitLength(numerator) - bitLength(denominator));
   if (bitLength(scaledQuotient(numerator, denominator, shift)) > PRECISION_BITS) shift--;
   const mantissa =

@@ -1,8 +1,8 @@
 /**
- * What sets and sorted sets share: members in row keys, and random samples.
+ * Encodes members in row keys and draws random samples, for both sets and sorted sets.
  *
- * A short member is the end of its row's key, and the row's value is empty. A long one has its
- * first bytes and its SHA-256 there, and is the value.
+ * A short member is the suffix of its row key, and the row's value is empty. For a long member, the
+ * row key has its first bytes and its SHA-256, and the value has the whole member.
  */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -11,7 +11,7 @@ import type { Random } from "../../ports/random.ts";
 import { ResultLimit } from "./result-limit.ts";
 
 export const LONG_MEMBER_BYTES = 1800;
-/** Drawing one member costs as much as reading so many in order. */
+/** Drawing one random member costs about as much as reading this many members in order. */
 const DRAW_ROWS = 32;
 
 const noBytes = new Uint8Array(0);
@@ -30,14 +30,17 @@ export function memberOf(tail: Key, value: Uint8Array): Key {
 }
 
 export interface Population<T> {
-  /** At least 1. */
+  /** The number of items, which must be at least 1. */
   readonly size: number;
   readonly all: () => Iterable<T>;
   readonly draw: () => T;
   readonly memberOf: (item: T) => Key;
 }
 
-/** `count` different items, or all if there are fewer. Negative: so many, and they may repeat. */
+/**
+ * Returns up to `count` distinct random items. A negative count returns -count items, which may
+ * repeat.
+ */
 export function sample<T>(from: Population<T>, count: number, random: Random): T[] {
   const wanted = count < 0 ? -count : Math.min(count, from.size);
   const counted =
@@ -72,7 +75,10 @@ function shuffledStart<T>(items: T[], length: number, random: Random): T[] {
   return items.slice(0, length);
 }
 
-/** A step of SSCAN or ZSCAN; `next` is where the following one begins, undefined at the end. */
+/**
+ * One page of SSCAN or ZSCAN. `next` is the cursor for the next page, or undefined on the last
+ * page.
+ */
 export interface MemberPage<T> {
   readonly items: readonly T[];
   readonly next: Key | undefined;

@@ -1,18 +1,18 @@
 /**
- * Integers in strings, as Redis reads them: 64-bit, in their only form. Floating-point numbers are
- * in long-double.ts.
+ * Parses and formats 64-bit integers in canonical decimal form, as Redis does. Floating-point
+ * numbers are in long-double.ts.
  */
 import { isInt64 } from "../../base/bigints.ts";
 import { KeyError, notInteger } from "./key-error.ts";
 
-/** Whether the text is a 64-bit integer in its only form. */
+/** Returns whether the text is a 64-bit integer in canonical form. */
 export function isInt64Text(text: Uint8Array): boolean {
   if (text.length === 0 || text.length > 20) return false;
   const word = Buffer.from(text).toString("latin1");
   return /^(?:0|-?[1-9]\d*)$/.test(word) && isInt64(BigInt(word));
 }
 
-/** The text of an integer. */
+/** Formats an integer as ASCII digits. */
 export function int64Text(value: bigint): Uint8Array {
   const number = Number(value);
   const text = Number.isSafeInteger(number) ? String(number) : value.toString();
@@ -21,7 +21,9 @@ export function int64Text(value: bigint): Uint8Array {
   return bytes;
 }
 
-/** The integer in `text`, in its only form: no spaces, no +, no leading zeros. */
+/**
+ * Parses a canonical integer (no spaces, plus sign or leading zeros). Throws a KeyError otherwise.
+ */
 export function parseInt64(text: Uint8Array, error: string = notInteger): bigint {
   const length = text.length;
   if (length === 0 || length > 20) throw new KeyError(error);

@@ -14,7 +14,7 @@ export function estimate(histogram: Uint32Array): number {
   return Math.round(((Math.LOG2E / 2) * REGISTERS ** 2) / sum);
 }
 
-/** x + Σ x^(2^k) · 2^(k−1), for k ≥ 1 */
+/** Computes Ertl's σ(x) = x + Σ x^(2^k) · 2^(k−1), for k ≥ 1. */
 function sigma(x: number): number {
   if (x === 1) return Infinity;
   let sum = x;
@@ -22,7 +22,7 @@ function sigma(x: number): number {
   return sum;
 }
 
-/** (1 − x − Σ (1 − x^(2^−k))² · 2^−k) / 3, for k ≥ 1 */
+/** Computes Ertl's τ(x) = (1 − x − Σ (1 − x^(2^−k))² · 2^−k) / 3, for k ≥ 1. */
 function tau(x: number): number {
   if (x === 0 || x === 1) return 0;
   let sum = 1 - x;

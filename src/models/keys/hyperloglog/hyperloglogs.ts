@@ -18,12 +18,15 @@ export function addToSketch(
   return update(tx, keys, { key, change });
 }
 
-/** PFCOUNT. It does not store the count as Redis does, so it works where nothing can be written. */
+/**
+ * Implements PFCOUNT. Unlike Redis, it does not cache the count in the key, so it needs no write
+ * access.
+ */
 export function countSketches(view: ReadView, keys: KeyContext, names: readonly Key[]): number {
   return unionOf(view, keys, names).count();
 }
 
-/** PFMERGE. */
+/** Implements PFMERGE. */
 export function mergeSketches(
   tx: Transaction,
   keys: KeyContext,

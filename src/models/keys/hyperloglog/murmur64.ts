@@ -29,7 +29,7 @@ export function murmur64(bytes: Uint8Array, seed: number): Halves {
   return hash;
 }
 
-/** Little-endian, with zeros beyond the end. */
+/** Reads a little-endian 32-bit word. Bytes past the end count as zero. */
 function wordAt(bytes: Uint8Array, start: number): number {
   let word = 0;
   for (let at = Math.min(start + 4, bytes.length) - 1; at >= start; at--) {
@@ -38,7 +38,7 @@ function wordAt(bytes: Uint8Array, start: number): number {
   return word;
 }
 
-/** x ^= x >> 47 */
+/** Computes x ^= x >> 47 on the 64-bit value. */
 function fold(x: Halves): void {
   x.low ^= x.high >>> 15;
 }

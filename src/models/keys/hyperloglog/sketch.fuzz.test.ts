@@ -5,7 +5,7 @@ import { rounds, testSeed } from "../../../../test/support/torture.ts";
 import { KeyError } from "../key-error.ts";
 import { Sketch } from "./sketch.ts";
 
-test("Sketch reads what it wrote; a damaged one has a count or is refused", () => {
+test("Sketch round-trips, and a damaged sketch either yields a count or is rejected", () => {
   const property = fc.property(fc.nat(2_500), fc.nat(), fc.nat(255), (count, at, byte) => {
     const sketch = new Sketch();
     for (let n = 0; n < count; n++) sketch.add(Buffer.from(`element ${n}`));

@@ -67,7 +67,7 @@ export class Sketch {
     return value;
   }
 
-  /** Skips empty registers. */
+  /** Visits each nonzero register. */
   #forEach(visit: (index: number, rank: number) => void): void {
     const registers = this.#registers;
     if (Array.isArray(registers)) return registers.forEach((each) => visit(each >> 6, each & 63));

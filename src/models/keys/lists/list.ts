@@ -1,10 +1,11 @@
 /**
- * One list during one command, accessed by index. Each element is a row that never moves:
+ * Gives one command access to a list by index. Each element is a row that never moves:
  *
  *   row key: prefix, lane u48, position u32      value: the element
  *
- * piece-tree.ts has their order. A new element takes the position next to one of its neighbours if
- * that is free, and otherwise starts a new lane.
+ * A *lane* is an independent range of positions, and piece-tree.ts stores the order of elements
+ * across lanes. A new element takes a free position next to one of its neighbours, or else starts a
+ * new lane.
  *
  * Invariant: within a lane, positions are in list order. So the positions beyond both ends of the
  * list are free, and a span of the list is one range of rows in each lane.
@@ -17,11 +18,17 @@ import type { Collection } from "../collection.ts";
 import { damagedList, PieceTree } from "./piece-tree.ts";
 import type { Piece, Span } from "./piece-tree.ts";
 
-/** Positions of a lane; they stay small integers for V8. A lane starts in the middle. */
+/**
+ * The number of positions in a lane, chosen to fit V8's small integers. A lane fills from the
+ * middle.
+ */
 const POSITIONS = 2 ** 30;
-/** Up to so many rows, point reads are cheaper than opening a range. */
+/** For up to this many rows, point reads are cheaper than opening a range. */
 const POINT_READS_MAX = 8;
-/** Deleted ranges slow down all reads until the next flush. */
+/**
+ * Up to this many rows are deleted singly, because range deletes slow down all reads until the next
+ * flush.
+ */
 const POINT_DELETES_MAX = 64;
 
 export class List {
@@ -49,13 +56,13 @@ export class List {
     tx.put(this.#row(piece.id, piece.start + offset), value);
   }
 
-  /** The list must not change meanwhile. */
+  /** Yields the elements in a span. The list must not be modified during the iteration. */
   *values({ from, to }: Span, reverse: boolean): Generator<Uint8Array, void> {
     for (let done = 0; done < to - from;) {
       const { piece, offset } = this.#pieces.find(reverse ? to - 1 - done : from + done);
       const position = piece.start + offset;
       const count = Math.min(to - from - done, reverse ? offset + 1 : piece.count - offset);
-      // A search often ends at one of the first elements.
+      // Start with point reads, because a search often ends at one of the first elements.
       if (count <= POINT_READS_MAX || done === 0) {
         for (let n = 0; n < Math.min(count, POINT_READS_MAX); n++, done++) {
           yield this.#read(piece.id, reverse ? position - n : position + n);
@@ -95,7 +102,7 @@ export class List {
     this.#collection.count -= count;
   }
 
-  /** See Collection.save(). */
+  /** Writes the piece tree and the header, and queues the keyspace notification. */
   save(tx: Transaction, event: string | undefined): void {
     this.#collection.state = this.#pieces.save(tx);
     this.#collection.save(tx, event);
@@ -135,7 +142,7 @@ export function elementTail(lane: number, position: number): Key {
   return keyU48(lane) + keyU32(position);
 }
 
-/** For each lane, the positions from its first piece to its last. */
+/** Merges the pieces of each lane into one range, from its first piece to its last. */
 function byLane(pieces: readonly Piece[]): readonly Piece[] {
   const lanes = new Map<number, Piece>();
   for (const { count, id, start } of pieces) {

@@ -12,7 +12,7 @@ import type { Span } from "./piece-tree.ts";
 
 export type ListEnd = "left" | "right";
 
-/** Both indexes are included. */
+/** A range of list indexes that includes both `start` and `stop`. */
 export interface ListRange {
   readonly key: Key;
   readonly start: number;
@@ -25,17 +25,17 @@ interface Element {
 }
 
 const type = keyTypes.list;
-/** At least the size of a new list's header, without its key. */
+/** An upper bound on the size of a new list's header, excluding its key. */
 const NEW_HEADER_BYTES = 128;
-/** What a gap in the middle of a list may add to its tree of pieces. */
+/** The bytes by which removing elements from the middle of a list may grow its piece tree. */
 const GAP_BYTES = 192;
 
-/** LLEN. */
+/** Implements LLEN. */
 export function listLength(view: ReadView, keys: KeyContext, key: Key): number {
   return Collection.read(view, keys, { key, type })?.count ?? 0;
 }
 
-/** LINDEX. */
+/** Implements LINDEX. */
 export function getElement(
   view: ReadView,
   keys: KeyContext,
@@ -46,7 +46,7 @@ export function getElement(
   return at === undefined ? undefined : list?.get(at);
 }
 
-/** LRANGE. */
+/** Implements LRANGE. */
 export function getElements(view: ReadView, keys: KeyContext, range: ListRange): Uint8Array[] {
   const list = readList(view, keys, range.key);
   return list === undefined ? [] : collect(list, spanIn(list, range), false);
@@ -54,14 +54,17 @@ export function getElements(view: ReadView, keys: KeyContext, range: ListRange):
 
 export interface Search {
   readonly value: Uint8Array;
-  /** The first match to return, from 1; negative: searches from the right. */
+  /**
+   * The number of the first match to return, starting at 1. A negative rank searches from the
+   * right.
+   */
   readonly rank: number;
-  /** Most matches to return, and most elements to compare; 0: no limit. */
+  /** The maximum number of matches to return. For this and `comparedMax`, 0 means no limit. */
   readonly count: number;
   readonly comparedMax: number;
 }
 
-/** LPOS: the indexes of the matches. */
+/** Implements LPOS. Returns the indexes of the matches. */
 export function findElements(view: ReadView, keys: KeyContext, search: Search & Element): number[] {
   const list = readList(view, keys, search.key);
   const limit = new ResultLimit();
@@ -78,7 +81,7 @@ export interface Push {
   readonly onlyIfExists?: boolean;
 }
 
-/** LPUSH, RPUSH, LPUSHX, RPUSHX: the new length. */
+/** Implements LPUSH, RPUSH, LPUSHX and RPUSHX. Returns the new length. */
 export function pushElements(tx: Transaction, keys: KeyContext, push: Push): number {
   const list = openList(tx, keys, push.key);
   if (push.values.length > 0 && (list.length > 0 || push.onlyIfExists !== true)) {
@@ -87,7 +90,7 @@ export function pushElements(tx: Transaction, keys: KeyContext, push: Push): num
   return list.length;
 }
 
-/** LPOP, RPOP. Undefined: the key does not exist. */
+/** Implements LPOP and RPOP. Returns undefined if the key does not exist. */
 export function popElements(
   tx: Transaction,
   keys: KeyContext,
@@ -110,7 +113,7 @@ export interface Move {
   readonly to: ListEnd;
 }
 
-/** LMOVE: the element, if there is one. */
+/** Implements LMOVE. Returns the moved element, or undefined if the source does not exist. */
 export function moveElement(tx: Transaction, keys: KeyContext, move: Move): Uint8Array | undefined {
   const { destination: key } = move;
   const source = findList(tx, keys, move.source);
@@ -118,7 +121,8 @@ export function moveElement(tx: Transaction, keys: KeyContext, move: Move): Uint
   const destination = key === move.source ? source : openList(tx, keys, key);
   const span = spanAt(source, move.from, 1);
   const value = source.get(span.from);
-  // Consumers of reliable queues move an element before they delete it.
+  // Allow this on a full disk, because consumers of reliable queues move an element before deleting
+  // it.
   tx.useReserve(key.length + NEW_HEADER_BYTES);
   source.remove(tx, span);
   pushTo(tx, destination, { key, end: move.to, values: [value] });
@@ -126,7 +130,7 @@ export function moveElement(tx: Transaction, keys: KeyContext, move: Move): Uint
   return value;
 }
 
-/** LSET. */
+/** Implements LSET. */
 export function setElement(
   tx: Transaction,
   keys: KeyContext,
@@ -140,7 +144,10 @@ export function setElement(
   list.save(tx, "lset");
 }
 
-/** LINSERT: the new length; 0 without the key, -1 without the pivot. */
+/**
+ * Implements LINSERT. Returns the new length, 0 if the key is missing, or -1 if the pivot is
+ * missing.
+ */
 export function insertElement(
   tx: Transaction,
   keys: KeyContext,
@@ -155,7 +162,9 @@ export function insertElement(
   return list.length;
 }
 
-/** LREM: how many were removed. A negative count starts at the right; 0 removes all. */
+/**
+ * Implements LREM. Returns the number removed. A negative count starts at the right; 0 removes all.
+ */
 export function removeElements(
   tx: Transaction,
   keys: KeyContext,
@@ -176,7 +185,7 @@ export function removeElements(
     }
   }
   const before = list.length;
-  // From the right, so that the other indexes stay valid.
+  // Remove from right to left, so that the remaining indexes stay valid.
   for (const span of count < 0 ? spans : spans.toReversed()) list.remove(tx, span);
   if (spans.length === 0) return 0;
   tx.useReserve(GAP_BYTES * spans.length);
@@ -233,7 +242,7 @@ function* matches(list: List, search: Search): Generator<number, void> {
   }
 }
 
-/** Ids mostly differ in their last byte, which saves the call out of JavaScript. */
+/** Compares the last byte first. Ids usually differ there, which avoids the native call. */
 function isSame(a: Uint8Array, b: Uint8Array): boolean {
   const { length } = a;
   return length === b.length && a[length - 1] === b[length - 1] && Buffer.compare(a, b) === 0;

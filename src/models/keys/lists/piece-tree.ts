@@ -16,14 +16,14 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
-/** Every change of the list writes the root, so nodes are small. */
+/** The maximum number of entries in a node. It is small because every change rewrites the root. */
 const ENTRIES_MAX = 16;
 const ENTRY_BYTES = 16;
 const ROOT_AT = 7;
 
 export interface Piece {
   readonly count: number;
-  /** The lane. */
+  /** The id of the lane or, in an inner node, of the child node. */
   readonly id: number;
   readonly start: number;
 }
@@ -37,7 +37,7 @@ export interface Span {
 }
 
 interface Splice extends Span {
-  /** Only with an empty span. */
+  /** The piece to insert. It may be set only if the span is empty. */
   readonly inserted: Piece | undefined;
   readonly removed: Piece[];
 }
@@ -59,12 +59,14 @@ export class PieceTree {
     this.#root = decode(state, ROOT_AT);
   }
 
-  /** For a lane or a node. */
+  /** Allocates an id for a new lane or node. */
   newId(): number {
     return this.#nextId++;
   }
 
-  /** The piece that has an element, and the element's offset in it. */
+  /**
+   * Returns the piece that contains the element at `index`, and the element's offset in that piece.
+   */
   find(index: number): { readonly piece: Piece; readonly offset: number } {
     let entries = this.#root;
     let offset = index;
@@ -149,7 +151,10 @@ export class PieceTree {
     return result;
   }
 
-  /** Returns the entries for its parent: none if it is empty, two if it had to be split. */
+  /**
+   * Stages a node and returns its parent's entries for it: none if it is empty, two if it was
+   * split.
+   */
   #store(id: number, entries: Entries): Entries {
     if (entries.length > ENTRIES_MAX) {
       const half = entries.length >> 1;
@@ -196,7 +201,7 @@ function splicePieces(pieces: Entries, splice: Splice): Entries {
   return result;
 }
 
-/** Merges it with the last piece if it continues that one. */
+/** Appends a piece, merging it into the last piece if the two are contiguous. */
 function append(pieces: Piece[], piece: Piece): void {
   const last = pieces.at(-1);
   if (last?.id === piece.id && last.start + last.count === piece.start) {

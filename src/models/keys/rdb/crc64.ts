@@ -1,8 +1,11 @@
-/** The checksum at the end of a dump of Redis: CRC-64/Jones, reflected, begun with 0. */
+/**
+ * Computes the checksum that ends a Redis dump: CRC-64/Jones, reflected, with an initial value of
+ * 0.
+ */
 
 const POLYNOMIAL = 0x95ac9329ac4bc9b5n;
 
-/** In halves: arithmetic of 64 bits is slow. */
+/** The lookup table, split into 32-bit halves because BigInt arithmetic is slow. */
 const lows = new Int32Array(256);
 const highs = new Int32Array(256);
 for (let byte = 0; byte < 256; byte++) {
@@ -28,7 +31,7 @@ export class Crc64 {
     this.#high = high;
   }
 
-  /** Of all that was added, little-endian. */
+  /** The checksum of all bytes added so far, in little-endian order. */
   get bytes(): Buffer {
     const bytes = Buffer.alloc(8);
     bytes.writeInt32LE(this.#low, 0);

@@ -1,4 +1,7 @@
-/** DUMP. A payload is the RDB type, the value, the RDB version u16 and a CRC-64 of all that. */
+/**
+ * Implements DUMP. A payload has the RDB type, the value, the RDB version (u16) and a CRC-64 of
+ * those bytes.
+ */
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -20,7 +23,7 @@ import { writeStream } from "./write-stream.ts";
 /** Redis 5 reads version 9; the counters of streams need Redis 7. */
 const VERSION = 9;
 const STREAM_VERSION = 10;
-/** Few, because each may have megabytes. */
+/** The number of hash fields read at a time. It is small because each field may have megabytes. */
 const PAGE_FIELDS = 16;
 
 export function dumpKey(view: ReadView, keys: KeyContext, key: Key): Buffer | undefined {

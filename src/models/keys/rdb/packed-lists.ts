@@ -1,10 +1,10 @@
 /**
- * Small collections in dumps of Redis are one text with all their entries:
+ * Decodes the formats in which Redis dumps pack a small collection into a single string:
  *
- *   listpack (7.0 and newer)   6 bytes of head, entries, FF; an entry has its length behind it
- *   ziplist (before)           10 bytes of head, entries, FF; an entry has the length of the one
- *                              before it, 1 or 5 bytes, in front
- *   zipmap (before 2.6)        a count, entries, FF; an entry begins with its length, 1 or 5 bytes.
+ *   listpack (7.0 and newer)   6-byte header, entries, FF; each entry ends with its own length
+ *   ziplist (before 7.0)       10-byte header, entries, FF; each entry starts with the length of
+ *                              the previous entry, in 1 or 5 bytes
+ *   zipmap (before 2.6)        a count, entries, FF; an entry starts with its length, 1 or 5 bytes.
  *                              A value then has a count of unused bytes, which follow it
  */
 import { damaged } from "./rdb-input.ts";

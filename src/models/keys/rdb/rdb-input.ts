@@ -4,9 +4,9 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 
-/** The largest text that Redis has. */
+/** The maximum size of a string in Redis. */
 export const TEXT_BYTES_MAX = 512 * 1024 * 1024;
-/** A copy of 264 bytes takes 3. */
+/** The highest LZF compression ratio: a 3-byte back reference expands to 264 bytes. */
 const LZF_RATIO_MAX = 88;
 
 export type Reading<Result, Part = never> = Generator<number | Part, Result, Buffer>;
@@ -15,7 +15,7 @@ export class RdbInput {
   readonly #unpackedMax: number;
   #unpacked = 0;
 
-  /** `unpackedMax`: the bytes that all compressed texts together may expand to. */
+  /** `unpackedMax` limits the total decompressed size of all compressed strings. */
   constructor(unpackedMax = Infinity) {
     this.#unpackedMax = unpackedMax;
   }
@@ -24,12 +24,12 @@ export class RdbInput {
     return Number(yield* this.exact());
   }
 
-  /** The same without rounding. */
+  /** Reads a length without rounding. A 64-bit length is returned as a bigint. */
   *exact(): Reading<number | bigint> {
     return yield* lengthAfter((yield 1).readUInt8());
   }
 
-  /** A text, which may be stored compressed or as a number. */
+  /** Reads a string, which may be stored compressed or as an integer. */
   *text(): Reading<Buffer> {
     const first = (yield 1).readUInt8();
     if (first < 0xc0) return yield Number(yield* lengthAfter(first));
@@ -62,7 +62,7 @@ export function dumpTooLarge(bytesMax: number): CronosError {
   return new CronosError("TOO_LARGE", `${text}: copy it in parts, with the commands of its type`);
 }
 
-/** LZF: runs of bytes as they are, and copies of what came before. */
+/** Decompresses LZF, which consists of literal runs and back references. */
 export function unpackedLzf(packed: Buffer, size: number): Buffer {
   if (size > packed.length * LZF_RATIO_MAX) throw damaged("a packed text is wrong");
   const result = Buffer.alloc(size);
@@ -80,7 +80,7 @@ export function unpackedLzf(packed: Buffer, size: number): Buffer {
     if (count === 9) count += packed[at++] ?? 0;
     let from = to - ((sign & 0x1f) << 8) - (packed[at++] ?? 0) - 1;
     if (from < 0 || to + count > size) throw damaged("a packed text is wrong");
-    // A copy may read what it writes.
+    // Copy byte by byte, because a back reference may overlap its own output.
     while (count-- > 0) result[to++] = result[from++] ?? 0;
   }
   if (to !== size) throw damaged("a packed text is wrong");

@@ -15,7 +15,7 @@ export class RdbOutput {
     return this.#buffer.subarray(0, this.#size);
   }
 
-  /** The next bytes, to be filled before the next call. Throws TOO_LARGE. */
+  /** Appends `count` bytes, which the caller must fill before the next write. Throws TOO_LARGE. */
   reserve(count: number): Buffer {
     const end = this.#size + count;
     if (end > BYTES_MAX) throw dumpTooLarge(BYTES_MAX);
@@ -46,7 +46,7 @@ export class RdbOutput {
   }
 }
 
-/** See packed-lists.ts. */
+/** Encodes items as a listpack. packed-lists.ts describes the format. */
 export function listpackOf(items: readonly ListpackItem[]): Buffer {
   const out = new RdbOutput();
   out.reserve(6).writeUInt16LE(Math.min(items.length, 0xffff), 4);

@@ -19,11 +19,14 @@ import type { RdbInput, Reading } from "./rdb-input.ts";
 import { entryFlags, rdbTypes } from "./value-parts.ts";
 import type { StreamPart } from "./value-parts.ts";
 
-/** Of one entry. */
+/** The maximum number of fields in one stream entry. */
 const FIELDS_MAX = 500_000;
 const TIME_MAX = 2 ** 48 - 1;
 
-/** Of Redis 8. Only a dump file tells that it is not from Valkey, which has other types there. */
+/**
+ * The stream types of Redis 8. Valkey uses these numbers for other types, so they are accepted only
+ * in dump files, which identify the server that wrote them.
+ */
 export const newStreamTypes = { withProducers: 26, withReleased: 27 };
 
 export function* readStream(input: RdbInput, type: number): Reading<void, StreamPart> {
@@ -56,7 +59,7 @@ export function* readStream(input: RdbInput, type: number): Reading<void, Stream
   if (type >= newStreamTypes.withProducers) yield* skipProducers(input);
 }
 
-/** What Redis 8 keeps to recognise an entry that is added twice. */
+/** Skips the producer state that Redis 8 stores to detect duplicate entries. */
 function* skipProducers(input: RdbInput): Reading<void> {
   // Two settings come before the producers, and two counters after them.
   for (const _ of [1, 2]) yield* input.length();
@@ -132,7 +135,8 @@ function* readGroup(
     if (type >= rdbTypes.streamWithActiveTimes) yield 8;
     yield* pendingOf(consumer);
   }
-  // Entries that were given back have no consumer. Under an empty name they can still be claimed.
+  // Released entries have no consumer. Assign them to an empty name, so that they can still be
+  // claimed.
   if (type >= newStreamTypes.withReleased) yield* pendingOf("");
   if (unowned.size > 0) throw damaged("a pending entry has no consumer");
 }

@@ -1,4 +1,7 @@
-/** Decodes an RDB value of any of the six types. It holds one packed list at a time. */
+/**
+ * Decodes an RDB value of any of the six key types, keeping only one packed list in memory at a
+ * time.
+ */
 import { parseDouble } from "../sorted/scores.ts";
 import { listpackEntries, ziplistEntries, zipmapEntries } from "./packed-lists.ts";
 import { damaged } from "./rdb-input.ts";
@@ -10,10 +13,13 @@ import type { ValuePart } from "./value-parts.ts";
 type ValueReader = (input: RdbInput) => Reading<void, ValuePart>;
 
 const quicklistNodes = { plain: 1, packed: 2 } as const;
-/** By the byte that is otherwise the length of the score's text. */
+/** The scores that are encoded as reserved values of the length byte. */
 const specialScores: Readonly<Record<number, number>> = { 253: NaN, 254: Infinity, 255: -Infinity };
 
-/** By type. The readers throw INVALID_ARGUMENT, but do not look for repeated members. */
+/**
+ * The reader for each RDB type. Readers throw INVALID_ARGUMENT, but do not detect duplicate
+ * members.
+ */
 export const valueReaders: Readonly<Record<number, ValueReader>> = {
   [rdbTypes.string]: plain("string"),
   [rdbTypes.list]: repeated(plain("list")),
@@ -49,7 +55,10 @@ export const valueReaders: Readonly<Record<number, ValueReader>> = {
   [rdbTypes.streamWithActiveTimes]: (input) => readStream(input, rdbTypes.streamWithActiveTimes),
 };
 
-/** Runs a reader on bytes that are in memory. It must read them all. */
+/**
+ * Runs a reader over a buffer and yields its parts. Throws unless the reader consumes the whole
+ * buffer.
+ */
 export function* partsIn<Part>(bytes: Buffer, reading: Reading<void, Part>): Generator<Part> {
   let at = 0;
   for (let step = reading.next(); step.done !== true;) {
@@ -100,7 +109,7 @@ function scored(value: Buffer, score: number): ValuePart {
   return { kind: "zset", value, score };
 }
 
-/** Bytes per integer u32, count u32, the integers. */
+/** Decodes an intset, which has the integer size (u32), the count (u32), and then the integers. */
 function* intsetEntries(bytes: Buffer): Generator<Buffer> {
   const size = bytes.length < 8 ? 0 : bytes.readUInt32LE();
   if (![2, 4, 8].includes(size) || bytes.length !== 8 + size * bytes.readUInt32LE(4)) {
