@@ -11,7 +11,7 @@ import {
 
 const hasCode = (code: string) => (error: unknown) => (error as { code?: string }).code === code;
 
-test("rememberDone() is what settleOutcome() tells, for an hour", async () => {
+test("settleOutcome() returns the outcome from rememberDone() for an hour", async () => {
   const { shard, clock } = await openTestShard();
   const stamp = await shard.execute((tx) => rememberDone(tx, "a"));
   assert.equal(stamp.length, 10);
@@ -27,7 +27,7 @@ test("rememberDone() is what settleOutcome() tells, for an hour", async () => {
   await shard.close();
 });
 
-test("settleOutcome() makes sure that what was not done never will be", async () => {
+test("settleOutcome() prevents an uncommitted transaction from committing later", async () => {
   const { shard } = await openTestShard();
   assert.deepEqual(await shard.execute((tx) => settleOutcome(tx, "a")), { stamp: undefined });
   await assert.rejects(
@@ -38,13 +38,13 @@ test("settleOutcome() makes sure that what was not done never will be", async ()
   await shard.close();
 });
 
-test("old outcomes go as new ones come, a few at a time", async () => {
+test("each new outcome removes a few expired ones", async () => {
   const { shard, clock } = await openTestShard();
   const rowCount = (): number => [...shard.tip.range("T", "U")].length;
   for (let n = 0; n < 20; n++) await shard.execute((tx) => rememberDone(tx, `old-${n}`));
   assert.equal(rowCount(), 40);
   await clock.advance(TOKEN_KEPT_MS);
-  // An old one that is still there may be used again, and is then new.
+  // An expired token can be reused even if its row still exists, and then counts as new.
   await shard.execute((tx) => rememberDone(tx, "old-19"));
   assert.equal(rowCount(), 32);
   for (let n = 0; n < 5; n++) await shard.execute((tx) => rememberDone(tx, `new-${n}`));

@@ -1,5 +1,5 @@
 /**
- * The outcomes of transactions that their clients gave a token, so that a client that lost its
+ * Stores the outcomes of transactions that have a client token, so that a client which lost its
  * connection during COMMIT can look up the outcome. Every row key starts with "T" and the number of
  * its kind.
  *
@@ -7,14 +7,15 @@
  *   0  outcome    token                        see below
  *   1  age        time u48, token              empty: the outcome may be removed an hour later
  *
- *   outcome   0   1   1 done, 2 void: it was requested before it was done, and never will be
+ *   outcome   0   1   1 committed, 2 aborted: it was looked up before it committed
  *             1   6   shard time when this row was written, little-endian
- *             7   10  done only: the stamp of the commit
+ *             7   10  committed only: the versionstamp of the commit
  *
- * Void makes an answer final. Otherwise a COMMIT that is still on its way could be executed after
- * the server answered that it was not, and the client has repeated the transaction.
+ * Recording an abort makes the lookup's reply final. Otherwise a COMMIT that is still in flight
+ * could run after the server reported that it had not, and after the client has repeated the
+ * transaction.
  *
- * Each write removes a few rows that are too old: more than it adds, so no timer is needed.
+ * Each write removes up to a few expired rows, which is more than it adds, so no timer is needed.
  */
 import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -23,12 +24,12 @@ import { keyU48, keyU8, readKeyU48 } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
-/** How long an outcome is known. */
+/** How long a transaction's outcome can be looked up. */
 export const TOKEN_KEPT_MS = 3_600_000;
 export const TOKEN_BYTES_MAX = 64;
-/** About what a transaction writes for its token. */
+/** The approximate number of bytes that a transaction writes for its token. */
 export const TOKEN_ROWS_BYTES = 256;
-/** Outcomes that are removed when one is written. */
+/** The maximum number of expired outcomes that each write removes. */
 const REMOVED_AT_ONCE = 4;
 
 const outcomeKind: Key = `T${keyU8(0)}`;
@@ -38,12 +39,17 @@ const VOID = 2;
 const STAMP_AT = 7;
 const OUTCOME_BYTES_MAX = 17;
 
-/** `stamp` is the place of the commit; a void transaction has none. */
+/**
+ * A transaction's outcome. `stamp` is the commit's versionstamp, or undefined if it was aborted.
+ */
 export interface CommitOutcome {
   readonly stamp: Uint8Array | undefined;
 }
 
-/** What is known about a token at this shard time. */
+/**
+ * Returns the outcome for a token, or undefined if it is unknown or has expired by shard time
+ * `now`.
+ */
 export function findOutcome(view: ReadView, token: Key, now: number): CommitOutcome | undefined {
   const row = view.get(outcomeKind + token);
   if (row === undefined || timeOf(row) + TOKEN_KEPT_MS <= now) return undefined;
@@ -51,8 +57,8 @@ export function findOutcome(view: ReadView, token: Key, now: number): CommitOutc
 }
 
 /**
- * Remembers with the transaction that it is done, and returns its stamp. Throws ALREADY_EXISTS if
- * one with this token was done, CONFLICT if a client got the answer that it never will be.
+ * Records the token as committed within `tx`, and returns the versionstamp. Throws ALREADY_EXISTS
+ * if the token was already committed, or CONFLICT if a lookup has aborted it.
  */
 export function rememberDone(tx: Transaction, token: Key): Uint8Array {
   const known = findOutcome(tx, token, tx.now);
@@ -63,7 +69,10 @@ export function rememberDone(tx: Transaction, token: Key): Uint8Array {
   return stamp;
 }
 
-/** What became of a transaction: if nothing did, nothing ever will. */
+/**
+ * Returns a token's outcome. An unknown token is recorded as aborted, so that it cannot commit
+ * later.
+ */
 export function settleOutcome(tx: Transaction, token: Key): CommitOutcome {
   const known = findOutcome(tx, token, tx.now);
   if (known !== undefined) return known;
@@ -71,7 +80,7 @@ export function settleOutcome(tx: Transaction, token: Key): CommitOutcome {
   return { stamp: undefined };
 }
 
-/** Throws INVALID_ARGUMENT unless it can be a token. */
+/** Throws INVALID_ARGUMENT if the token is empty or too long. */
 export function checkToken(token: Key): void {
   if (token.length >= 1 && token.length <= TOKEN_BYTES_MAX) return;
   throw new CronosError(
@@ -85,12 +94,13 @@ function write(tx: Transaction, token: Key, value: (stamp: () => Uint8Array) => 
   removeOld(tx);
   const row = outcomeKind + token;
   const old = tx.get(row);
-  // This outcome is too old to count, but removeOld() has not come to it yet.
+  // An existing row is an expired outcome that removeOld() has not reached yet.
   if (old !== undefined) tx.delete(ageKey(timeOf(old), token));
   tx.modify(row, (_before, stamp) => value(stamp));
   const age = ageKey(tx.now, token);
   tx.put(age, new Uint8Array(0));
-  // Only the transaction's own writes decide whether a full disk accepts it.
+  // Token rows use the disk reserve, so that they never cause a full disk to reject the
+  // transaction.
   tx.useReserve(row.length + OUTCOME_BYTES_MAX + age.length);
 }
 

@@ -1,9 +1,9 @@
 /**
- * Rebuilds damaged rows of keys from readable ones:
+ * Rebuilds a corrupt row of the keys model from the readable rows:
  *
- *   count    zero: `findKeysFaults()` counts the keys then
- *   header   of a hash: the fields that are there, and the expiry that has a row. Others are lost
- *   expiry   is empty
+ *   count    reset to zero; `findKeysFaults()` then recounts the keys
+ *   header   for a hash, rebuilt from its field rows and its expiry row; other types are lost
+ *   expiry   recreated, since its value is always empty
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyBytes, readKeyU32 } from "../../base/key.ts";
@@ -24,7 +24,7 @@ export function rebuildKeysRow(view: ReadView, row: Key): Uint8Array | undefined
 function rebuildHeader(view: ReadView, row: Key): Uint8Array | undefined {
   const space = new Keyspace(readKeyU32(row, 2));
   const key = row.slice(space.headers.length);
-  // The whole of a long key stood only there.
+  // A long key cannot be rebuilt, because only the header had its full name.
   if (key.length >= LONG_BYTES) return undefined;
   const fields = space.fields + keyBytes(key);
   let count = 0;

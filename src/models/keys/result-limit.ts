@@ -2,13 +2,13 @@
 import { CronosError } from "../../base/errors.ts";
 
 const RESULT_BYTES_MAX = 512 * 1024 * 1024;
-/** About what the object of an element takes on the heap. */
+/** The approximate heap overhead of one element's object. */
 const ELEMENT_OVERHEAD_BYTES = 128;
 
 export class ResultLimit {
   #bytes = 0;
 
-  /** Counts one element. Throws TOO_LARGE. */
+  /** Counts one element of `bytes` bytes. Throws TOO_LARGE if the result exceeds the limit. */
   add(bytes: number): void {
     this.#bytes += bytes + ELEMENT_OVERHEAD_BYTES;
     if (this.#bytes <= RESULT_BYTES_MAX) return;

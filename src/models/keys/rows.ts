@@ -1,13 +1,13 @@
 /**
- * The rows of the keys model: Redis keys in namespaces. Every row key starts with "K" and the
- * number of its kind; numbers never change.
+ * Defines the rows that store Redis keys in namespaces. Every row key starts with "K" and the
+ * number of its kind. These numbers never change.
  *
  *   kind        row key after "K" + kind                     value
  *   0  count    namespace u32                                u48 keys, u48 keys that expire
- *   1  header   namespace u32, key                           header, of a string the value too
+ *   1  header   namespace u32, key                           header, including a string's value
  *   2  field    namespace u32, key (escaped, ended), field   one field of a hash
- *   3  expiry   expiry u48, namespace u32, key               empty: look at the key then
- *   4  element  namespace u32, id, the type's own part       of a collection: see collection.ts
+ *   3  expiry   expiry u48, namespace u32, key               empty; an index for background expiry
+ *   4  element  namespace u32, id, type-specific suffix      see collection.ts
  *
  *   header   0   1   type (header.ts); bit 7: the key is long
  *            1   6   expiry, Unix ms; 0 = none
@@ -18,9 +18,9 @@
  *            1       long name only: u32 length, name
  *            …       value
  *
- * Integers big-endian in row keys, little-endian in values. A key or field too long for the tree's
- * keys is stored as its first bytes and the SHA-256 of all of it, in exactly LONG_BYTES bytes: a
- * length that no short one has.
+ * Integers are big-endian in row keys and little-endian in values. A key or field name that is too
+ * long for a row key is replaced there by its first bytes and its SHA-256. The result has exactly
+ * LONG_BYTES bytes, so it cannot collide with a short name.
  */
 import type { Key } from "../../base/key.ts";
 import {
@@ -43,7 +43,7 @@ export const fieldKind: Key = kind(2);
 export const expiryPrefix: Key = kind(3);
 export const expiryPrefixEnd: Key = kind(4);
 export const elementKind: Key = kind(4);
-/** What row keys of each kind start with. */
+/** The row key prefix of each kind of row. */
 export const rowKinds = {
   count: countPrefix,
   header: headerKind,
@@ -51,11 +51,14 @@ export const rowKinds = {
   expiry: expiryPrefix,
   element: elementKind,
 } as const;
-/** All rows of the model. */
+/** The prefix of all rows of the keys model. */
 export const keysPrefix: Key = "K";
 export const keysPrefixEnd = keyAfterPrefix(keysPrefix);
 
-/** Bytes of a long key or field in a row key; shorter ones are stored as they are. */
+/**
+ * The length to which long key and field names are shortened in row keys. Shorter names are
+ * unchanged.
+ */
 export const LONG_BYTES = 900;
 const HASH_BYTES = 32;
 
@@ -70,7 +73,7 @@ export class Keyspace {
   readonly elements: Key;
   readonly elementsEnd: Key;
   readonly #namespace: Key;
-  /** A write asks for the same header several times. */
+  /** Caches the last result of header(), because a write needs the same row key several times. */
   #lastKey: Key = "";
   #lastHeader: Key;
 
@@ -87,7 +90,10 @@ export class Keyspace {
     this.elementsEnd = keyAfterPrefix(this.elements) as Key;
   }
 
-  /** All rows that hold its keys, in their order; without the count and the expiry rows. */
+  /**
+   * The row ranges that hold the namespace's keys, in order. Count and expiry rows are not
+   * included.
+   */
   get ranges(): readonly { readonly start: Key; readonly end: Key }[] {
     return [
       { start: this.headers, end: this.headersEnd },
@@ -96,7 +102,7 @@ export class Keyspace {
     ];
   }
 
-  /** Row of a key's header. */
+  /** Returns the row key of a key's header. */
   header(key: Key): Key {
     const tail = shortened(key);
     if (tail !== this.#lastKey) {
@@ -106,29 +112,32 @@ export class Keyspace {
     return this.#lastHeader;
   }
 
-  /** Prefix of a hash's fields. */
+  /** Returns the row key prefix of a hash's fields. */
   hashFields(key: Key): Key {
     return this.fields + keyBytes(shortened(key));
   }
 
-  /** Row of a key's expiry. */
+  /** Returns the row key of a key's entry in the expiry index. */
   expiry(key: Key, at: number): Key {
     return expiryPrefix + keyU48(at) + this.#namespace + shortened(key);
   }
 }
 
-/** What an expiry row's key says; `tail` is the key as row keys have it. */
+/** Decodes the row key of an expiry row. `tail` is the key's name, shortened if it is long. */
 export function readExpiryKey(row: Key): { at: number; namespaceId: number; tail: Key } {
   return { at: readKeyU48(row, 2), namespaceId: readKeyU32(row, 8), tail: row.slice(12) };
 }
 
-/** A key or field as row keys have it. */
+/**
+ * Returns a key or field name for use in a row key. A long name becomes its first bytes and its
+ * hash.
+ */
 export function shortened(text: Key): Key {
   if (text.length < LONG_BYTES) return text;
   return text.slice(0, LONG_BYTES - HASH_BYTES) + sha256(text);
 }
 
-/** Whether a key or field does not stand in row keys as it is. */
+/** Returns whether a key or field name must be shortened in row keys. */
 export function isLong(text: Key): boolean {
   return text.length >= LONG_BYTES;
 }

@@ -22,12 +22,12 @@ import { getTexts } from "./strings.ts";
 /** In a pattern, the element replaces the first `*`, and `->field` names a field of a hash. */
 export interface SortRequest {
   readonly key: Key;
-  /** The pattern of the weights. Without a `*`, nothing is sorted. */
+  /** The BY pattern, which names the keys to sort by. Without a `*`, nothing is sorted. */
   by: string | undefined;
-  /** The patterns of the results; `#` is the element. */
+  /** The GET patterns, which name the values to return. `#` is the element itself. */
   readonly get: string[];
   offset: number;
-  /** Negative: all. */
+  /** The maximum number of elements to return. A negative count means no limit. */
   count: number;
   isDescending: boolean;
   isAlphabetic: boolean;
@@ -75,7 +75,7 @@ export function storeSort(
   return values.length;
 }
 
-/** In the order that they have if nothing is sorted. */
+/** Yields the key's elements in the order that SORT returns them when BY disables sorting. */
 function* elementsOf(view: ReadView, keys: KeyContext, request: SortRequest): Generator<Key> {
   const { key, isDescending: reverse } = request;
   const header = findHeader(view, keys, key);

@@ -20,7 +20,7 @@ import {
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 
-test("setString: takes the place of a hash with all its fields", async () => {
+test("setString: replaces a hash and all its fields", async () => {
   const db = await keysFixture();
   const key = "k";
   db.run((tx, keys) => setFields(tx, keys, { key, fields: [["f", bytes("1")]] }));
@@ -94,7 +94,7 @@ test("setAllIfAbsent: an expired key is absent", async () => {
   );
 });
 
-test("substring: positions behind the end are those of the end", () => {
+test("substring: clamps positions past the end", () => {
   const value = bytes("Hello");
   assert.equal(substring(value, -3, 99).toString(), "llo");
   assert.equal(substring(value, -99, 1).toString(), "He");

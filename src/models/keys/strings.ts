@@ -1,6 +1,6 @@
 /**
- * Strings, as Redis 7 has them. Reads take a view, writes a transaction; a wrong type throws
- * WRONGTYPE. Values returned are views of stored rows.
+ * Implements the strings of Redis 7. Reads take a view and writes take a transaction. A key of
+ * another type throws WRONGTYPE. Returned values are views of stored rows.
  */
 import { isInt64 } from "../../base/bigints.ts";
 import type { Key } from "../../base/key.ts";
@@ -38,7 +38,9 @@ export interface SetOptions {
   readonly expiry: NewExpiry;
   /** Store only if the key exists ("present") or not ("absent"). */
   readonly only?: "present" | "absent";
-  /** The caller wants the old value: another type than string is then an error. */
+  /**
+   * Whether to return the old value, as SET … GET does. The key must then be a string if it exists.
+   */
   readonly wantsOld?: boolean;
 }
 
@@ -47,20 +49,23 @@ export interface SetResult {
   readonly old: Buffer | undefined;
 }
 
-/** The row that the value is in, from bodyAt() on; undefined when there is none. */
+/**
+ * Returns a string's header row, in which the value starts at bodyAt(), or undefined for a missing
+ * key.
+ */
 export function findString(view: ReadView, keys: KeyContext, key: Key): Uint8Array | undefined {
   const row = readHeader(view, keys, key);
   requireType(row, keyTypes.string);
   return row;
 }
 
-/** The value, or undefined when there is none. */
+/** Implements GET. Returns undefined if the key does not exist. */
 export function getString(view: ReadView, keys: KeyContext, key: Key): Buffer | undefined {
   const row = findString(view, keys, key);
   return row === undefined ? undefined : stringValue(row);
 }
 
-/** MGET: one entry per key; undefined for one that does not exist or holds something else. */
+/** Implements MGET. The entry for a key is undefined if the key is missing or is not a string. */
 export function getTexts(
   view: ReadView,
   keys: KeyContext,
@@ -100,7 +105,7 @@ export function setStringIf(
   if (set.only === "present" && before === undefined) return { stored: false, old };
   if (before !== undefined) removeBody(tx, keys, { key, row: before });
   if (typeof expiry === "number" && expiry <= keys.now) {
-    // Due already: as if it had been stored and had expired.
+    // The expiry has already passed, so behave as if the key had been stored and then expired.
     if (before !== undefined) removeHeader(tx, keys, { key, row: before });
     changed(tx, keys, { event: "del", key });
     return { stored: true, old };
@@ -111,13 +116,16 @@ export function setStringIf(
   return { stored: true, old };
 }
 
-/** What a SET rests on: a blind one does not conflict with whatever others do to the key. */
+/**
+ * Returns the old state that a SET depends on. An unconditional SET needs none, so it does not
+ * conflict.
+ */
 function restsOn({ expiry, only, wantsOld }: SetOptions, now: number): RestsOn {
   const isDue = typeof expiry === "number" && expiry <= now;
   return only === undefined && wantsOld !== true && expiry !== "keep" && !isDue ? "nothing" : "key";
 }
 
-/** GETEX: the value, with another expiry set on the way. */
+/** Implements GETEX, which returns the value and changes the expiry. */
 export function getAndExpire(
   tx: Transaction,
   keys: KeyContext,
@@ -141,7 +149,7 @@ export function getAndExpire(
   return value;
 }
 
-/** GETDEL. */
+/** Implements GETDEL. */
 export function getAndDelete(tx: Transaction, keys: KeyContext, key: Key): Buffer | undefined {
   const row = findForWrite(tx, keys, key);
   countRead(keys, row);
@@ -152,7 +160,7 @@ export function getAndDelete(tx: Transaction, keys: KeyContext, key: Key): Buffe
   return stringValue(row);
 }
 
-/** MSETNX: all or nothing; returns whether they were stored. */
+/** Implements MSETNX. Stores all pairs and returns true only if none of the keys exists. */
 export function setAllIfAbsent(
   tx: Transaction,
   keys: KeyContext,
@@ -163,7 +171,7 @@ export function setAllIfAbsent(
   return true;
 }
 
-/** APPEND: the new length. */
+/** Implements APPEND. Returns the new length. */
 export function appendString(
   tx: Transaction,
   keys: KeyContext,
@@ -175,7 +183,7 @@ export function appendString(
   const length = old.length + value.length;
   checkLength(length);
   const header = { key, type: keyTypes.string, expiry: "keep", before, bodyBytes: length } as const;
-  // The old value may be a view of a row that the new one replaces, never of the same bytes.
+  // `old` stays valid, because the new row never reuses the memory of the row that it replaces.
   const body = putHeader(tx, keys, header);
   body.set(old);
   body.set(value, old.length);
@@ -192,7 +200,7 @@ export function substring(value: Buffer, start: number, end: number): Buffer {
   return length === 0 || from > to ? noBytes : value.subarray(from, to + 1);
 }
 
-/** SETRANGE: the new length. */
+/** Implements SETRANGE. Returns the new length. */
 export function overwriteString(
   tx: Transaction,
   keys: KeyContext,
@@ -221,8 +229,8 @@ export function overwriteString(
 }
 
 /**
- * SETBIT and BITFIELD: `change` gets the bytes of the string, made at least so long, and changes
- * them in place. Keeps the expiry.
+ * Edits a string for SETBIT and BITFIELD. `change` modifies a copy of the bytes, which is padded
+ * with zeros to `lengthMin`. The expiry is kept.
  */
 export function changeBytes<T>(
   tx: Transaction,
@@ -242,14 +250,14 @@ export function changeBytes<T>(
   const bytes = Buffer.alloc(bodyBytes);
   bytes.set(old);
   const result = change(bytes);
-  // What stays as it was does not count as a change, as in Redis.
+  // As in Redis, a write that leaves the bytes unchanged does not count as a change.
   if (before !== undefined && bytes.equals(old)) return result;
   store(tx, keys, { key, value: bytes, before, expiry: "keep" });
   changed(tx, keys, { event: "setbit", key });
   return result;
 }
 
-/** INCRBY and the like: the new value. Keeps the expiry. */
+/** Implements INCRBY and its variants. Returns the new value and keeps the expiry. */
 export function incrementString(
   tx: Transaction,
   keys: KeyContext,
@@ -264,7 +272,7 @@ export function incrementString(
   return value;
 }
 
-/** INCRBYFLOAT: the new value as it is stored. */
+/** Implements INCRBYFLOAT. Returns the new value as stored. */
 export function incrementFloat(
   tx: Transaction,
   keys: KeyContext,

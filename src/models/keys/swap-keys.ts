@@ -1,4 +1,7 @@
-/** SWAPDB. Row keys contain the id of their namespace, so all rows of both are written again. */
+/**
+ * Implements SWAPDB. Row keys contain the namespace id, so all rows of both databases are
+ * rewritten.
+ */
 import { CronosError } from "../../base/errors.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -8,7 +11,10 @@ import { copyOf, replaceKey } from "./key-copies.ts";
 import type { KeyContext } from "./keys.ts";
 import type { Keyspace } from "./rows.ts";
 
-/** Of both together. With their expiry rows, they fit into one operation. */
+/**
+ * The limits for both databases together, chosen so that they fit into one operation with their
+ * expiry rows.
+ */
 const ROWS_MAX = 100_000;
 const BYTES_MAX = 15 * 1024 * 1024;
 

@@ -1,7 +1,7 @@
 /**
- * Commands on keys in transactions that overlap: what was answered and what is there in the end is
- * that of running the committed ones one after another. So blind writes, which do not conflict,
- * make up for whatever they replace: counts, expiry rows and fields stay whole.
+ * Runs key commands in overlapping transactions. The replies and the final state must equal those
+ * of running the committed transactions serially. In particular, unconditional writes, which do not
+ * conflict, must keep counts, expiry rows and fields consistent whatever they replace.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ import { expiryPrefix, readExpiryKey } from "./rows.ts";
 import { appendString, getString, setString, setStringIf } from "./strings.ts";
 
 type Command = (tx: Transaction, keys: KeyContext) => unknown;
-/** A command, when it was given, and its answer. */
+/** A command, the time at which it ran, and its reply. */
 type Done = readonly [command: Command, now: number, answer: string];
 
 const aKey = fc.constantFrom("a", "b");
@@ -71,7 +71,7 @@ const aGoodCommand: fc.Arbitrary<Command> = fc.oneof(
   fc.constant<Command>((tx, keys) => removeAllKeys(tx, keys.space)),
 );
 
-/** Some fail after they have written: nothing of that may be left. */
+/** Some commands fail after writing, and their writes must be undone. */
 const aCommand: fc.Arbitrary<Command> = fc.oneof(
   { weight: 3, arbitrary: aGoodCommand },
   {
@@ -120,13 +120,13 @@ function contextAt(fixture: KeysFixture, now: number): KeyContext {
   return { space, watcher, now };
 }
 
-/** Every row that means something, the two counts in words. */
+/** Lists all significant rows, with the two key counts in readable form. */
 function rowsOf({ shard, context }: KeysFixture): string[] {
   const { space } = context();
   const rows = [...shard.tip.range("", undefined)].filter(([row]) => {
     if (row === space.countKey) return false;
     if (!row.startsWith(expiryPrefix)) return true;
-    // FLUSHDB leaves those of keys that are gone.
+    // Skip the stale expiry rows that FLUSHDB leaves for deleted keys.
     const { at, tail } = readExpiryKey(row);
     const header = shard.tip.get(space.headers + tail);
     return header !== undefined && headerExpiry(header) === at;
@@ -159,7 +159,7 @@ async function run(actions: readonly Action[]): Promise<void> {
       const place = await ended?.tx.commit().catch((error: unknown) => {
         assert.ok(isCronosError(error, "CONFLICT"), String(error));
       });
-      // One that wrote nothing belongs where it began.
+      // A read-only transaction is serialized at the point where it began.
       if (ended !== undefined && place !== undefined) committed.push(ended.done);
     }
   }
@@ -177,7 +177,7 @@ async function run(actions: readonly Action[]): Promise<void> {
   assert.deepEqual(rowsOf(fixture), rowsOf(serial));
 }
 
-test("keys in transactions are what running the committed ones in order gives", async () => {
+test("concurrent transactions on keys are equivalent to running the committed ones serially", async () => {
   await fc.assert(fc.asyncProperty(fc.array(anAction, { maxLength: 30, size: "max" }), run), {
     numRuns: 500,
   });

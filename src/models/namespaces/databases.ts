@@ -7,9 +7,12 @@
  */
 
 export const DATABASES = 16;
-/** The ids of databases 1 to 15 of all namespaces are above it. */
+/** The start of the id range for the numbered databases 1 to 15 of all namespaces. */
 export const DATABASE_IDS_START = 2 ** 30;
-/** Keeps all ids below 2^31, where V8 stores them as small integers. */
+/**
+ * The limit on base namespace ids. It keeps database ids below 2^31, which V8 stores as small
+ * integers.
+ */
 export const BASE_IDS_END = DATABASE_IDS_START / DATABASES;
 
 const mark = "..db";
@@ -23,7 +26,7 @@ export function basePath(path: string): string {
   return path.includes(mark) ? path.replace(suffix, "") : path;
 }
 
-/** The path of another database with the same base. */
+/** Returns the path of database number `database` in the same base namespace as `path`. */
 export function databasePath(path: string, database: number): string {
   return database === 0 ? basePath(path) : basePath(path) + mark + database;
 }
@@ -36,18 +39,18 @@ export function baseId(id: number): number {
   return id < DATABASE_IDS_START ? id : Math.floor((id - DATABASE_IDS_START) / DATABASES);
 }
 
-/** The id of another database with the same base. */
+/** Returns the id of database number `database` in the same base namespace as `id`. */
 export function databaseId(id: number, database: number): number {
   return database === 0 ? baseId(id) : DATABASE_IDS_START + baseId(id) * DATABASES + database;
 }
 
-/** The id, and for a base also the ids of its other databases. */
+/** Returns `id` and, if it is a base namespace, the ids of its numbered databases. */
 export function withDatabases(id: number): number[] {
   if (id !== baseId(id)) return [id];
   return Array.from({ length: DATABASES }, (_, database) => databaseId(id, database));
 }
 
-/** The same as spans of consecutive ids, whose rows are adjacent. */
+/** Returns the ids of withDatabases() as ranges of consecutive ids, whose rows are adjacent. */
 export function idSpans(id: number): (readonly [first: number, last: number])[] {
   if (id !== baseId(id)) return [[id, id]];
   return [
@@ -56,7 +59,7 @@ export function idSpans(id: number): (readonly [first: number, last: number])[] 
   ];
 }
 
-/** The path of any id, given the paths of bases. */
+/** Returns the path of a namespace or numbered database, given a lookup for base namespaces. */
 export function pathOfId(
   id: number,
   pathOfBase: (id: number) => string | undefined,

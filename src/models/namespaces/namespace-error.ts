@@ -9,7 +9,7 @@ export function noSuchNamespace(path: string): CronosError {
   return error("NOT_FOUND", `No such namespace: '${path}'`, { path, word: "NOSUCHNAMESPACE" });
 }
 
-/** For what is to be done in it. */
+/** Returns the error for an operation in a missing namespace, with a hint on how to create it. */
 export function missingNamespace(path: string): CronosError {
   const { code, message: reply, details } = noSuchNamespace(path);
   const how = `create it with db.namespaces.create(${JSON.stringify(path)}) or NAMESPACE CREATE`;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parsePath } from "./namespace-path.ts";
 
-test("a database number that does not exist is refused with the valid ones", () => {
+test("the error for an invalid database number lists the valid numbers", () => {
   for (const path of ["global..db0", "shop..db16"]) {
     assert.throws(() => parsePath(path), /expected \.\.db1 to \.\.db15/);
   }

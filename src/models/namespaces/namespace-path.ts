@@ -1,4 +1,6 @@
-/** Names of namespaces: parts joined by dots, from the top down. */
+/**
+ * Parses namespace paths, which are dot-separated names that start with the top-level namespace.
+ */
 import { databaseOfPath } from "./databases.ts";
 import { invalidNamespace } from "./namespace-error.ts";
 
@@ -9,7 +11,7 @@ export const NAME_BYTES_MAX = 255;
 const reservedName = "__internal__";
 const PATH_SHOWN_MAX = 100;
 
-/** The parts of a path. Throws INVALID_ARGUMENT for a bad or reserved one. */
+/** Splits a path into its names. Throws INVALID_ARGUMENT if the path is invalid or reserved. */
 export function parsePath(path: string): readonly string[] {
   const names = path.split(".", DEPTH_MAX + 1);
   const shown = path.slice(0, PATH_SHOWN_MAX);

@@ -30,7 +30,7 @@ function says(word: string | undefined, message: string) {
   };
 }
 
-test("createNamespace() implies parents and gives every namespace an id of its own", () => {
+test("createNamespace() creates missing parents and gives every namespace a unique id", () => {
   const store = storeWith("a.b.c", "a.d", "e", "global.x");
   const paths = ["global", "a", "a.b", "a.b.c", "a.d", "e", "global.x"];
   const ids = paths.map((path) => findNamespace(store, path));
@@ -174,7 +174,7 @@ for (const [what, run, word, message] of refusals) {
   });
 }
 
-test("moveNamespace() takes along what is below, under the same ids", () => {
+test("moveNamespace() moves all descendants and keeps their ids", () => {
   const store = storeWith("a.b.c");
   const b = findNamespace(store, "a.b");
   const c = findNamespace(store, "a.b.c");
@@ -188,7 +188,7 @@ test("moveNamespace() takes along what is below, under the same ids", () => {
   );
 });
 
-test("moveNamespace() goes up to the deepest level", () => {
+test("moveNamespace() allows paths up to the maximum depth", () => {
   const store = storeWith("x.y");
   store.run((tx) => moveNamespace(tx, "x", "a.b.c.d.e.f.g.h.i"));
   assert.equal(namespaceExistsIn(store, "a.b.c.d.e.f.g.h.i.y"), true);

@@ -1,11 +1,11 @@
 /**
- * The tree of namespaces: operations over its rows.
+ * Creates, moves, removes and looks up namespaces, which form a tree.
  *
  *   (absent) ──create──▶ live ──remove──▶ removed ──purge──▶ (absent)
- *                        move: live under another path, with all that is in it and below it
+ *                        move: stays live under another path, with its data and descendants
  *
- * What is below a removed namespace is as good as removed. Errors are those of namespace-error.ts;
- * every function throws INVALID_ARGUMENT for a bad path.
+ * The descendants of a removed namespace also count as removed. namespace-error.ts defines the
+ * errors; every function throws INVALID_ARGUMENT for an invalid path.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -37,16 +37,18 @@ const FIRST_ID = 1;
 
 const globalRow: NamespaceRow = { id: globalId, isRemoved: false };
 
-/** Rows from `start` to before `end`. */
+/** A range of row keys that includes `start` and excludes `end`. */
 export interface RowRange {
   readonly start: Key;
   readonly end: Key;
 }
 
-/** Where a model keeps what is in a namespace. */
+/** Returns the row ranges in which one model stores a namespace's data. */
 export type RangesOf = (namespaceId: number) => readonly RowRange[];
 
-/** The id of a live namespace. Throws NOT_FOUND: it does not exist, or it is being removed. */
+/**
+ * Returns the id of a live namespace. Throws NOT_FOUND if it does not exist or is being removed.
+ */
 export function findNamespace(view: ReadView, path: string): number {
   const base = basePath(path);
   const found = lookup(view, base, parsePath(base));
@@ -63,19 +65,21 @@ export function namespaceState(view: ReadView, path: string): NamespaceState {
   return row === undefined ? "missing" : databaseId(row.id, databaseOfPath(path));
 }
 
-/** Throws NOT_FOUND if it is being removed. */
+/** Returns whether the namespace exists. Throws NOT_FOUND if it is being removed. */
 export function namespaceExistsIn(view: ReadView, path: string): boolean {
   return lookup(view, path, parsePath(basePath(path))) !== undefined;
 }
 
-/** Creates a namespace and those above it that are missing; returns its id. */
+/** Creates a namespace and any missing ancestors. Returns its id. */
 export function createNamespace(tx: Transaction, path: string): number {
   const names = parsePath(path);
   if (lookup(tx, path, names) !== undefined) throw namespaceExists(path);
   return ensure(tx, names);
 }
 
-/** Names of the live children, or of the namespaces at the top, in the order of their bytes. */
+/**
+ * Returns the names of the live children of `path`, or of the top-level namespaces, in byte order.
+ */
 export function listNamespaces(view: ReadView, path?: string): string[] {
   const { start, end } = childrenOf(path === undefined ? TOP : findNamespace(view, path));
   const names: string[] = [];
@@ -90,7 +94,7 @@ export function listNamespaces(view: ReadView, path?: string): string[] {
   return names;
 }
 
-/** Full names of all that is below a path, also of what is being removed. */
+/** Yields the paths of all descendants of a namespace, including those being removed. */
 export function* namespacesBelow(view: ReadView, path: string): Iterable<string> {
   const { row } = walk(view, parsePath(path));
   if (row !== undefined) yield* pathsBelow(view, path, row.id);
@@ -105,7 +109,7 @@ function* pathsBelow(view: ReadView, path: string, id: number): Iterable<string>
   }
 }
 
-/** The ids of a namespace and all below it, also of what is being removed. */
+/** Returns the ids of a namespace and all its descendants, including those being removed. */
 export function namespaceIdsFrom(view: ReadView, path: string): number[] {
   const { row } = walk(view, parsePath(basePath(path)));
   const ids = row === undefined ? [] : [databaseId(row.id, databaseOfPath(path))];
@@ -116,7 +120,7 @@ export function namespaceIdsFrom(view: ReadView, path: string): number[] {
   return ids;
 }
 
-/** The paths of all live namespaces, each before those below it. */
+/** Yields the paths of all live namespaces, parents before their children. */
 export function* livePaths(view: ReadView, parent = { id: TOP, path: "" }): Iterable<string> {
   if (parent.id === TOP) {
     yield globalName;
@@ -168,7 +172,9 @@ export function moveNamespace(tx: Transaction, from: string, to: string): void {
   tx.put(childKey(parentId, target.at(-1) as string), encodeNamespace(row));
 }
 
-/** Marks a namespace: from now on it and all below it are being removed. */
+/**
+ * Marks a namespace, and thereby its descendants, as removed. purgeNamespace() deletes the data.
+ */
 export function removeNamespace(tx: Transaction, path: string): void {
   const names = parsePath(path);
   refuseDefault(path, "remove");
@@ -181,17 +187,17 @@ export function removeNamespace(tx: Transaction, path: string): void {
 }
 
 export interface PurgeOptions {
-  /** Where the data is, one for each model. */
+  /** One function per model, which returns the row ranges to delete. */
   readonly models: readonly RangesOf[];
-  /** At most so many namespaces. */
+  /** The maximum number of namespaces to delete in one call. */
   readonly limit: number;
-  /** Removes what a model has of a namespace that is not ranges of rows alone. */
+  /** Called for each namespace, for cleanup that goes beyond deleting row ranges. */
   readonly onPurge?: undefined | ((tx: Transaction, namespaceId: number) => void);
 }
 
 /**
- * Deletes namespaces of a removed subtree, the lowest first, with all that is in them. Returns
- * whether the namespace itself is gone: otherwise there is more to do.
+ * Deletes the namespaces of a removed subtree with their data, deepest first. Returns false if the
+ * limit was reached, in which case the caller must call it again.
  */
 export function purgeNamespace(tx: Transaction, path: string, options: PurgeOptions): boolean {
   const names = parsePath(path);
@@ -207,7 +213,9 @@ export function purgeNamespace(tx: Transaction, path: string, options: PurgeOpti
   return true;
 }
 
-/** Returns how much of the limit is left; 0: there may be more below. */
+/**
+ * Purges the descendants of a namespace. Returns the unused limit; 0 means that some may remain.
+ */
 function purgeBelow(tx: Transaction, parentId: number, options: PurgeOptions): number {
   const { limit } = options;
   const { start, end } = childrenOf(parentId);
@@ -223,7 +231,10 @@ function purgeBelow(tx: Transaction, parentId: number, options: PurgeOptions): n
   return left;
 }
 
-/** Ranges without rows are left alone: a look is cheaper than a deleted range is for ever. */
+/**
+ * Deletes a namespace's data. Empty ranges are skipped, because a check is cheaper than a range
+ * delete.
+ */
 function purgeData(tx: Transaction, id: number, { models, onPurge }: PurgeOptions): void {
   onPurge?.(tx, id);
   for (const rangesOf of models) {
@@ -239,14 +250,20 @@ function refuseDefault(path: string, verb: "move" | "remove" | "purge"): void {
   throw invalidNamespace(path, `Cannot ${verb} the default namespace: '${path}'`);
 }
 
-/** The row at a path; undefined: there is none. Throws if it or one above it is being removed. */
+/**
+ * Returns the row for a path, or undefined if it is missing. Throws if it or an ancestor is being
+ * removed.
+ */
 function lookup(view: ReadView, path: string, names: readonly string[]): NamespaceRow | undefined {
   const { row, isRemoved } = walk(view, names);
   if (isRemoved) throw beingRemoved(path);
   return row;
 }
 
-/** Follows a path down. It is removed if any namespace on it is, even if it ends there. */
+/**
+ * Resolves a path. `isRemoved` is true if any namespace along it is removed, even if the rest is
+ * missing.
+ */
 function walk(
   view: ReadView,
   names: readonly string[],
@@ -269,7 +286,9 @@ function child(view: ReadView, parentId: number, name: string): NamespaceRow | u
   return bytes === undefined ? undefined : decodeNamespace(bytes);
 }
 
-/** Creates what is missing of a path; returns the id of its end, TOP for the empty path. */
+/**
+ * Creates the missing namespaces along a path. Returns the last one's id, or TOP for an empty path.
+ */
 function ensure(tx: Transaction, names: readonly string[]): number {
   let parentId = TOP;
   for (const name of names) {
@@ -298,14 +317,14 @@ function takeId(tx: Transaction): number {
   return id;
 }
 
-/** All ids before it have been given out. */
+/** Returns the id that the next namespace will get. All lower ids have been assigned. */
 export function nextNamespaceId(view: ReadView): number {
   const bytes = view.get(nextIdKey);
   if (bytes === undefined) return FIRST_ID;
   return Buffer.from(bytes.buffer, bytes.byteOffset, 4).readUInt32LE(0);
 }
 
-/** Whether there are at most `levels` levels of namespaces below one. */
+/** Returns whether the namespace `id` has at most `levels` levels of descendants. */
 function fitsInto(view: ReadView, id: number, levels: number): boolean {
   const { start, end } = childrenOf(id);
   for (const [, bytes] of view.range(start, end)) {

@@ -1,13 +1,13 @@
 /**
- * The rows of the tree of namespaces. Every row key starts with "N" and the number of its kind.
+ * Defines the rows of the namespace tree. Every row key starts with "N" and the number of its kind.
  *
  *   kind        row key after "N" + kind     value
  *   0  next     nothing                      u32: the next id
  *   1  child    parent id u32, name          u32 id, u8 state: 0 live, 1 removed
  *
- * Integers big-endian in keys, little-endian in values; names are UTF-8. Every namespace has its id
- * for ever: what is in it is stored under the id, so that a move rewrites one row. The namespaces
- * at the top have the parent TOP. "global", id 0, is there without a row.
+ * Integers are big-endian in keys and little-endian in values; names are UTF-8. A namespace's id
+ * never changes and its data is stored under that id, so a move rewrites only one row. Top-level
+ * namespaces have the parent TOP. The namespace "global" has id 0 and no row.
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyFromBytes, keyToBytes, keyU32, keyU8 } from "../../base/key.ts";
@@ -17,7 +17,7 @@ const NAME_AT = 6;
 
 export const nextIdKey: Key = `N${keyU8(0)}`;
 
-/** Parent of the namespaces that have none. */
+/** The parent id of top-level namespaces. */
 export const TOP = 0xffffffff;
 
 /** Name and id of the default namespace. */

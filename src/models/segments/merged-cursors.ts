@@ -4,7 +4,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 
 /** Iterates over the entries of a segment. */
 export interface SegmentCursor {
-  /** Moves to the next entry, at first to the first one; false: there is none. */
+  /** Moves to the next entry, or to the first entry on the first call. Returns false at the end. */
   next(view: ReadView): boolean;
 }
 
@@ -12,8 +12,8 @@ export class MergedCursors<Cursor extends SegmentCursor> {
   readonly #cursors: Heap<Cursor>;
 
   /**
-   * `isBefore` compares the entries that cursors are at. The view must keep showing the segments as
-   * they are, here and in advance().
+   * `isBefore` compares the current entries of two cursors. The segments must be unchanged in every
+   * view that is passed here or to advance().
    */
   constructor(
     view: ReadView,
@@ -24,7 +24,7 @@ export class MergedCursors<Cursor extends SegmentCursor> {
     for (const cursor of cursors) if (cursor.next(view)) this.#cursors.push(cursor);
   }
 
-  /** The cursor that is at the smallest entry; undefined: there are no more entries. */
+  /** The cursor with the smallest current entry, or undefined when all cursors are exhausted. */
   get first(): Cursor | undefined {
     return this.#cursors.peek();
   }

@@ -1,10 +1,10 @@
 /**
- * Which segments of an index to merge. A size class has sizes within a factor of `count`; when so
- * many segments are in one class, they become one of the next. So an entry is rewritten about once
- * for each factor of `count` that the index grows.
+ * Chooses the index segments to merge, using size tiers. The sizes in one tier are within a factor
+ * of `count`. When a tier has `count` segments, they merge into one segment of the next tier, so an
+ * entry is rewritten about once each time the index grows by that factor.
  *
- * Returns the segments of the smallest class that has enough, and all smaller ones; none if there
- * is no such class.
+ * Returns the segments of the smallest full tier and of all smaller tiers, or an empty array if no
+ * tier is full.
  */
 export function segmentsToMerge<Segment>(
   segments: readonly Segment[],

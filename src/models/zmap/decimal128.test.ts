@@ -11,7 +11,7 @@ import {
 
 const nines = "9".repeat(34);
 
-/** Text, its bytes in hex from the last to the first, and how it is shown. */
+/** Each case has the input text, its encoding as big-endian hex, and its printed form. */
 const encodings: readonly (readonly [text: string, bytes: string, shown: string])[] = [
   ["0", "30400000000000000000000000000000", "0"],
   ["-0", "30400000000000000000000000000000", "0"],
@@ -60,7 +60,7 @@ for (const [a, b, sum] of sums) {
   });
 }
 
-test("encodeDecimal128() refuses what is out of range, showing it", () => {
+test("encodeDecimal128() rejects an out-of-range number and reports it", () => {
   for (const [text, shown] of [
     ["1E+6145", "1E+6145"],
     ["-12.5E+6150", "-1.25E+6151"],
@@ -75,19 +75,19 @@ test("encodeDecimal128() refuses what is out of range, showing it", () => {
   }
 });
 
-test("addDecimals() refuses a wild exponent instead of computing it", () => {
+test("addDecimals() rejects an extreme exponent instead of computing with it", () => {
   const wild = parseDecimal("1E+999999999");
   assert.throws(() => addDecimals(parseDecimal("1"), wild), { code: "INVALID_ARGUMENT" });
 });
 
-test("parseDecimal() refuses what is no number", () => {
+test("parseDecimal() rejects text that is not a number", () => {
   const texts = ["", ".", "+", "-.", "e5", "1e", "1e+", "1.2.3", "NaN", "Infinity", " 1", "0x10"];
   for (const text of [...texts, "1E+99999999999", "9".repeat(9000)]) {
     assert.throws(() => parseDecimal(text), { message: "invalid decimal" }, text.slice(0, 20));
   }
 });
 
-test("decodeDecimal128() refuses infinity and NaN, takes coefficients too large for zero", () => {
+test("decodeDecimal128() rejects infinity and NaN, and reads oversized coefficients as zero", () => {
   const decode = (hex: string) => {
     return decodeDecimal128(Buffer.from(Buffer.from(hex, "hex").toReversed()));
   };
@@ -98,7 +98,7 @@ test("decodeDecimal128() refuses infinity and NaN, takes coefficients too large 
   assert.equal(decode(`3041ffff${"ff".repeat(12)}`).coefficient, 0n);
 });
 
-test("decimals come back as they were, for any digits and exponent", () => {
+test("decimals round-trip for any digits and exponent", () => {
   const aDecimal = fc.record({
     coefficient: fc.bigInt({ min: -(10n ** 34n - 1n), max: 10n ** 34n - 1n }),
     exponent: fc.integer({ min: -6176, max: 6111 }),

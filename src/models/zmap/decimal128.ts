@@ -17,7 +17,9 @@ export interface Decimal {
   readonly exponent: number;
 }
 
-/** Longest text taken for a number: all digits that one without an exponent can need. */
+/**
+ * The maximum length of a number's text, which is enough to write any decimal without an exponent.
+ */
 const TEXT_CHARACTERS_MAX = 8192;
 const EXPONENT_DIGITS_MAX = 9;
 
@@ -38,7 +40,7 @@ export function parseDecimal(text: string): Decimal {
 
 /** The exact sum; both must have come from decodeDecimal128() or be encodable. */
 export function addDecimals(a: Decimal, b: Decimal): Decimal {
-  // Otherwise an extreme exponent would need a number of a million digits.
+  // Check the range first, or an extreme exponent would produce a number with a million digits.
   const x = fitted(a);
   const y = fitted(b);
   const exponent = Math.min(x.exponent, y.exponent);
@@ -65,7 +67,7 @@ export function decodeDecimal128(bytes: Buffer): Decimal {
   return { coefficient: signedCoefficient(decimal), exponent: decimal.exponent };
 }
 
-/** By default in plain digits: "-0.05", "1500". Trailing zeros of a fraction are kept. */
+/** Formats a decimal, by default without an exponent ("-0.05", "1500"). Trailing zeros are kept. */
 export function decimalText({ coefficient, exponent }: Decimal, notation = plainNotation): string {
   if (coefficient < 0n) return `-${notation(String(-coefficient), exponent)}`;
   return notation(String(coefficient), exponent);

@@ -1,10 +1,9 @@
 /**
- * Estimates the size of a range of an ordered map. The first entries are measured; if there are
- * more, the rest is assumed to be similar, and the part of the range that the first ones cover
- * gives the total.
+ * Estimates the size of a range of an ordered map. It measures the first entries and extrapolates
+ * from the fraction of the key range that they cover.
  *
- * Places in the range are read off the keys as numbers whose digits are the bytes that occur in
- * them: keys that end in decimal numbers are then as evenly spread as the numbers are.
+ * To compute that fraction, each key is read as a number whose digits are only the bytes that occur
+ * in the sampled keys. Keys that end in decimal numbers are then spread as evenly as those numbers.
  */
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -12,16 +11,16 @@ import type { ZSpace } from "./rows.ts";
 import { scan } from "./scan.ts";
 import type { ZRange } from "./scan.ts";
 
-/** Entries that are weighed. */
+/** The maximum number of entries that are measured. */
 const ENTRIES_MAX = 10_000;
-/** Every so many of them, one gives its bytes to the digits. */
+/** One in this many keys is sampled to find out which bytes occur in keys. */
 const SAMPLE_EVERY = 16;
-/** Bytes after the common beginning of all keys that determine a key's place. */
+/** The number of bytes after the common prefix that determine a key's position in the range. */
 const PLACE_BYTES = 8;
-/** Estimates are multiples of this: a small range has size 0. */
+/** Estimates are rounded down to a multiple of this size, so a small range has size 0. */
 const STEP_BYTES = 4096;
 
-/** Bytes of keys and values with begin <= key < end, in steps of 4 KiB. */
+/** Estimates the bytes of the keys and values with begin <= key < end, rounded down to 4 KiB. */
 export function estimateSize(view: ReadView, space: ZSpace, range: ZRange): number {
   const sample: Key[] = [];
   let bytes = 0;
@@ -36,7 +35,10 @@ export function estimateSize(view: ReadView, space: ZSpace, range: ZRange): numb
   return Math.floor(bytes / STEP_BYTES) * STEP_BYTES;
 }
 
-/** How many times as far as to `at` it is from the first key to the last. */
+/**
+ * Returns the distance from the first key to `last`, divided by the distance from the first key to
+ * `at`.
+ */
 function timesAsFar(sample: readonly Key[], at: Key, last: Key): number {
   const first = sample[0] ?? at;
   let same = 0;

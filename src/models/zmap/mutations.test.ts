@@ -5,7 +5,7 @@ import { mutation } from "./mutations.ts";
 import type { MutationKind } from "./mutations.ts";
 import { VALUE_BYTES_MAX } from "./zmap.ts";
 
-/** Bytes in hex; what does not exist is "none". */
+/** Values are written in hex, and "none" is a missing value. */
 const cases: readonly (readonly [MutationKind, old: string, param: string, result: string])[] = [
   ["ADD", "none", "0500", "0500"],
   ["ADD", "ff00", "0100", "0001"],

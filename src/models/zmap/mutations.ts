@@ -1,9 +1,9 @@
 /**
- * Mutations of a value by a parameter: the operations of ZMUTATE. Each depends only on the present
- * value and the parameter, so that it needs no read and never makes transactions conflict.
+ * Implements the atomic operations of ZMUTATE. Each depends only on the current value and a
+ * parameter, so it needs no read and never makes transactions conflict.
  *
- * ADD, MAX and MIN take both as unsigned little-endian integers of the parameter's length: a longer
- * value is cut, a shorter one filled with zeros, and so do the BIT_ mutations.
+ * ADD, MAX and MIN treat both operands as unsigned little-endian integers. They and the BIT_
+ * operations first truncate or zero-pad the value to the parameter's length.
  */
 import { CronosError } from "../../base/errors.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -28,12 +28,18 @@ export type MutationKind = (typeof mutationKinds)[number];
 
 type Value = Uint8Array | undefined;
 
-/** Bytes of the stamp that says a transaction's place in the order of commits. */
+/** The size of a versionstamp, which gives a transaction's position in commit order. */
 const STAMP_BYTES = 10;
-/** Behind a stamped value: where in it the stamp goes, u32 little-endian. */
+/**
+ * The size of the little-endian offset at the end of the parameter, which says where the stamp
+ * goes.
+ */
 const POSITION_BYTES = 4;
 
-/** What makes the new value of the old one. Throws INVALID_ARGUMENT for a bad parameter. */
+/**
+ * Returns a function that computes the new value from the old. Throws INVALID_ARGUMENT for a bad
+ * parameter.
+ */
 export function mutation(kind: MutationKind, param: Uint8Array): Merge {
   switch (kind) {
     case "ADD":
@@ -63,7 +69,7 @@ export function mutation(kind: MutationKind, param: Uint8Array): Merge {
   }
 }
 
-/** The sum in as many bytes as the parameter has, little-endian; it wraps. */
+/** Adds two little-endian integers, wrapping around at the parameter's length. */
 function addIntegers(old: Value, param: Uint8Array): Uint8Array {
   if (old === undefined) return param;
   const sum = Buffer.alloc(param.length);
@@ -84,14 +90,17 @@ function bitwise(
   return Uint8Array.from(param, (byte, at) => join(old[at] ?? 0, byte));
 }
 
-/** The old value, as long as the parameter, or the parameter. */
+/**
+ * Returns the old value resized to the parameter's length if `keepsOld` is set, and otherwise the
+ * parameter.
+ */
 function chosen(old: Value, param: Uint8Array, keepsOld: boolean): Uint8Array {
   if (old === undefined || !keepsOld) return param;
   if (old.length === param.length) return old;
   return Uint8Array.from(param, (_, at) => old[at] ?? 0);
 }
 
-/** Compares as many bytes as the parameter has, the last one first. */
+/** Compares two little-endian integers of the parameter's length. */
 function compareIntegers(old: Value, param: Uint8Array): number {
   if (old === undefined) return 0;
   for (let at = param.length - 1; at >= 0; at--) {
@@ -107,7 +116,10 @@ function append(old: Value, param: Uint8Array): Uint8Array {
   return Buffer.concat([old, param]);
 }
 
-/** The parameter without its last four bytes, which say where the stamp is put into it. */
+/**
+ * Implements SET_VERSIONSTAMPED_VALUE. The parameter is the value followed by the stamp's offset in
+ * it.
+ */
 function stampedValue(param: Uint8Array): Merge {
   const length = param.length - POSITION_BYTES;
   const bytes = Buffer.from(param.buffer, param.byteOffset, param.length);

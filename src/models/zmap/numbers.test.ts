@@ -70,7 +70,7 @@ test("F64 values are finite and never minus zero", () => {
   );
 });
 
-test("parseF64() refuses what is no number", () => {
+test("parseF64() rejects text that is not a number", () => {
   assert.equal(parseF64("-1.5e3"), -1500);
   for (const text of ["", "x", "1e", "0x10", "1 "]) {
     assert.throws(() => parseF64(text), invalid("value is not a valid float"));

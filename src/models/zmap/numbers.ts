@@ -15,7 +15,7 @@ import {
   parseDecimal,
 } from "./decimal128.ts";
 
-/** Adds something to the present value, or to zero. */
+/** A function that adds a fixed amount to the stored value. A missing value counts as zero. */
 export type Increment = (old: Uint8Array | undefined) => Uint8Array;
 
 const realNumber = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?$/;
@@ -52,7 +52,7 @@ export function parseI64(text: string): bigint {
 export function encodeF64(value: number): Buffer {
   if (!Number.isFinite(value)) throw invalid("Invalid value: must be a finite IEEE-754 double");
   const bytes = Buffer.allocUnsafe(8);
-  // Adding 0 makes 0 of -0.
+  // Adding 0 turns -0 into 0.
   bytes.writeDoubleLE(value + 0);
   return bytes;
 }
@@ -75,7 +75,10 @@ export function incrementF64(delta: number): Increment {
   };
 }
 
-/** Reads a number; what is not finite is for encodeF64() and incrementF64() to refuse. */
+/**
+ * Parses a float. Non-finite values are accepted here and rejected by encodeF64() and
+ * incrementF64().
+ */
 export function parseF64(text: string): number {
   if (realNumber.test(text)) return Number(text);
   if (notFinite.test(text)) return Number.NaN;

@@ -1,29 +1,29 @@
 /**
- * The rows of ordered maps. A namespace has one map; its id, of fixed width, stands first, so that
- * a key needs no escape and the order of rows is the order of keys.
+ * Defines the rows of ordered maps. Each namespace has one map. The namespace id has a fixed width
+ * and comes first, so keys need no escaping and rows sort in key order.
  *
  *   key        row key                                          value
  *   short      "Z", namespace u32, key                          value
  *   long       "Z", namespace u32, first 1800 bytes, SHA-256    key length u32 LE, key, value
  *
- * A key is long if it has more than 1800 bytes; the hash is over all of it. The length of a row key
- * shows which it is. Long keys that begin alike stand together, after the short key that is their
- * beginning, in the order of their hashes: so reading in order sorts that group.
+ * A key is long if it has more than 1800 bytes, which shows in the length of its row key. The hash
+ * covers the whole key. Long keys with the same first 1800 bytes form a group that follows the
+ * short key with those bytes. A group's rows are ordered by hash, so a scan must sort them.
  */
 import type { Key } from "../../base/key.ts";
 import { joinKey, keyAfterPrefix, keyFromBytes, keyU32, readKeyU32 } from "../../base/key.ts";
 import { sha256 } from "../../base/sha256.ts";
 
-/** Bytes of a key that stand in row keys; keys up to this are stored as they are. */
+/** The longest key that is stored unchanged in its row key. */
 export const SHORT_KEY_BYTES_MAX = 1800;
-/** Before the key: "Z" and the namespace. */
+/** The size of the row key prefix, which is "Z" and the namespace id. */
 const PREFIX_BYTES = 5;
 const LENGTH_BYTES = 4;
 
-/** The rows of all maps. */
+/** The row range that contains all ordered maps. */
 export const mapOperations = { start: "Z", end: "[" } as const;
 
-/** The id of the namespace whose map has the row; undefined: it is no row of a map. */
+/** Returns the namespace id of an ordered map's row, or undefined for any other row. */
 export function mapOfRow(row: Key): number | undefined {
   const isOfMap = row.startsWith(mapOperations.start) && row.length >= PREFIX_BYTES;
   return isOfMap ? readKeyU32(row, mapOperations.start.length) : undefined;
@@ -35,7 +35,7 @@ export interface ZEntry {
   readonly value: Uint8Array;
 }
 
-/** The rows of one namespace's map. */
+/** Builds the row keys of one namespace's ordered map. */
 export class ZSpace {
   readonly namespaceId: number;
   readonly start: Key;
@@ -47,18 +47,18 @@ export class ZSpace {
     this.end = keyAfterPrefix(this.start) as Key;
   }
 
-  /** Row of a key. */
+  /** Returns the row key for a map key. */
   row(key: Key): Key {
     if (!isLong(key)) return joinKey(this.start, key);
     return this.start + key.slice(0, SHORT_KEY_BYTES_MAX) + sha256(key);
   }
 
-  /** The first row that can hold `key` or a later one. */
+  /** Returns the inclusive lower bound of the rows that can hold `key` or a greater key. */
   from(key: Key): Key {
     return this.start + key.slice(0, SHORT_KEY_BYTES_MAX);
   }
 
-  /** A row after all that hold a key before `key`. */
+  /** Returns the exclusive upper bound of the rows that can hold a key less than `key`. */
   until(key: Key): Key {
     if (!isLong(key)) return this.start + key;
     return keyAfterPrefix(this.from(key)) as Key;
@@ -69,17 +69,19 @@ export function isLong(key: Key): boolean {
   return key.length > SHORT_KEY_BYTES_MAX;
 }
 
-/** Whether the row holds a long key, whose beginning it shares with others. */
+/** Returns whether the row holds a long key, which is truncated and hashed in the row key. */
 export function isLongRow(row: Key): boolean {
   return row.length > PREFIX_BYTES + SHORT_KEY_BYTES_MAX;
 }
 
-/** What the rows of long keys that begin alike have in common. */
+/**
+ * Returns the row key without its hash, which identifies a group of long keys with the same prefix.
+ */
 export function groupOf(row: Key): Key {
   return row.slice(0, PREFIX_BYTES + SHORT_KEY_BYTES_MAX);
 }
 
-/** A value as its row has it. */
+/** Encodes a value for its row. For a long key, the full key is stored in front of the value. */
 export function rowValue(key: Key, value: Uint8Array): Uint8Array {
   if (!isLong(key)) return value;
   const bytes = Buffer.allocUnsafe(LENGTH_BYTES + key.length + value.length);
@@ -89,12 +91,12 @@ export function rowValue(key: Key, value: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** The value in the row of `key`. */
+/** Extracts the value from the row of `key`. */
 export function valueOf(key: Key, bytes: Uint8Array): Uint8Array {
   return isLong(key) ? bytes.subarray(LENGTH_BYTES + key.length) : bytes;
 }
 
-/** The entry in a row. */
+/** Decodes a row into its full key and its value. */
 export function readEntry(row: Key, bytes: Uint8Array): ZEntry {
   if (!isLongRow(row)) return { key: row.slice(PREFIX_BYTES), value: bytes };
   const length = Buffer.from(bytes.buffer, bytes.byteOffset, LENGTH_BYTES).readUInt32LE(0);

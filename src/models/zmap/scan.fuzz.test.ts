@@ -1,6 +1,6 @@
 /**
- * An ordered map does what a sorted list of entries does: whatever is written, then every way of
- * reading. Some keys are long and begin alike, so that their rows are not in the order of keys.
+ * Compares an ordered map with a sorted list under random writes and every kind of read. Some keys
+ * are long and share a prefix, so that their rows are not in key order.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -52,7 +52,7 @@ const aRead: fc.Arbitrary<RangeRead> = fc.record({
   reverse: fc.boolean(),
 });
 
-test("zmap: writes and reads are those of a sorted list", () => {
+test("zmap: writes and reads agree with a sorted list", () => {
   const space = new ZSpace(7);
   fc.assert(
     fc.property(

@@ -1,15 +1,15 @@
 /**
- * Reading an ordered map in order: entries of a range, forwards and backwards, and the keys that
- * selectors stand for.
+ * Scans ranges of an ordered map in both directions, and resolves key selectors.
  *
- * Ranges are half-open here: begin <= key < end. The key right after k is k with a zero byte.
+ * Ranges are half-open here: begin <= key < end. The successor of a key is that key plus a zero
+ * byte.
  */
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { groupOf, isLongRow, readEntry } from "./rows.ts";
 import type { ZEntry, ZSpace } from "./rows.ts";
 
-/** begin <= key < end; undefined: from the first, to the last. */
+/** The keys with begin <= key < end. An undefined bound leaves that side open. */
 export interface ZRange {
   readonly begin?: Key | undefined;
   readonly end?: Key | undefined;
@@ -22,10 +22,10 @@ export const keySelectors = [
   "last_less_or_equal",
 ] as const;
 
-/** Selects a key by its place relative to another one. */
+/** Selects a key by its position relative to a reference key. */
 export type KeySelector = (typeof keySelectors)[number];
 
-/** Entries in order, or from the last to the first. Leave the loop when there are enough. */
+/** Lazily yields the entries of a range, in ascending or descending key order. */
 export function* scan(
   view: ReadView,
   space: ZSpace,
@@ -59,17 +59,17 @@ export function* scan(
 export interface SelectedKey {
   readonly key: Key;
   readonly selector: KeySelector;
-  /** The keys visible to the caller; `key` is among them. Default: all. */
+  /** The range of keys that the caller may see, which contains `key`. Default: the whole map. */
   readonly within?: ZRange | undefined;
 }
 
-/** The key that a selector stands for; undefined if there is none. */
+/** Resolves a selector to a key. Returns undefined if no key matches. */
 export function selectKey(view: ReadView, space: ZSpace, selected: SelectedKey): Key | undefined {
   for (const { key } of scan(view, space, selectedFrom(selected))) return key;
   return undefined;
 }
 
-/** The range whose first key is the one that a selector stands for. */
+/** Returns the range and direction of a scan whose first result is the selected key. */
 export function selectedFrom({
   key,
   selector,
@@ -90,15 +90,19 @@ export function selectedFrom({
 
 /** A range whose ends are given by selectors. */
 export interface SelectedRange extends ZRange {
-  /** Default first_greater_or_equal: `begin` is in the range. */
+  /**
+   * The selector for `begin`. The default, first_greater_or_equal, includes `begin` in the range.
+   */
   readonly beginSelector?: KeySelector | undefined;
-  /** Default first_greater_than: `end` is in the range. */
+  /** The selector for `end`. The default, first_greater_than, includes `end` in the range. */
   readonly endSelector?: KeySelector | undefined;
-  /** Where selectors look for keys. Default: everywhere. */
+  /** The range in which selectors search for keys. Default: the whole map. */
   readonly within?: ZRange | undefined;
 }
 
-/** The half-open range that two selected keys make; undefined: it is empty. */
+/**
+ * Resolves both selectors to a half-open range. Returns undefined if the end selector finds no key.
+ */
 export function selectRange(
   view: ReadView,
   space: ZSpace,
@@ -113,11 +117,11 @@ export function selectRange(
       : (boundOf(view, space, { key: begin, selector: beginSelector, within }) ?? first);
   if (end === undefined) return { begin: from };
   const until = boundOf(view, space, { key: end, selector: endSelector, within });
-  // No key is before `end`: nothing is before the one selected.
+  // If the end selector finds no key, it points before the start of the map, so the range is empty.
   return until === undefined ? undefined : { begin: from, end: until };
 }
 
-/** Where a selected key is, or would be. Only the last_… selectors have to look for it. */
+/** Converts a selector to a range bound. Only the last_… selectors need to read the map. */
 function boundOf(view: ReadView, space: ZSpace, selected: SelectedKey): Key | undefined {
   if (selected.selector === "first_greater_or_equal") return selected.key;
   if (selected.selector === "first_greater_than") return `${selected.key}\0`;

@@ -32,7 +32,7 @@ test("zset() refuses keys and values that are too large, naming the bound", () =
   });
 });
 
-test("estimateSize() is 0 for little and near the truth for much", () => {
+test("estimateSize() returns 0 for a small range and is close for a large one", () => {
   const store = new RowStore();
   const space = new ZSpace(1);
   store.run((tx) => zset(tx, space, { key: "a", value: Buffer.from("1") }));

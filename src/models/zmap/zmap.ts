@@ -44,7 +44,8 @@ export function zdelRange(tx: Transaction, space: ZSpace, { begin = "", end }: Z
   if (end !== undefined && begin >= end) return;
   let from = space.from(begin);
   let until = end === undefined ? space.end : space.until(end);
-  // Rows that share their beginning with a long bound hold keys on both sides of it.
+  // Long keys that share a long bound's prefix may be on either side of it, so check them
+  // individually.
   if (isLong(begin)) from = deleteEdge(tx, space, { edge: begin, begin, end }).after;
   if (end !== undefined && isLong(end)) {
     until = deleteEdge(tx, space, { edge: end, begin, end }).before;
@@ -59,7 +60,10 @@ export interface ZChange {
   readonly heldBytes?: number;
 }
 
-/** The value becomes what `change` makes of it (undefined: none), as Transaction.modify() does. */
+/**
+ * Applies `change` to the value through Transaction.modify(). A result of undefined deletes the
+ * key.
+ */
 export function zchange(
   tx: Transaction,
   space: ZSpace,
@@ -70,7 +74,7 @@ export function zchange(
     const before = bytes === undefined ? undefined : valueOf(key, bytes);
     const after = change(before, stamp);
     if (after === undefined) return undefined;
-    // Unchanged: no second copy of a long key's row.
+    // Reuse an unchanged row, to avoid copying a long key again.
     if (after === before) return bytes;
     checkValue(after);
     return rowValue(key, after);
@@ -78,7 +82,10 @@ export function zchange(
   tx.modify(space.row(key), merge, heldBytes);
 }
 
-/** The same with the value read first: what is wrong with it shows at once. */
+/**
+ * Reads, changes and writes a value. Unlike with zchange(), an error is thrown now instead of at
+ * commit.
+ */
 export function zupdate(
   tx: Transaction,
   space: ZSpace,
@@ -109,7 +116,10 @@ export function zgetRange(view: ReadView, space: ZSpace, read: RangeRead): ZEntr
   return entries;
 }
 
-/** Deletes the rows that begin like a long bound, one by one; returns where they are. */
+/**
+ * Deletes the in-range keys that share the prefix of the long bound `edge`. Returns that group's
+ * row range.
+ */
 function deleteEdge(
   tx: Transaction,
   space: ZSpace,

@@ -22,7 +22,9 @@ import { damaged, RdbInput } from "./rdb-input.ts";
 import { partsIn, valueReaders } from "./read-value.ts";
 import type { StreamPart, ValuePart } from "./value-parts.ts";
 
-/** No operation can write more. */
+/**
+ * The limit on a payload's decompressed size. One operation could not write more than this anyway.
+ */
 const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;
 const BATCH_FIELDS = 1000;
 const badData = "ERR Bad data format";
@@ -30,7 +32,7 @@ const badData = "ERR Bad data format";
 export interface Restore {
   readonly key: Key;
   readonly payload: Buffer;
-  /** Unix ms; 0: never. */
+  /** The expiry in Unix ms, or 0 for none. */
   readonly expiry: number;
   readonly replace: boolean;
 }
@@ -69,7 +71,10 @@ export function partsOfPayload(payload: Buffer): Iterable<ValuePart> {
   return partsIn(body.subarray(1), read(new RdbInput(UNPACKED_BYTES_MAX)));
 }
 
-/** Writes the parts of one value to a key that does not exist, or has its earlier parts. */
+/**
+ * Builds a key from decoded parts. The key must be new, or hold only earlier parts of the same
+ * value.
+ */
 export class KeyBuilder {
   readonly #tx: Transaction;
   readonly #keys: KeyContext;
@@ -114,7 +119,7 @@ export class KeyBuilder {
     }
   }
 
-  /** The next parts belong to this existing consumer group. */
+  /** Directs the following consumer and pending-entry parts to an existing consumer group. */
   continueGroup(name: Key): void {
     this.#stream = Stream.open(this.#tx, this.#keys, this.#key);
     this.#group = ConsumerGroup.find(this.#stream, name);

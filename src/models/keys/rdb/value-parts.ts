@@ -1,4 +1,4 @@
-/** What the decoder of RDB values produces: one part for each element. */
+/** Defines the output of the RDB value decoder, which yields one part for each element. */
 import type { Key } from "../../../base/key.ts";
 import type { StreamId } from "../streams/stream-id.ts";
 import type { PendingEntry, StreamState } from "../streams/stream-rows.ts";
@@ -9,7 +9,7 @@ export type ValuePart =
   | { readonly kind: "zset"; readonly value: Buffer; readonly score: number }
   | StreamPart;
 
-/** In the order entry* stream (group (consumer pending*)*)*. */
+/** A part of a stream. Parts arrive in the order: entry* stream (group (consumer pending*)*)*. */
 export type StreamPart =
   | { readonly kind: "entry"; readonly id: StreamId; readonly fields: readonly Buffer[] }
   | ({ readonly kind: "stream" } & Pick<StreamState, "lastId" | "maxDeletedId" | "entriesAdded">)
@@ -17,7 +17,7 @@ export type StreamPart =
   | { readonly kind: "consumer"; readonly name: Key; readonly seenAt: number }
   | ({ readonly kind: "pending" } & PendingEntry);
 
-/** The first byte of a value. Redis and Valkey agree on these. */
+/** The type bytes that start an RDB value. They are the same in Redis and Valkey. */
 export const rdbTypes = {
   string: 0,
   list: 1,

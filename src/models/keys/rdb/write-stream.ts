@@ -28,14 +28,14 @@ export function writeStream(out: RdbOutput, stream: Stream): void {
 }
 
 export interface DumpedGroup extends Pick<GroupState, "name" | "lastId" | "entriesRead"> {
-  /** By consumer. */
+  /** The time at which each consumer was last seen, by consumer name. */
   readonly seenAt: ReadonlyMap<Key, number>;
   readonly pending: Iterable<PendingEntry>;
 }
 
 type Counters = Pick<StreamState, "lastId" | "firstId" | "maxDeletedId" | "entriesAdded">;
 
-/** Everything that follows the nodes. */
+/** Writes the stream's counters and consumer groups, which follow its entries. */
 export function writeGroups(
   out: RdbOutput,
   { length, lastId, firstId, maxDeletedId, entriesAdded }: Counters & { readonly length: number },

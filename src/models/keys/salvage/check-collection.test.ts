@@ -15,7 +15,7 @@ import { idPart, lowestId } from "../streams/stream-id.ts";
 
 const key = "k";
 const expiresAt = Date.UTC(2090, 0, 1);
-/** More than one operation of a repair writes. */
+/** The collections are large enough that a repair needs several operations. */
 const values = Array.from({ length: 1_100 }, (_, at) => Buffer.from(`value ${at}`));
 const idOf = (at: number): string => idPart(at + 1) + idPart(0);
 const delivery = { kind: "pending", consumer: "c", deliveredAt: 5, deliveries: 2 } as const;
@@ -37,7 +37,7 @@ async function filled(type: keyof typeof contents): Promise<KeysFixture & { pref
     const builder = new KeyBuilder(tx, keys, key);
     for (const part of contents[type]) builder.add(part);
     builder.finish();
-    // These give the piece tree nodes.
+    // These changes fragment the list, so that its piece tree gets inner nodes.
     for (const pivot of type === "list" ? values.slice(0, 20) : []) {
       insertElement(tx, keys, { key, pivot, value: Buffer.from(`${pivot}+`), isAfter: true });
     }

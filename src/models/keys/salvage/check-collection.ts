@@ -23,7 +23,9 @@ import { surveySet, surveySorted } from "./survey-sets.ts";
 import { surveyStream } from "./survey-stream.ts";
 import type { Survey } from "./survey.ts";
 
-/** Of one operation. A part counts for PART_BYTES more than its own. */
+/**
+ * The maximum bytes that one repair operation copies. Each part counts as its size plus PART_BYTES.
+ */
 const STEP_BYTES = 1024 * 1024;
 const PART_BYTES = 1024;
 
@@ -44,18 +46,21 @@ interface StoredKey {
   readonly header: Uint8Array;
 }
 
-/** Operations, each of which must have run before the next one is requested. */
+/** Produces the operations of a repair. Each must have run before the next one is requested. */
 export type RepairSteps = (newId: () => Key) => Iterable<(tx: Transaction) => void>;
 
 export interface CollectionFault {
-  /** Empty if the repair restores everything. */
+  /** Descriptions of the data that cannot be recovered. Empty if the repair restores everything. */
   readonly losses: readonly string[];
-  /** Nothing is left, so the repair removes the key. */
+  /** Whether no element can be recovered, so that the repair removes the key. */
   readonly isEmptied: boolean;
   readonly steps: RepairSteps;
 }
 
-/** Undefined if the key is sound, or not a collection. */
+/**
+ * Checks a collection's rows. Returns undefined if they are consistent or the key is not a
+ * collection.
+ */
 export function checkCollection(view: ReadView, stored: StoredKey): CollectionFault | undefined {
   const { space, key, header } = stored;
   const { name, mayBeEmpty } = typeRowOf(header);
@@ -78,7 +83,9 @@ export function checkCollection(view: ReadView, stored: StoredKey): CollectionFa
   return { losses, isEmptied, steps };
 }
 
-/** Returns the header of the copy. */
+/**
+ * Yields the operations that write the recovered parts under a new id. Returns the copy's header.
+ */
 function* copy({ space, key, header }: StoredKey, parts: Iterable<ValuePart>, id: Key) {
   const row = space.header(key);
   let draft = Buffer.from(header.subarray(0, bodyAt(header) + COLLECTION_BYTES));
@@ -115,7 +122,10 @@ function* batchesOf(parts: Iterable<ValuePart>): Generator<ValuePart[]> {
   yield batch;
 }
 
-/** No key expires or is created, and nobody is notified. */
+/**
+ * Returns a context for repairs, in which keys neither expire nor are created and no notifications
+ * are sent.
+ */
 function offline(space: Keyspace): KeyContext {
   const ignored = { changed: () => {}, expiresAt: () => {}, newId: () => must<Key>(undefined) };
   const watcher = { ...ignored, reads: { hits: 0, misses: 0 }, enabled: false, nextExpiry: 0 };

@@ -1,6 +1,6 @@
 /**
- * The remains of a list. A node of its piece tree has only the order of elements, so the elements
- * of a lost node take its place, in the order of their rows.
+ * Finds the recoverable elements of a list. A piece tree node stores only the order of elements, so
+ * if a node is lost, its elements are recovered in row order at that node's position.
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";

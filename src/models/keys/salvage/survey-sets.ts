@@ -1,4 +1,7 @@
-/** The remains of a set or a sorted set. Either row of a short sorted member has all about it. */
+/**
+ * Finds the recoverable members of a set or sorted set. A short member of a sorted set can be
+ * recovered from either of its two rows.
+ */
 import { isCronosError } from "../../../base/errors.ts";
 import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -12,7 +15,7 @@ import { readScoreKey, SCORE_BYTES, scoreKey } from "../sorted/scores.ts";
 import { countOf, countRows, rowsUnder } from "./survey.ts";
 import type { Survey } from "./survey.ts";
 
-/** Few, because each may have megabytes. */
+/** The number of members read at a time. It is small because each member may have megabytes. */
 const PAGE_MEMBERS = 16;
 
 export function surveySet(view: ReadView, collection: Collection): Survey {

@@ -1,6 +1,7 @@
 /**
- * The remains of a stream. A pending entry that has only its consumer's row stays pending, as if it
- * had been delivered once and long ago. A consumer is also known from its pending entries.
+ * Finds the recoverable parts of a stream. A pending entry that survives only in its consumer's
+ * index stays pending, as if it had been delivered once, long ago. A lost consumer is recreated
+ * from its pending entries.
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";

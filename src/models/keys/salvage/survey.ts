@@ -1,4 +1,7 @@
-/** What can still be read of a collection that may have lost rows. */
+/**
+ * Shared types and helpers for finding the recoverable contents of a collection that may have lost
+ * rows.
+ */
 import { keyAfterPrefix } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -7,17 +10,20 @@ import type { ValuePart } from "../rdb/value-parts.ts";
 const PAGE_BYTES = 256 * 1024;
 
 export interface Survey {
-  /** Elements that can be recovered. */
+  /** The number of elements that can be recovered. */
   readonly count: number;
-  /** Whether its other rows, such as indexes, agree with the elements. */
+  /** Whether the collection's other rows, such as indexes, agree with its elements. */
   readonly isConsistent: boolean;
-  /** What is lost besides elements. */
+  /** Descriptions of any lost data other than elements. */
   readonly losses?: readonly string[];
-  /** All that can be recovered. Other rows may be written between two parts. */
+  /** Yields the recoverable contents. The caller may write other rows during the iteration. */
   readonly parts: () => Iterable<ValuePart>;
 }
 
-/** Copies of rows, without the prefix in their keys. No range is open between two of them. */
+/**
+ * Yields copies of the rows under `prefix`, with the prefix removed. It reads in pages, so that no
+ * range scan is open while the caller runs.
+ */
 export function* rowsUnder(
   view: ReadView,
   prefix: Key,

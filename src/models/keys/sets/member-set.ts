@@ -1,6 +1,6 @@
 /**
- * The rows of a set: one for each member, under a hash of it (u32) and the member (members.ts).
- * The hash spreads members evenly, so a random position finds a random member.
+ * Stores a set as one row per member, keyed by the member's hash (u32) and then the member
+ * (members.ts). The hash spreads members evenly, so a random position finds a random member.
  */
 import { keyAfterPrefix, keyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -13,14 +13,17 @@ import { memberOf, memberTail, memberValue, sample } from "../members.ts";
 import type { MemberPage } from "../members.ts";
 
 const HASH_BYTES = 4;
-/** A member behind a wide gap would be found more often, so one of so many is drawn. */
+/**
+ * A random member is picked among this many rows, because the first row after a wide gap would be
+ * favoured.
+ */
 const WINDOW_ROWS = 32;
 
 export class MemberSet {
   readonly collection: Collection;
   readonly #view: ReadView;
 
-  /** Changes must be made in `view`, and end with collection.save(). */
+  /** To modify the set, pass the transaction as `view` and finish with collection.save(). */
   constructor(view: ReadView, collection: Collection) {
     this.#view = view;
     this.collection = collection;
@@ -34,7 +37,7 @@ export class MemberSet {
     return isRowThere(this.#view, this.#rowOf(member));
   }
 
-  /** Returns whether it is new. */
+  /** Adds a member. Returns whether it is new. */
   add(tx: Transaction, member: Key): boolean {
     const row = this.#rowOf(member);
     if (this.size > 0 && isRowThere(tx, row)) return false;
@@ -43,7 +46,7 @@ export class MemberSet {
     return true;
   }
 
-  /** Returns whether it was there. */
+  /** Removes a member. Returns whether it existed. */
   remove(tx: Transaction, member: Key): boolean {
     const row = this.#rowOf(member);
     if (!isRowThere(tx, row)) return false;
@@ -52,7 +55,7 @@ export class MemberSet {
     return true;
   }
 
-  /** `after` need not be a member. */
+  /** Yields members in row order, starting after `after`, which need not be in the set. */
   *members(after?: Key, limit = this.size): Generator<Key> {
     const { length } = this.collection.prefix;
     const from = after === undefined ? "" : `${this.#rowOf(after).slice(length)}\0`;
@@ -65,10 +68,10 @@ export class MemberSet {
     return { items: rows.slice(0, limit).map((row) => this.#memberOf(row)), next };
   }
 
-  /** See sample() in members.ts. */
+  /** Returns up to `count` distinct random members. A negative count allows repeats. */
   sample(count: number, random: Random): Key[] {
     const { size } = this;
-    // Members can be chosen to have the same hash. A window that grows still reaches them all.
+    // An adversary can give many members the same hash. Growing the window still reaches them all.
     let window = WINDOW_ROWS;
     const seen = new Set<Key>();
     const draw = (): Key => {
@@ -81,7 +84,7 @@ export class MemberSet {
     return sample({ size, all, draw, memberOf: (member) => member }, count, random);
   }
 
-  /** The member so many rows after a position, continuing at the start. */
+  /** Returns the member `rows` rows after `position`, wrapping around at the end. */
   #after(position: Key, rows: number): Key {
     const found = [...this.#rows(position, rows + 1)];
     const row = found[rows] ?? [...this.#rows("", rows + 1 - found.length)].at(-1);
@@ -103,7 +106,10 @@ export class MemberSet {
   }
 }
 
-/** FNV-1a, mixed once more because members often differ in their last byte. It is stored. */
+/**
+ * Computes FNV-1a with a final mix, as members often differ only in their last byte. The hash is
+ * part of the stored format.
+ */
 function hashOf(tail: Key): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < tail.length; at++) hash = Math.imul(hash ^ tail.charCodeAt(at), 0x01000193);

@@ -1,4 +1,4 @@
-/** Sets, as Redis 7 has them. A key that does not exist is an empty set. */
+/** Implements the sets of Redis 7. A missing key behaves as an empty set. */
 import type { Key } from "../../../base/key.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -11,7 +11,7 @@ import { ResultLimit } from "../result-limit.ts";
 import { MemberSet } from "./member-set.ts";
 
 const type = keyTypes.set;
-/** Redis returns a set of up to so many integers in their order, and programs rely on that. */
+/** Redis returns a set of up to this many integers in numeric order, and programs rely on that. */
 export const ORDERED_INTEGERS_MAX = 512;
 
 export type SetOperation = "union" | "inter" | "diff";
@@ -30,7 +30,7 @@ function openSet(tx: Transaction, keys: KeyContext, key: Key): MemberSet {
   return new MemberSet(tx, Collection.open(tx, keys, { key, type }));
 }
 
-/** SADD: how many are new. */
+/** Implements SADD. Returns the number of new members. */
 export function addToSet(tx: Transaction, keys: KeyContext, { key, members }: Members): number {
   const set = openSet(tx, keys, key);
   let added = 0;
@@ -39,7 +39,7 @@ export function addToSet(tx: Transaction, keys: KeyContext, { key, members }: Me
   return added;
 }
 
-/** SREM: how many were there. */
+/** Implements SREM. Returns the number of removed members. */
 export function removeFromSet(tx: Transaction, keys: KeyContext, change: Members): number {
   const set = openSet(tx, keys, change.key);
   let removed = 0;
@@ -48,7 +48,7 @@ export function removeFromSet(tx: Transaction, keys: KeyContext, change: Members
   return removed;
 }
 
-/** SPOP. */
+/** Implements SPOP. */
 export function popFromSet(
   tx: Transaction,
   keys: KeyContext,
@@ -62,7 +62,7 @@ export function popFromSet(
   return members;
 }
 
-/** SMOVE: whether the source had the member. */
+/** Implements SMOVE. Returns whether the source had the member. */
 export function moveBetweenSets(
   tx: Transaction,
   keys: KeyContext,

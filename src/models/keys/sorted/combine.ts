@@ -20,7 +20,9 @@ export interface Combination {
   readonly aggregate?: keyof typeof aggregates | undefined;
 }
 
-/** As in Redis, infinity minus infinity is 0, and a NaN from a weight of 0 never wins. */
+/**
+ * The AGGREGATE functions. As in Redis, inf - inf is 0, and MIN and MAX ignore a NaN from 0 × inf.
+ */
 const aggregates = {
   sum: (a: number, b: number): number => a + b || 0,
   min: (a: number, b: number): number => (b < a ? b : a),
@@ -42,17 +44,17 @@ export function readScoredSource(view: ReadView, keys: KeyContext, key: Key): Sc
   };
 }
 
-/** The result in order. */
+/** Returns the union, intersection or difference, ordered by score and then by member. */
 export function combineSorted(combination: Combination): Scored[] {
   const entries = listScored(combined(combination));
   return entries.sort((a, b) => a.score - b.score || compareKeys(a.member, b.member));
 }
 
-/** The result in any order. */
+/** Yields the union, intersection or difference in no particular order. */
 export function combined(combination: Combination): Iterable<Scored> {
   const { operation, sources, weights, aggregate = "sum" } = combination;
   if (operation === "diff") return difference(sources);
-  // Sums round as in Redis if the smallest source comes first.
+  // Process the smallest source first, so that floating-point sums round as they do in Redis.
   const weighted = sources
     .map((source, at) => ({ source, weight: weights?.[at] ?? 1 }))
     .sort((a, b) => a.source.size - b.source.size);

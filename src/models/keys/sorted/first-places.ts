@@ -1,16 +1,16 @@
 /**
- * A copy of the first few places of a sorted set, in its header. Opening a range costs more than
- * all the rest of ZPOPMIN, so a pop reads ahead for the next ones.
+ * Caches the lowest sort keys (score + member) of a sorted set in its header. Opening a range costs
+ * more than all the rest of ZPOPMIN, so each scan reads ahead for the following pops.
  *
- *   for each place: length u16, its bytes
+ *   for each sort key: length u16, its bytes
  *
- * Invariant: the set has these places, and no other before the last of them. Places of long members
- * never fit, so their ties (sorted-set.ts) do not matter here.
+ * Invariant: the cached keys are exactly the set's lowest ones, with no gaps. Long members never
+ * fit into the cache, so their ties (sorted-set.ts) do not matter here.
  */
 import { latin1Of } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
 
-/** Every change of the set writes them again. */
+/** The maximum size of the cache. It is small because every change of the set rewrites it. */
 const BYTES_MAX = 420;
 const LENGTH_BYTES = 2;
 
@@ -20,7 +20,7 @@ export class FirstPlaces {
   #bytes: Buffer = noBytes;
   #start = 0;
 
-  /** They are the rest of `bytes`, which is not changed. */
+  /** Uses `bytes` from `start` onward as the cache's contents. The buffer is never modified. */
   load(bytes: Buffer, start: number): void {
     this.#bytes = bytes;
     this.#start = start;
@@ -30,7 +30,7 @@ export class FirstPlaces {
     return this.#bytes.length - this.#start;
   }
 
-  /** There is at most one. */
+  /** Whether the cache has at most one entry. */
   get isNearlyEmpty(): boolean {
     return this.byteLength === 0 || this.#after(this.#start) === this.#bytes.length;
   }
@@ -51,7 +51,10 @@ export class FirstPlaces {
     if (this.byteLength > 0) target.set(this.#bytes.subarray(this.#start), at);
   }
 
-  /** Replaces them by as many of the set's first places as fit. Returns the next one. */
+  /**
+   * Refills the cache with as many of the given sort keys as fit. Returns the first that did not
+   * fit.
+   */
   fill(places: Iterable<Key>): Key | undefined {
     const bytes = Buffer.allocUnsafe(BYTES_MAX);
     let end = 0;
@@ -70,7 +73,8 @@ export class FirstPlaces {
 
   added(place: Key): void {
     if (this.#reaches(place)) this.fill([...this.all(), place].sort());
-    // So a set that is no longer popped soon stops paying for them.
+    // Drop one entry on each insert, so that a set which is no longer popped soon has an empty
+    // cache.
     else if (this.byteLength > 0) this.#bytes = this.#bytes.subarray(0, this.#last());
   }
 

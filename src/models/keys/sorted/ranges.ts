@@ -24,9 +24,12 @@ export type SortedRange =
 
 export interface RangeQuery {
   readonly range: SortedRange;
-  /** From the highest score down; ranks then count from there, too. */
+  /** Whether to read from the highest score down. Ranks then also count from the highest score. */
   readonly reverse?: boolean;
-  /** Not for ranks. A negative offset selects nothing, a negative count everything. */
+  /**
+   * The LIMIT clause, which rank ranges ignore. A negative offset selects nothing, a negative count
+   * all.
+   */
   readonly offset?: number;
   readonly count?: number;
 }
@@ -61,8 +64,9 @@ export function placesOf(set: SortedSet, range: ValueRange): Places {
 }
 
 /**
- * With different scores, Redis promises nothing for ranges of members, but they work there if
- * members and scores have the same order. This is the score of the first member that is not less.
+ * Returns the score of the first member that is not less than `member`. Redis leaves lexicographic
+ * ranges undefined when scores differ, but they do work there if members and scores have the same
+ * order.
  */
 function scoreNear(set: SortedSet, member: Key): number {
   let low = 0;

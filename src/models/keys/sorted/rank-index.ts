@@ -1,12 +1,13 @@
 /**
- * Ranks in a sorted set. Its ordered rows are divided into *blocks* of consecutive places, and a
- * B-tree counts the members of each. A rank is the sum on one path, plus a scan of one block.
+ * Computes ranks in a sorted set. The ordered rows are divided into *blocks* of consecutive sort
+ * keys, and a B-tree counts the members of each block. A rank is the sum along one path, plus a
+ * scan of one block.
  *
  *   state in the header   nothing while there is one block; otherwise
  *                         u32 root, u32 next id, i8 head delta, u16 length and bytes of the end of
- *                         the first block, the first places (first-places.ts)
+ *                         the first block, the lowest sort keys (first-places.ts)
  *
- * Queues take from the first block. Changes there are collected in the header, as the *head
+ * Queues pop from the first block. Changes to its count accumulate in the header as the *head
  * delta*, so most of them read and write no node.
  *
  * Invariants: every block but the first has a member. Empty blocks and nodes are removed; sparse
@@ -29,9 +30,9 @@ const SLOTS_MAX = 48;
 const HEAD_DELTA_MAX = 48;
 const HEAD_END_AT = 11;
 
-/** The kinds of rows of a sorted set, behind its prefix. */
+/** The byte after a sorted set's prefix that identifies each kind of row. */
 export const sortedRows = { counts: "c", member: "m", shape: "n", order: "s" } as const;
-/** Behind all places: no score has this key. */
+/** An upper bound for all sort keys. No score's encoding starts with these bytes. */
 export const lastPlace: Key = "\xff\xff";
 
 const noBytes = Buffer.alloc(0);
@@ -48,13 +49,13 @@ export interface Block {
 }
 
 export class RankIndex {
-  /** Stored only while there are several blocks. */
+  /** The cache of the lowest sort keys. It is stored only while the set has several blocks. */
   readonly first = new FirstPlaces();
   readonly #view: ReadView;
   readonly #collection: Collection;
-  /** Those that this command has read or made. */
+  /** The nodes that this command has read or created, by id. */
   #nodes: Map<number, RankNode> | undefined;
-  /** 0: there is one block. */
+  /** The id of the root node, or 0 while the set has only one block. */
   #root = 0;
   #nextId = 1;
   #headDelta = 0;
@@ -73,7 +74,7 @@ export class RankIndex {
     this.first.load(state, firstAt);
   }
 
-  /** The block that has a place, or the member with a rank. */
+  /** Returns the block that contains `target`, which is either a sort key or a rank. */
   blockOf(target: Key | number): Block {
     let start = "";
     let rank = 0;
@@ -92,7 +93,10 @@ export class RankIndex {
     return { start, rank };
   }
 
-  /** To be called when a row was added or removed, and the collection has counted it. */
+  /**
+   * Updates the index for an added or removed member. The collection's count must already include
+   * the change.
+   */
   count(place: Key, delta: 1 | -1): void {
     if (delta === 1) this.first.added(place);
     else this.first.removed(place);
@@ -184,7 +188,10 @@ export class RankIndex {
     ];
   }
 
-  /** Puts none or two slots in the place of the last one of a path. */
+  /**
+   * Replaces the slot at the end of `path` with zero or two slots, splitting or removing nodes as
+   * needed.
+   */
   #replace(path: readonly Step[], others: readonly Slot[]): void {
     const { node, at } = path.at(-1) as Step;
     const slots = node.slots.toSpliced(at, 1, ...others);
@@ -201,7 +208,7 @@ export class RankIndex {
     else this.#replace(above, halves);
   }
 
-  /** Returns the slot that points to it. */
+  /** Creates a node and returns the parent slot that points to it. */
   #newNode(slots: readonly Slot[]): Slot {
     const node = new RankNode(this.#nextId++, noBytes, noBytes);
     node.slots = slots;

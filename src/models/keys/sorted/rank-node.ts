@@ -1,11 +1,13 @@
 /**
- * A node of the rank index. It is two rows, because its counts change with every write and its
- * shape seldom does:
+ * A node of the rank index. It is stored as two rows, because its counts change with every write
+ * but its shape rarely does:
  *
- *   counts   for each slot u32: the members below it
- *   shape    for each slot u32 child (0: the slot is a block), u32 end of its start; the starts
+ *   counts   for each slot: u32 number of members below it
+ *   shape    for each slot: u32 child (0 for a block), u32 end offset of its start key;
+ *            then all start keys
  *
- * A slot has the places from its start to the next one's. The first start is not looked at.
+ * A slot covers the sort keys from its start key up to the next slot's. The first start key is
+ * ignored.
  */
 import { latin1Of } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
@@ -23,7 +25,7 @@ export class RankNode {
   readonly id: number;
   shape: Buffer;
   counts: Buffer;
-  /** What has to be stored. */
+  /** The part of the node that has changed and must be saved. */
   changed: "nothing" | "counts" | "shape" = "nothing";
 
   constructor(id: number, shape: Buffer, counts: Buffer) {
@@ -48,7 +50,7 @@ export class RankNode {
     return latin1Of(this.shape, this.#startOffset(at), this.#startOffset(at + 1));
   }
 
-  /** The slot that has the place. */
+  /** Returns the index of the slot that covers the sort key `place`. */
   find(place: Key): number {
     let low = 1;
     let high = this.length;
@@ -76,7 +78,7 @@ export class RankNode {
     });
   }
 
-  /** Without slots the node is deleted. */
+  /** Replaces all slots. A node without slots is deleted when the index is saved. */
   set slots(slots: readonly Slot[]) {
     const starts = slots.map(({ start }) => start).join("");
     let end = SLOT_BYTES * slots.length;

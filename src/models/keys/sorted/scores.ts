@@ -1,4 +1,4 @@
-/** Scores of sorted sets: in row keys, and as Redis 7.0 reads and prints them. */
+/** Encodes sorted set scores in row keys, and parses and prints them as Redis 7.0 does. */
 import { readKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 
@@ -7,7 +7,10 @@ const SIGN = 0x80000000;
 
 const bits = new DataView(new ArrayBuffer(SCORE_BYTES));
 
-/** The double, big-endian, with its sign bit flipped, or all bits if it is negative. -0 is 0. */
+/**
+ * Encodes a score as a sortable big-endian double: the sign bit is flipped, or all bits if the
+ * score is negative. -0 becomes 0.
+ */
 export function scoreKey(score: number): Key {
   bits.setFloat64(0, score + 0);
   const flip = score < 0 ? -1 : 0;
@@ -37,7 +40,7 @@ const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 const hexadecimal = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?$/i;
 const infinity = /^[+-]?inf(?:inity)?$/i;
 
-/** As C's strtod(), if it takes the whole text; otherwise NaN. */
+/** Parses a number like C's strtod(). Returns NaN unless the whole text is a number. */
 export function parseDouble(text: string): number {
   if (decimal.test(text)) return Number(text);
   if (infinity.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
@@ -47,14 +50,16 @@ export function parseDouble(text: string): number {
   return sign === "-" ? -size : size;
 }
 
-/** The same, but NaN also for a number that is too large or too small for a double. */
+/**
+ * Works like parseDouble(), but also returns NaN if the number overflows or underflows a double.
+ */
 export function parseScore(text: string): number {
   const score = parseDouble(text);
   if (score === 0) return /^[^ep]*[1-9]/i.test(text) ? Number.NaN : score;
   return Number.isFinite(score) || infinity.test(text) ? score : Number.NaN;
 }
 
-/** As C's "%.17g". */
+/** Formats a score like C's "%.17g". */
 export function scoreText(score: number): string {
   if (Number.isSafeInteger(score)) return String(score);
   if (!Number.isFinite(score)) return score > 0 ? "inf" : "-inf";

@@ -20,7 +20,7 @@ const key = "z";
 const long = "x".repeat(1_800);
 const inOrder = (a: Scored, b: Scored) => a.score - b.score || compareKeys(a.member, b.member);
 
-/** Fails when it is asked for more rows. */
+/** Wraps a view so that the test fails if too many rows are read. */
 function limited(view: ReadView, rows: number): ReadView {
   let left = rows;
   const take = () => assert.ok(--left >= 0, `more than ${rows} rows were read`);

@@ -1,11 +1,14 @@
 /**
- * The rows of a sorted set. Each member (members.ts) has two, beside those of rank-index.ts:
+ * Stores a sorted set. Apart from the rows of rank-index.ts, each member (members.ts) has two rows:
  *
  *   "m" member          its score, f64
- *   "s" score member    empty, or the member if it is long; score and member are its *place*
+ *   "s" score member    empty, or the member if it is long
  *
- * Long members with the same score and the same first bytes are *tied*: their rows are in the order
- * of their hashes. A reader sorts them, and takes the n-th of these rows for the n-th member.
+ * The encoded score followed by the member is the member's *sort key*, which variables call
+ * `place`.
+ *
+ * Long members with the same score and the same first bytes are *tied*: their rows are ordered by
+ * hash. A reader sorts these members and assigns the n-th member to the n-th row.
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { compareKeys, keyAfterPrefix, keyFromBytes } from "../../../base/key.ts";
@@ -25,13 +28,15 @@ export interface Scored {
   readonly score: number;
 }
 
-/** The places with start <= place < end. */
+/** A range of sort keys, which includes `start` and excludes `end`. */
 export interface Places {
   readonly start: Key;
   readonly end: Key;
 }
 
-/** Members in order: those of `places`, from one of its ends, without the first `skip`. */
+/**
+ * Selects up to `limit` members of a range, in either direction, after skipping the first `skip`.
+ */
 export interface Slice {
   readonly places: Places;
   readonly reverse: boolean;
@@ -48,7 +53,7 @@ export class SortedSet {
   readonly #order: Key;
   #index: RankIndex | undefined;
 
-  /** Changes must be made in `view`, and end with save(). */
+  /** To modify the set, pass the transaction as `view` and finish with save(). */
   constructor(view: ReadView, collection: Collection) {
     this.#view = view;
     this.collection = collection;
@@ -65,7 +70,7 @@ export class SortedSet {
     return row && asBuffer(row).readDoubleLE(0);
   }
 
-  /** `before` is the member's score until now. */
+  /** Adds or updates a member. `before` is its current score, or undefined if it is new. */
   set(tx: Transaction, { member, score }: Scored, before: number | undefined): void {
     const tail = memberTail(member);
     if (before !== undefined) this.#removePlace(tx, scoreKey(before) + tail);
@@ -76,18 +81,22 @@ export class SortedSet {
     this.#ranks.count(place, 1);
   }
 
-  /** Of a member that is there with this score. */
+  /** Removes a member, which must be in the set with exactly this score. */
   remove(tx: Transaction, { member, score }: Scored): void {
     const tail = memberTail(member);
     tx.delete(this.#members + tail);
     this.#removePlace(tx, scoreKey(score) + tail);
   }
 
-  /** The first member, for a caller that will remove it. Undefined: it has to be read(). */
+  /**
+   * Returns the lowest member from the header's cache, for a pop. If it returns undefined, use
+   * read().
+   */
   next(): Scored | undefined {
     if (this.size <= BLOCK_ROWS_MAX) return undefined;
     const { first } = this.#ranks;
-    // From the last known place, so that the scan does not pass the rows of earlier pops.
+    // Refill from the last cached key, so that the scan does not step over rows deleted by earlier
+    // pops.
     const left = first.isNearlyEmpty ? first.fill(this.#placesFrom(first.lowest ?? "")) : undefined;
     const place = first.lowest ?? left;
     if (place === undefined || place.length >= LONG_MEMBER_BYTES) return undefined;
@@ -123,7 +132,7 @@ export class SortedSet {
     return start < end ? this.rankOf(end) - this.rankOf(start) : 0;
   }
 
-  /** Members may be removed while it is read. */
+  /** Yields the members of a slice. The caller may remove members during the iteration. */
   *read(slice: Slice): Generator<Scored> {
     const near = slice.skip < BLOCK_ROWS_MAX ? slice : this.#afterSkip(slice);
     const limit = Math.min(near.skip + near.limit, this.size);
@@ -144,13 +153,13 @@ export class SortedSet {
     return this.read({ places: allPlaces, reverse: false, skip: 0, limit: this.size });
   }
 
-  /** The member with a rank that exists. */
+  /** Returns the member at `rank`, which must be within the set. */
   at(rank: number): Scored {
     const [found] = this.read({ places: allPlaces, reverse: false, skip: rank, limit: 1 });
     return found as Scored;
   }
 
-  /** In the order of the members, which a change of scores does not disturb. */
+  /** Returns one ZSCAN page. Pages are in member order, so score changes do not disturb a scan. */
   page(from: Key, limit: number): MemberPage<Scored> {
     const start = this.#members;
     const rows = [...this.#view.range(start + from, keyAfterPrefix(start), { limit: limit + 1 })];
@@ -164,7 +173,7 @@ export class SortedSet {
     return { items, next: rows[limit]?.[0].slice(start.length) };
   }
 
-  /** See sample() in members.ts. */
+  /** Returns up to `count` distinct random members. A negative count allows repeats. */
   sample(count: number, random: Random): Scored[] {
     const { size } = this;
     const all = () => this.all();
@@ -182,7 +191,9 @@ export class SortedSet {
     this.#ranks.count(place, -1);
   }
 
-  /** The same members, by a bound instead of a long skip. */
+  /**
+   * Uses the rank index to turn a long skip into a narrower range that selects the same members.
+   */
   #afterSkip({ places: { start, end }, reverse, skip, limit }: Slice): Slice {
     const places = reverse
       ? { start, end: this.#placeAt(this.rankOf(end) - skip) }
@@ -206,7 +217,7 @@ export class SortedSet {
     return start < end ? this.#view.range(this.#order + start, this.#order + end, options) : [];
   }
 
-  /** The rows with this prefix, each with the member that belongs in its position. */
+  /** Maps each row of a group of tied long members to the member that belongs at that position. */
   #tied(prefix: Key): ReadonlyMap<Key, Key> {
     const limit = new ResultLimit();
     const rows: Key[] = [];

@@ -1,4 +1,4 @@
-/** Sorted sets, as Redis 7 has them. A key that does not exist is an empty one. */
+/** Implements the sorted sets of Redis 7. A missing key behaves as an empty set. */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -14,7 +14,9 @@ import { allPlaces, SortedSet } from "./sorted-set.ts";
 import type { Scored } from "./sorted-set.ts";
 
 const type = keyTypes.zset;
-/** From this size on it pays to find out whether a removal takes all members. */
+/**
+ * The set size from which it is worth checking whether a removal can clear the whole set at once.
+ */
 const CLEARED_SIZE_MIN = 1_000;
 
 export function readSorted(view: ReadView, keys: KeyContext, key: Key): SortedSet | undefined {
@@ -31,20 +33,22 @@ export interface SortedAdd {
   readonly key: Key;
   readonly entries: readonly Scored[];
   readonly only?: "absent" | "present" | undefined;
-  /** For members that are there: the new score must be so. */
+  /**
+   * The GT or LT option: an existing member is updated only if its new score is greater or less.
+   */
   readonly onlyIf?: "greater" | "less" | undefined;
-  /** The scores are added to those that are there. */
+  /** Whether the given scores are added to the existing scores instead of replacing them. */
   readonly increments?: boolean;
 }
 
 export interface SortedAdded {
   readonly added: number;
   readonly updated: number;
-  /** Of the last entry that met the conditions. */
+  /** The resulting score of the last entry that met the conditions. */
   readonly score: number | undefined;
 }
 
-/** ZADD and ZINCRBY. */
+/** Implements ZADD and ZINCRBY. */
 export function addToSorted(tx: Transaction, keys: KeyContext, add: SortedAdd): SortedAdded {
   const { key, only, onlyIf, increments = false } = add;
   const set = new SortedSet(tx, Collection.open(tx, keys, { key, type }));
@@ -67,7 +71,7 @@ export function addToSorted(tx: Transaction, keys: KeyContext, add: SortedAdd): 
   return result;
 }
 
-/** ZREM: how many were there. */
+/** Implements ZREM. Returns the number of removed members. */
 export function removeFromSorted(
   tx: Transaction,
   keys: KeyContext,
@@ -84,7 +88,7 @@ export function removeFromSorted(
   return size - set.size;
 }
 
-/** ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX: how many were removed. */
+/** Implements ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX. Returns the number removed. */
 export function removeSortedRange(
   tx: Transaction,
   keys: KeyContext,
@@ -107,7 +111,7 @@ export interface SortedPop {
   readonly count: number;
 }
 
-/** ZPOPMIN and ZPOPMAX. */
+/** Implements ZPOPMIN and ZPOPMAX. */
 export function popFromSorted(tx: Transaction, keys: KeyContext, pop: SortedPop): Scored[] {
   const set = findSorted(tx, keys, pop.key);
   if (set === undefined || pop.count === 0) return [];
@@ -121,7 +125,7 @@ export function popFromSorted(tx: Transaction, keys: KeyContext, pop: SortedPop)
   return entries;
 }
 
-/** ZRANGE in all its forms. */
+/** Implements ZRANGE and its variants. */
 export function sortedRange(set: SortedSet | undefined, query: RangeQuery): Scored[] {
   return set === undefined ? [] : listScored(set.read(sliceOf(set, query)));
 }
@@ -137,7 +141,10 @@ export function listScored(entries: Iterable<Scored>): Scored[] {
   return list;
 }
 
-/** Replaces a key of any type by these different members; without any it is deleted. */
+/**
+ * Replaces a key of any type with a sorted set of distinct `entries`, or deletes it if there are
+ * none.
+ */
 export function storeSorted(
   tx: Transaction,
   keys: KeyContext,

@@ -1,6 +1,6 @@
 /**
- * One consumer group during one command: its consumers and its pending entries. A pending entry has
- * two rows, one in the group's order and one in its consumer's, and is counted in both.
+ * Gives one command access to a consumer group's consumers and pending entries. Each pending entry
+ * has a row in the group's index and a row in its consumer's index, and is counted in both.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { keyAfterPrefix, keyU48 } from "../../../base/key.ts";
@@ -25,8 +25,8 @@ export type GroupPosition = Pick<GroupState, "lastId" | "entriesRead">;
 
 const noBytes = new Uint8Array(0);
 /**
- * At least the size of the rows of a consumer or a pending entry, without names. A full disk
- * accepts them, because entries must be delivered before they can be trimmed.
+ * An upper bound on the rows of a consumer or pending entry, excluding names. These writes are
+ * allowed on a full disk, because entries must be delivered before they can be trimmed.
  */
 const DELIVERY_BYTES = 160;
 
@@ -48,7 +48,7 @@ export class ConsumerGroup {
     return Array.from(rows, ([, row]) => new ConsumerGroup(stream, decodeGroup(row)));
   }
 
-  /** The name must be free. The group exists after save(). */
+  /** Creates a group, which is stored by save(). No other group may have this name. */
   static create(stream: Stream, name: Key, position: GroupPosition): ConsumerGroup {
     const number = stream.state.nextNumber++;
     return new ConsumerGroup(stream, { name, number, ...position, pending: 0, consumers: 0 });
@@ -88,7 +88,9 @@ export class ConsumerGroup {
     return consumer;
   }
 
-  /** XGROUP DELCONSUMER: how many pending entries went with it. */
+  /**
+   * Implements XGROUP DELCONSUMER. Returns the number of pending entries deleted with the consumer.
+   */
   deleteConsumer(tx: Transaction, name: Key): number {
     const consumer = this.consumer(name);
     if (consumer === undefined) return 0;
@@ -109,7 +111,7 @@ export class ConsumerGroup {
     return row && decodePending(id, row);
   }
 
-  /** Of one consumer, or of all. */
+  /** Yields the pending entries in a range, for `consumer` or, by default, for the whole group. */
   *pendingIn(range: IdRange, consumer?: Consumer): Generator<PendingEntry, void> {
     const prefix = consumer === undefined ? this.#pendingRow("") : this.#ownedBy(consumer);
     for (const [id, row] of rowsById(this.stream.view, prefix, range)) {
@@ -117,7 +119,7 @@ export class ConsumerGroup {
     }
   }
 
-  /** Its consumer must exist. Another consumer that has the entry loses it. */
+  /** Stores a pending entry, taking it from any previous consumer. The new consumer must exist. */
   putPending(tx: Transaction, entry: PendingEntry): void {
     const before = this.pending(entry.id);
     if (before?.consumer !== entry.consumer) {
@@ -128,7 +130,7 @@ export class ConsumerGroup {
     tx.useReserve(DELIVERY_BYTES + entry.consumer.length);
   }
 
-  /** Returns whether it was pending. */
+  /** Removes an entry from the pending list. Returns whether it was pending. */
   deletePending(tx: Transaction, id: StreamId): boolean {
     const entry = this.pending(id);
     if (entry === undefined) return false;
@@ -137,14 +139,16 @@ export class ConsumerGroup {
     return true;
   }
 
-  /** XGROUP DESTROY. */
+  /** Implements XGROUP DESTROY. */
   destroy(tx: Transaction): void {
     tx.delete(groupRow(this.stream, this.state.name));
     tx.deleteRange(this.#prefix, keyAfterPrefix(this.#prefix));
     this.stream.save(tx, "xgroup-destroy");
   }
 
-  /** Ends a change. See Collection.save(). */
+  /**
+   * Writes the changed consumers, the group and the stream's header, and queues the notification.
+   */
   save(tx: Transaction, event?: string): void {
     for (const [name, each] of this.#changed) tx.put(this.#consumerRow(name), encodeConsumer(each));
     tx.put(groupRow(this.stream, this.state.name), encodeGroup(this.state));

@@ -9,13 +9,13 @@ import type { PendingEntry, StreamState } from "./stream-rows.ts";
 import type { StreamEntry } from "./stream.ts";
 
 export const UNKNOWN = -1;
-/** XAUTOCLAIM looks at so many pending entries for each one that it may return. */
+/** XAUTOCLAIM scans this many pending entries for each entry that it may return. */
 const ATTEMPTS_PER_ENTRY = 10;
 
 export interface GroupRead {
   readonly consumer: Key;
   readonly count: number;
-  /** The entries do not become pending. */
+  /** The NOACK option: delivered entries are not added to the pending list. */
   readonly noAck: boolean;
   readonly limit: ResultLimit;
 }
@@ -37,7 +37,9 @@ export function deliverNew(tx: Transaction, group: ConsumerGroup, read: GroupRea
   return entries;
 }
 
-/** XREADGROUP with an id: the consumer's pending entries after it. */
+/**
+ * Implements XREADGROUP with an id, which redelivers the consumer's pending entries after that id.
+ */
 export function deliverAgain(
   tx: Transaction,
   group: ConsumerGroup,
@@ -57,7 +59,7 @@ export function deliverAgain(
   return entries;
 }
 
-/** XACK: how many were pending. */
+/** Implements XACK. Returns the number of entries that were pending. */
 export function acknowledge(tx: Transaction, group: ConsumerGroup, ids: readonly StreamId[]) {
   const count = ids.filter((id) => group.deletePending(tx, id)).length;
   if (count > 0) group.save(tx);
@@ -90,16 +92,18 @@ export function idleMs({ stream }: ConsumerGroup, entry: PendingEntry): number {
 export interface Claim {
   readonly consumer: Key;
   readonly minIdleMs: number;
-  /** It does not count as a delivery. */
+  /** The JUSTID option: the claim does not increase the delivery count. */
   readonly justIds: boolean;
-  /** Also takes entries that are not pending. */
+  /** The FORCE option: entries are claimed even if they are not pending. */
   readonly force?: boolean;
-  /** These two are ignored if negative, and a time also if it is in the future. */
+  /** Overrides for the delivery time and count. Negative values and future times are ignored. */
   readonly deliveredAt?: number;
   readonly deliveries?: number;
 }
 
-/** XCLAIM: the ids that were claimed. The group advances to `lastId`. */
+/**
+ * Implements XCLAIM and returns the claimed ids. The group advances to `lastId` if that is higher.
+ */
 export function claimEntries(
   tx: Transaction,
   group: ConsumerGroup,
@@ -178,7 +182,10 @@ function hasGapsFrom({ length, state }: StreamCounters, id: StreamId): boolean {
   return length > 0 && state.maxDeletedId >= state.firstId && state.maxDeletedId >= id;
 }
 
-/** How many entries were ever added up to an id. It is only known at the ends of the stream. */
+/**
+ * Returns the number of entries ever added up to `id`, or UNKNOWN unless `id` is at an end of the
+ * stream.
+ */
 export function addedUpTo(stream: StreamCounters, id: StreamId): number {
   const { entriesAdded, firstId, lastId } = stream.state;
   if (id > lastId) return UNKNOWN;

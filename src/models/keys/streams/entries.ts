@@ -11,7 +11,10 @@ import type { Trim } from "./stream.ts";
 
 export interface NewEntry {
   readonly key: Key;
-  /** A whole id; its first part, to get the next sequence number; or none, to use the clock. */
+  /**
+   * A full id, or only its milliseconds to get the next sequence number, or undefined to use the
+   * clock.
+   */
   readonly id: Key | undefined;
   readonly fields: readonly Uint8Array[];
   readonly onlyIfExists?: boolean;
@@ -19,7 +22,10 @@ export interface NewEntry {
   readonly blockEntries?: number;
 }
 
-/** XADD: the id, unless the stream had to exist and does not. */
+/**
+ * Implements XADD. Returns the new id, or undefined if `onlyIfExists` is set and the stream is
+ * missing.
+ */
 export function addEntry(tx: Transaction, keys: KeyContext, entry: NewEntry): StreamId | undefined {
   const { key, fields, trim, onlyIfExists = false } = entry;
   if (entry.id === lowestId) {
@@ -49,14 +55,14 @@ function newId({ state, now }: Stream, wanted: Key | undefined): StreamId {
   );
 }
 
-/** XDEL: how many existed. */
+/** Implements XDEL. Returns the number of deleted entries. */
 export function deleteEntries(tx: Transaction, stream: Stream, ids: readonly StreamId[]): number {
   const deleted = ids.filter((id) => stream.delete(tx, id)).length;
   if (deleted > 0) stream.save(tx, "xdel");
   return deleted;
 }
 
-/** XTRIM: how many were removed. */
+/** Implements XTRIM. Returns the number of removed entries. */
 export function trimStream(tx: Transaction, stream: Stream, trim: Trim): number {
   const removed = stream.trim(tx, trim);
   if (removed > 0) stream.save(tx, "xtrim");
@@ -67,11 +73,11 @@ export interface StreamPosition {
   readonly key: Key;
   readonly id: StreamId;
   readonly entriesAdded: number | undefined;
-  /** 0-0: unchanged. */
+  /** The new highest deleted id. The id 0-0 leaves it unchanged. */
   readonly maxDeletedId: StreamId;
 }
 
-/** XSETID. */
+/** Implements XSETID. */
 export function setStreamId(tx: Transaction, keys: KeyContext, position: StreamPosition): void {
   const stream = Stream.find(tx, keys, position.key);
   if (stream === undefined) throw new KeyError(noSuchKey);

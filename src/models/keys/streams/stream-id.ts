@@ -14,23 +14,26 @@ export const highestPart = "\xff".repeat(PART_BYTES);
 export const lowestId: StreamId = lowestPart + lowestPart;
 export const highestId: StreamId = highestPart + highestPart;
 
-/** Both ends are included. */
+/** A range of stream ids that includes both `start` and `end`. */
 export interface IdRange {
   readonly start: StreamId;
   readonly end: StreamId;
-  /** Most results; may be infinite. */
+  /** The maximum number of results, which may be Infinity. */
   readonly count: number;
   readonly reverse?: boolean;
 }
 
 export const allIds: IdRange = { start: lowestId, end: highestId, count: Number.POSITIVE_INFINITY };
 
-/** Half of an id, from a number below 2^48. */
+/** Encodes a number below 2^48 as the milliseconds or the sequence number of an id. */
 export function idPart(value: number): Key {
   return `\0\0${keyU48(value)}`;
 }
 
-/** Reads "ms-seq", or "ms" with the given sequence number. Undefined: it is invalid. */
+/**
+ * Parses "ms-seq", or "ms" with the given sequence number. Returns undefined if the text is
+ * invalid.
+ */
 export function parseId(text: string, sequence = lowestPart): StreamId | undefined {
   const dash = text.indexOf("-");
   const first = parsePart(dash < 0 ? text : text.slice(0, dash));

@@ -9,20 +9,23 @@ import type { IdRange, StreamId } from "./stream-id.ts";
 /** The stream's part of the key's header. */
 export interface StreamState {
   lastId: StreamId;
-  /** 0-0 in an empty stream. */
+  /** The id of the first entry, or 0-0 if the stream is empty. */
   firstId: StreamId;
   /** The highest id that XDEL has removed. */
   maxDeletedId: StreamId;
-  /** A copy of the first closed block; its count is 0 if there is none. */
+  /**
+   * The last id and entry count of the first closed block. The count is 0 if there is no closed
+   * block.
+   */
   headLastId: StreamId;
   headCount: number;
-  /** Entries in the open block, and how many were added to it. */
+  /** The number of entries in the open block. `openAdded` also counts those deleted since. */
   openCount: number;
   openAdded: number;
-  /** The size of those added, up to the limit of a block. */
+  /** The bytes added to the open block, capped at the block size limit. */
   openBytes: number;
   entriesAdded: number;
-  /** For groups and consumers. */
+  /** The next internal number to assign to a group or a consumer. */
   nextNumber: number;
 }
 
@@ -30,7 +33,7 @@ export interface GroupState {
   readonly name: Key;
   readonly number: number;
   lastId: StreamId;
-  /** -1: unknown. */
+  /** The number of entries that the group has read, or -1 if that is unknown. */
   entriesRead: number;
   pending: number;
   consumers: number;
@@ -39,7 +42,7 @@ export interface GroupState {
 export interface Consumer {
   readonly name: Key;
   readonly number: number;
-  /** Unix ms. */
+  /** The time at which the consumer was last seen, in Unix ms. */
   seenAt: number;
   pending: number;
 }
@@ -48,7 +51,7 @@ export interface Consumer {
 export interface PendingEntry {
   readonly id: StreamId;
   readonly consumer: Key;
-  /** Unix ms. */
+  /** The time of the last delivery, in Unix ms. */
   readonly deliveredAt: number;
   readonly deliveries: number;
 }
@@ -161,7 +164,7 @@ export function encodePending(entry: PendingEntry): Buffer {
   return bytes;
 }
 
-/** The rows whose keys are `prefix` and an id in the range, by that id. */
+/** Yields [id, value] for the rows whose key is `prefix` followed by an id in the range. */
 export function* rowsById(view: ReadView, prefix: Key, range: IdRange): Generator<Row, void> {
   const { start, end, count, reverse = false } = range;
   if (start > end || count <= 0) return;

@@ -21,15 +21,21 @@ import type { StreamState } from "./stream-rows.ts";
 
 export const BLOCK_ENTRIES = 100;
 export const BLOCK_ENTRIES_MAX = 10_000;
-/** Of names and values. It limits what approximate trimming keeps of large entries. */
+/**
+ * The limit on a block's field names and values. It bounds the extra data that approximate trimming
+ * keeps.
+ */
 const BLOCK_BYTES = 4096;
-/** Deleted ranges slow down all reads until the next flush. */
+/**
+ * Up to this many rows are deleted singly, because range deletes slow down all reads until the next
+ * flush.
+ */
 const POINT_DELETES_MAX = 64;
 const type = keyTypes.stream;
 
 export interface StreamEntry {
   readonly id: StreamId;
-  /** Names and values in turn. Undefined for a pending entry that was deleted. */
+  /** Alternating field names and values, or undefined for a pending entry that was deleted. */
   readonly fields: readonly Uint8Array[] | undefined;
 }
 
@@ -38,7 +44,7 @@ export interface Trim {
   readonly maxLength: number;
   readonly minId: StreamId;
   readonly isApproximate: boolean;
-  /** Most entries to remove; infinite unless it is approximate. */
+  /** The maximum number of entries to remove. It is Infinity for an exact trim. */
   readonly limit: number;
 }
 
@@ -51,13 +57,13 @@ interface Block {
 export class Stream {
   readonly view: ReadView;
   readonly state: StreamState;
-  /** Unix ms. */
+  /** The wall-clock time of the command, in Unix ms. */
   readonly now: number;
   readonly #collection: Collection;
   readonly #entries: Key;
   readonly #blocks: Key;
 
-  /** These three are those of Collection. */
+  /** Opens a stream for reading. Returns undefined if the key does not exist. Throws WRONGTYPE. */
   static read(view: ReadView, keys: KeyContext, key: Key): Stream | undefined {
     const collection = Collection.read(view, keys, { key, type });
     return collection && new Stream(view, collection, keys.now);
@@ -113,7 +119,7 @@ export class Stream {
     return this.range({ ...allIds, count: 1, reverse: true })[0];
   }
 
-  /** The id must be above the last one. */
+  /** Appends an entry, whose id must be greater than the stream's last id. */
   append(tx: Transaction, { id, fields = [] }: StreamEntry, blockEntries = BLOCK_ENTRIES): void {
     const { state } = this;
     let bytes = 0;
@@ -161,7 +167,7 @@ export class Stream {
     return length - this.length;
   }
 
-  /** The id must not be below that of the last entry. */
+  /** Sets the stream's last id, which must not be less than the id of its last entry. */
   setLastId(tx: Transaction, id: StreamId): void {
     // New entries belong to the open block, so no closed block may end above the id.
     const [block] = this.#blocksFrom(id);
@@ -173,13 +179,16 @@ export class Stream {
     this.state.lastId = id;
   }
 
-  /** See Collection.save(). */
+  /** Writes the stream's header and queues the keyspace notification. */
   save(tx: Transaction, event: string | undefined): void {
     this.#collection.state = encodeState(this.state);
     this.#collection.save(tx, event);
   }
 
-  /** Whether the whole block goes, after `removed` entries before it. */
+  /**
+   * Returns whether the trim removes this whole block, given that it removes `removed` earlier
+   * entries.
+   */
   #isTrimmed({ lastId, count }: Block, trim: Trim, removed: number): boolean {
     if (removed + count > trim.limit) return false;
     return this.length - removed - count >= trim.maxLength || lastId < trim.minId;
@@ -196,7 +205,8 @@ export class Stream {
     }
     const end = `${last.lastId}\0`;
     const [next] = this.#idsFrom(end, 1);
-    // The range ends where the next one will start, so that the store can merge them.
+    // End the deleted range where the next trim's range will start, so that the store can merge
+    // them.
     const entriesEnd = this.#entries + (next ?? end);
     if (removed > POINT_DELETES_MAX) tx.deleteRange(this.#entries + state.firstId, entriesEnd);
     else for (const id of this.#idsFrom(state.firstId, removed)) tx.delete(this.#entries + id);
@@ -233,7 +243,7 @@ export class Stream {
     return Array.from(rows, ([id]) => id);
   }
 
-  /** Starts with the block that has the id. */
+  /** Yields the blocks in order, starting with the block that contains the id `start`. */
   *#blocksFrom(start: StreamId): Generator<Block, void> {
     for (const [lastId, row] of rowsById(this.view, this.#blocks, { ...allIds, start })) {
       yield { lastId, count: asBuffer(row).readUInt16LE(), isOpen: false };
