@@ -75,7 +75,7 @@ export class CronosError extends Error {
   }
 }
 
-/** Whether `error` is a CronosError, with this code if one is given. */
+/** Returns whether `error` is a CronosError, with this code if one is given. */
 export function isCronosError(error: unknown, code?: ErrorCode): error is CronosError {
   return error instanceof CronosError && (code === undefined || error.code === code);
 }

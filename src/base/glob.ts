@@ -17,7 +17,7 @@ const BACKSLASH = 0x5c;
 const CARET = 0x5e;
 const MINUS = 0x2d;
 
-/** Whether `pattern` matches all of `text`. */
+/** Returns whether `pattern` matches all of `text`. */
 export function globMatches(pattern: string, text: string): boolean {
   let inPattern = 0;
   let inText = 0;

@@ -24,7 +24,7 @@ export function outcomeOf(error: unknown): Outcome {
   return wasRun === false ? "not run" : "done";
 }
 
-/** Whether the call has provably changed nothing, so that it may be sent again. */
+/** Returns whether the call has provably changed nothing, so that it may be sent again. */
 export function wasNotRun(error: unknown): boolean {
   const outcome = outcomeOf(error);
   return outcome === "not run" || outcome === "moved";

@@ -107,7 +107,7 @@ export function findFault(text: string): number {
   }
 }
 
-/** The position of the error in an invalid string. */
+/** Returns the position of the error in an invalid string. */
 function endOfString(text: string, start: number): number {
   begun.lastIndex = start;
   return start + (begun.exec(text)?.[0].length ?? 0);

@@ -6,7 +6,7 @@
  *   wire type 0    varint: 7 bits per byte, least significant first, high bit = more follow;
  *                  a negative int64 is its two's complement, ten bytes
  *   wire type 1    8 bytes        wire type 5    4 bytes
- *   wire type 2    varint length, then so many bytes (text, bytes, a message, packed numbers)
+ *   wire type 2    varint length, then that many bytes (text, bytes, a message, packed numbers)
  *
  * Numbers are JavaScript numbers: exact within ±2^53, rounded beyond.
  */

@@ -3,7 +3,7 @@
  */
 import { createHash } from "node:crypto";
 
-/** The 32 bytes of the hash, as a binary string. */
+/** Returns the 32 bytes of the hash, as a binary string. */
 export function sha256(bytes: string): string {
   return createHash("sha256").update(bytes, "latin1").digest().toString("latin1");
 }

@@ -19,7 +19,7 @@ test("thrownTrace() has the stack of each cause", () => {
   for (const [thrown] of oddThrows) assert.notEqual(thrownTrace(thrown), "");
 });
 
-test("thrownStack() keeps frames and causes behind a long message, and never throws", () => {
+test("thrownStack() keeps frames and causes after a long message, and never throws", () => {
   const error = new Error("x".repeat(1e6), { cause: new TypeError("refused") });
   const stack = thrownStack(error) ?? "";
   assert.match(stack, /^Error: x{493}…\n {4}at .*\nCaused by TypeError: refused\n {4}at /s);

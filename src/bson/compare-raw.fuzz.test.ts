@@ -29,7 +29,7 @@ test("compareRaw() has the order of compareValues()", () => {
   );
 });
 
-test("compareUtf8() finds a difference behind a long common prefix", () => {
+test("compareUtf8() finds a difference after a long common prefix", () => {
   const ends = ["", "a", "b".repeat(2_000), "\uffff", "😀"];
   for (const length of [1_023, 1_024, 1_025, 2_047, 2_048]) {
     const texts = ends.map((end) => "x".repeat(length) + end);

@@ -69,7 +69,7 @@ export function compareUnlessLong(
   }
 }
 
-/** Whether the values are the same to MongoDB: 5 and 5.0 are, {a, b} and {b, a} are not. */
+/** Returns whether the values are the same to MongoDB: 5 and 5.0 are, {a, b} and {b, a} are not. */
 export function areEqual(
   a: BsonValue | undefined,
   b: BsonValue | undefined,

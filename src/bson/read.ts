@@ -82,7 +82,7 @@ export class Elements implements RawValue {
     return readValue(this);
   }
 
-  /** Whether the element has this name, given as UTF-8. */
+  /** Returns whether the element has this name, given as UTF-8. */
   isNamed(name: Uint8Array): boolean {
     const { nameAt: start } = this;
     const { length } = name;

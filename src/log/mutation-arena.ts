@@ -132,7 +132,7 @@ export class MutationArena {
     this.#mutationCount = mark.mutationCount;
   }
 
-  /** The encoded mutations, in order: the chunks of a LogAppend. */
+  /** Returns the encoded mutations, in order: the chunks of a LogAppend. */
   chunks(): Uint8Array[] {
     const chunks: Uint8Array[] = [];
     for (const { buffer, start, end } of this.#full) {

@@ -120,7 +120,7 @@ export function chainProblem(
   return undefined;
 }
 
-/** Whether the bytes from `start` to `end` are all zero. */
+/** Returns whether the bytes from `start` to `end` are all zero. */
 export function isBlank(bytes: Uint8Array, start: number, end: number): boolean {
   for (let at = start; at < end; at++) if (bytes[at] !== 0) return false;
   return true;

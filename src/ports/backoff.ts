@@ -19,7 +19,7 @@ export interface RetryRule extends Backoff {
 /** Caps the backoff factor. An infinite factor would turn a delay of 0 into NaN. */
 const DOUBLINGS_MAX = 40;
 
-/** The delay before the next retry, after `retries` earlier ones. */
+/** Returns the delay before the next retry, after `retries` earlier ones. */
 export function backoffMs({ firstMs, maxMs = firstMs }: Backoff, retries: number): number {
   return Math.min(firstMs * 2 ** Math.min(retries, DOUBLINGS_MAX), maxMs);
 }

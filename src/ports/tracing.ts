@@ -79,7 +79,7 @@ export async function inSpan<T>(
   }
 }
 
-/** The active span, if it is sampled and has not ended. */
+/** Returns the active span, if it is sampled and has not ended. */
 export function recordingSpan(): Span | undefined {
   const span = isTracing() ? trace.getActiveSpan() : undefined;
   return span?.isRecording() === true ? span : undefined;

@@ -1,6 +1,6 @@
 /**
  * Finds the stream of a shard, or creates it. While the servers elect a leader, of JetStream or of
- * this stream, they drop requests or answer that they are unavailable. Both requests can be sent
+ * this stream, they drop requests or reply that they are unavailable. Both requests can be sent
  * any number of times, so they are repeated until the election is over.
  */
 import { JetStreamApiCodes, JetStreamApiError } from "@nats-io/jetstream";
@@ -40,7 +40,7 @@ export interface StreamServers {
   readonly clock: Clock;
   /** Returns the JetStream stream API with a request timeout of `timeoutMs`. */
   readonly streams: (timeoutMs: number) => Promise<Pick<StreamAPI, "add" | "info">>;
-  /** Called once if the servers answer that they have no leader. */
+  /** Called once if the servers reply that they have no leader. */
   readonly warn?: ((message: string) => void) | undefined;
 }
 

@@ -57,7 +57,7 @@ export class FencedRuns {
     return this.#runs.length;
   }
 
-  /** The run that holds the record. */
+  /** Returns the run that holds the record. */
   runOf(index: LogIndex): FencedRun {
     return must(
       this.#runs.findLast((run) => run.nextIndex <= index),

@@ -142,7 +142,7 @@ test("JetstreamLog.read() reports a changed record as CORRUPTION", async () => {
   await assert.rejects(indexes(log, 10), /corrupt at sequence 25: checksum/);
 });
 
-test("JetstreamLog.append() refuses a record over the limit, and goes on", async () => {
+test("JetstreamLog.append() refuses a record over the limit, and stays usable", async () => {
   const { log } = await open(new SimulatedStream());
   const chunks = [Buffer.alloc(log.bodyBytesMax + 1)];
   const appending = log.append({ ...recordOf(1), chunks });
@@ -216,7 +216,7 @@ test("JetstreamLog.stats() and onSync() report durable appends", async () => {
   assert.equal(stats.headIndex, 3);
 });
 
-test("openStreamLog() succeeds whichever request for the state gets no answer", async (t) => {
+test("openStreamLog() succeeds whichever request for the state gets no reply", async (t) => {
   for (let lost = 0, hasLost = true; hasLost; lost++) {
     const stream = new SimulatedStream();
     await fill((await open(stream)).log, 1, 3);

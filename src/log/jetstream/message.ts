@@ -20,7 +20,7 @@ export interface PlacedRecord extends DecodedRecord {
   readonly fence: number;
 }
 
-/** A CORRUPTION error that names the stream and the sequence. */
+/** Returns a CORRUPTION error that names the stream and the sequence. */
 export function streamCorruption(stream: string, sequence: number, problem: string): CronosError {
   return new CronosError(
     "CORRUPTION",
@@ -50,7 +50,7 @@ export function successionProblem(record: PlacedRecord, before: PlacedRecord): s
   return chainProblem(record, { index: before.record.index, crc: before.crc });
 }
 
-/** Whether the message claims to be a fence; fenceOf() verifies it. */
+/** Returns whether the message claims to be a fence; fenceOf() verifies it. */
 export function isFence(message: StreamMessage): boolean {
   return message.fence === 0 && message.data.length > 0;
 }

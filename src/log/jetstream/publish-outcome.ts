@@ -22,7 +22,7 @@ const refusalCodes: ReadonlyMap<number, ErrorCode> = new Map<number, ErrorCode>(
 
 const FULL_ADVICE = "; the NATS servers are full. If that lasts, allow JetStream more storage";
 
-/** The outcome of a publish to `stream` that ended with `error`. */
+/** Returns the outcome of a publish to `stream` that ended with `error`. */
 export function outcomeOfError(stream: string, error: unknown): PublishOutcome {
   if (error instanceof JetStreamApiError && isOutOfTurn(error)) return { kind: "out of turn" };
   const code = certainCode(error);

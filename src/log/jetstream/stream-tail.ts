@@ -63,7 +63,7 @@ export async function readTail(stream: ShardStream, clock: Clock): Promise<Strea
   return { ...bounds, fenceSequence: head.fence, fence, head };
 }
 
-/** Sequence at which a record written under a fence must be. */
+/** Returns the stream sequence of record `index`, given the fence under which it was written. */
 export function sequenceUnderFence(
   fence: { readonly sequence: number; readonly nextIndex: number },
   index: number,
@@ -114,7 +114,7 @@ async function headOfFence(
   return head;
 }
 
-/** The fence that the newest record names, unless it was trimmed away. */
+/** Returns the fence that the newest record names, unless it was trimmed away. */
 async function fenceOfHead(
   stream: ShardStream,
   clock: Clock,

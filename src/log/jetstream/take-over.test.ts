@@ -101,7 +101,7 @@ test("takeOver() of two at once leaves one writer", async () => {
   assert.ok(kept.length >= 1);
 });
 
-test("takeOver() without answers gives up with UNAVAILABLE", async () => {
+test("takeOver() without replies gives up with UNAVAILABLE", async () => {
   const faults = { ...noFaults, noAnswerToRead: 1 };
   const taking = take(new SimulatedStream(), claimOf(1, "a"), faults);
   await assert.rejects(taking, (error) => isCronosError(error, "UNAVAILABLE"));

@@ -177,7 +177,7 @@ export class SegmentLog implements Log {
     await this.#appender.close();
   }
 
-  /** The writes with the records from `from` to `until`, which are in one segment. */
+  /** Returns the writes with the records from `from` to `until`, which are in one segment. */
   #writes(from: number, until: number, chainBefore?: number): AsyncIterable<ScannedWrite> {
     const segment = this.#segments.findLast(({ firstIndex }) => firstIndex <= from);
     if (segment === undefined) {

@@ -158,7 +158,7 @@ export class SegmentScanner {
   }
 }
 
-/** The position of the log after `decoded`. */
+/** Returns the position of the log after `decoded`. */
 export function positionAfter(decoded: DecodedRecord): LogPosition {
   const { index, time, epoch } = decoded.record;
   return { index, chain: decoded.crc, time, epoch };

@@ -95,7 +95,7 @@ export async function readSegmentTail(
   }
 }
 
-/** The error for bytes of a log file that fail a check. */
+/** Returns the error for bytes of a log file that fail a check. */
 export function corruption(path: string, offset: number, problem: string): CronosError {
   return new CronosError(
     "CORRUPTION",
@@ -120,7 +120,7 @@ function refuseDurableLoss(
   throw corruption(path, step.offset, `${step.problem ?? "zeros instead of a write"}, ${evidence}`);
 }
 
-/** Whether a sector of the unreadable part was never written. */
+/** Returns whether a sector of the unreadable part was never written. */
 async function isTornWrite(file: DiskFile, fault: ScanFault, size: number): Promise<boolean> {
   if (fault.writeEnd > size) return true;
   const bytes = Buffer.allocUnsafeSlow(fault.writeEnd - fault.offset);

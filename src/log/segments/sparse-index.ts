@@ -41,7 +41,7 @@ export class SparseIndex {
     this.#entries.splice(at, 0, start);
   }
 
-  /** The entries around the write that holds record `index`. */
+  /** Returns the entries around the write that holds record `index`. */
   around(index: number): { readonly before?: ScanStart; readonly after?: ScanStart } {
     // An entry's index is that of the last record before its write.
     const at = this.#countUpTo(index - 1);
@@ -54,7 +54,7 @@ export class SparseIndex {
     this.#entries = [];
   }
 
-  /** How many entries have an index up to `index`. */
+  /** Returns how many entries have an index up to `index`. */
   #countUpTo(index: number): number {
     return partitionPoint(this.#entries, (entry) => entry.index <= index);
   }

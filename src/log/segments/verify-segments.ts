@@ -194,8 +194,8 @@ class SegmentVerification {
   }
 
   /**
-   * Whether opening would treat `stop` as the end of the log, torn or not, if there were no damage
-   * before `known`: faults there are reported already.
+   * Returns whether opening the log would treat `stop` as its end, torn or not. Damage before
+   * `known` is ignored, because it has already been reported.
    */
   async #isTail(
     header: SegmentHeader,

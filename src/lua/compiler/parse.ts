@@ -75,12 +75,12 @@ function inLuaWords(message: string): string {
     .replace(/^<name> expected/, "'<name>' expected");
 }
 
-/** The offset after a node's last character. */
+/** Returns the offset after a node's last character. */
 export function endOf(node: Node): number {
   return (node as Node & { readonly range: readonly [number, number] }).range[1];
 }
 
-/** The value of a string literal that the parser has accepted. */
+/** Returns the value of a string literal that the parser has accepted. */
 export function stringValue(literal: string): string {
   const raw = literal.replaceAll(/\r\n?|\n\r?/g, "\n");
   if (raw.startsWith("[")) {

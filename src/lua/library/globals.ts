@@ -55,7 +55,7 @@ export function createGlobals(ofHost: Readonly<Record<string, Value>>): Table {
   return globals.set("_G", globals);
 }
 
-/** A read-only table of variables, in which reading an unknown name is an error. */
+/** Returns a read-only table of variables, in which reading an unknown name is an error. */
 export function strictTable(fields: Readonly<Record<string, Value>>): Table {
   const table = readOnlyTable(fields);
   table.metatable = readOnlyTable({ __index: unknownGlobal });

@@ -7,7 +7,7 @@ const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?/i;
 const hexadecimal = /^[+-]?0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?/i;
 const notFinite = /^[+-]?(?:(nan)|inf(?:inity)?)/i;
 
-/** The number at the start of the text, and its length. */
+/** Returns the number at the start of the text, and its length. */
 export function readNumber(text: string): readonly [value: number, length: number] | undefined {
   const sign = text.startsWith("-") ? -1 : 1;
   const hex = hexadecimal.exec(text);

@@ -95,7 +95,7 @@ export function errorAt(site: Site | undefined, message: string): LuaError {
   return new LuaError(withPosition(message, site), site);
 }
 
-/** An error of a library function, at the position of its call. */
+/** Returns an error of a library function, at the position of its call. */
 export function libraryError(message: string): LuaError {
   return errorAt(state.site, message);
 }

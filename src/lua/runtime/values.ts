@@ -110,7 +110,7 @@ export class Table {
     return low;
   }
 
-  /** The position at which a traversal continues after a key; -1 if the key is unknown. */
+  /** Returns the position at which a traversal continues after a key; -1 if the key is unknown. */
   positionAfter(key: Value): number {
     if (key === undefined) return 0;
     if (typeof key === "number" && this.#isItem(key)) return key;
@@ -118,7 +118,7 @@ export class Table {
     return at < 0 ? -1 : this.items.length + at / 2 + 1;
   }
 
-  /** The first key with a value at or after a position. */
+  /** Returns the first key with a value at or after a position. */
   entryFrom(position: number): readonly [Value, Value] | undefined {
     const { items } = this;
     let at = position;
@@ -134,7 +134,7 @@ export class Table {
     return undefined;
   }
 
-  /** All keys that have a value. */
+  /** Returns all keys that have a value. */
   keys(): Value[] {
     const { items } = this;
     const entries = this.#entries ?? noValues;

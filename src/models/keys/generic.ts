@@ -45,7 +45,7 @@ import {
 } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
 
-/** The key's type, or undefined when it does not exist. */
+/** Returns the key's type, or undefined when it does not exist. */
 export function typeOfKey(view: ReadView, keys: KeyContext, key: Key): KeyType | undefined {
   const row = readHeader(view, keys, key);
   return row === undefined ? undefined : headerType(row);
@@ -213,7 +213,7 @@ export function removeAllKeys(tx: Transaction, space: Keyspace): void {
   tx.delete(space.countKey);
 }
 
-/** FLUSHALL: removes every key of every namespace. */
+/** Implements FLUSHALL. Removes every key of every namespace. */
 export function removeKeysEverywhere(tx: Transaction): void {
   tx.deleteRange(keysPrefix, keysPrefixEnd);
   tx.deleteRange(countPrefix, countPrefixEnd);

@@ -114,7 +114,7 @@ export function setFields(
   return added;
 }
 
-/** HSETNX: returns whether the field was stored. */
+/** Implements HSETNX. Returns whether the field was stored. */
 export function setFieldIfAbsent(
   tx: Transaction,
   keys: KeyContext,

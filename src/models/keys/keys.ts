@@ -80,7 +80,7 @@ export function changed(
   tx.onDurable(() => watcher.changed(change));
 }
 
-/** The key's header if it exists and has not expired. */
+/** Returns the key's header if it exists and has not expired. */
 export function findHeader(view: CheckedView, keys: KeyContext, key: Key): Uint8Array | undefined {
   const header = keys.space.header(key);
   const row = view.get(header);
@@ -333,7 +333,7 @@ export function removeBody(
   if (prefix !== undefined) tx.deleteRange(prefix, keyAfterPrefix(prefix));
 }
 
-/** How many keys the namespace has; expired ones count until they are removed. */
+/** Returns how many keys the namespace has; expired ones count until they are removed. */
 export function countKeys(view: ReadView, space: Keyspace): number {
   return countsOf(view.get(space.countKey)).keys;
 }

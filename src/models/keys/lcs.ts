@@ -31,7 +31,7 @@ export interface LcsMatch {
   readonly length: number;
 }
 
-/** The runs of the subsequence, the last one first. */
+/** Returns the runs of the subsequence, the last one first. */
 export function findMatches({ first, second, lengths }: LcsTable): LcsMatch[] {
   const width = second.length + 1;
   const matches: LcsMatch[] = [];

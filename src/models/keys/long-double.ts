@@ -82,7 +82,7 @@ export function formatLongDouble({ mantissa, exponent }: LongDouble): string {
   return (negative ? "-" : "") + whole + (fraction === "" ? "" : `.${fraction}`);
 }
 
-/** The sum as text. Throws when it is infinite. */
+/** Returns the sum as text. Throws when it is infinite. */
 export function sumText(a: LongDouble | "infinite", b: LongDouble | "infinite"): string {
   const sum = a === "infinite" || b === "infinite" ? undefined : addLongDoubles(a, b);
   if (sum === undefined) throw new KeyError(incrementNaN);
@@ -108,7 +108,7 @@ function scaledQuotient(numerator: bigint, denominator: bigint, shift: number): 
     : numerator / (denominator << BigInt(-shift));
 }
 
-/** The quotient, rounded to the nearest whole number, ties to the even one. */
+/** Returns the quotient, rounded to the nearest whole number, ties to the even one. */
 function divideToEven(numerator: bigint, denominator: bigint): bigint {
   const negative = numerator < 0n;
   const size = negative ? -numerator : numerator;

@@ -90,7 +90,7 @@ export function setString(
   changed(tx, keys, { event: "set", key });
 }
 
-/** SET with its options. */
+/** Implements SET with its options. */
 export function setStringIf(
   tx: Transaction,
   keys: KeyContext,
@@ -191,7 +191,7 @@ export function appendString(
   return length;
 }
 
-/** GETRANGE; negative positions count from the end. */
+/** Implements GETRANGE. Negative positions count from the end. */
 export function substring(value: Buffer, start: number, end: number): Buffer {
   const { length } = value;
   if (start < 0 && end < 0 && start > end) return noBytes;

@@ -136,7 +136,7 @@ export function* livePaths(view: ReadView, parent = { id: TOP, path: "" }): Iter
   }
 }
 
-/** The paths of all live namespaces, by their ids. */
+/** Returns the paths of all live namespaces, by their ids. */
 export function namespacePaths(view: ReadView): Map<number, string> {
   const paths = new Map([[globalId, globalName]]);
   const add = (parentId: number, before: string): void => {
@@ -302,7 +302,7 @@ function ensure(tx: Transaction, names: readonly string[]): number {
   return parentId;
 }
 
-/** The row key of a namespace that exists. */
+/** Returns the row key of a namespace that exists. */
 function rowKey(tx: Transaction, names: readonly string[]): Key {
   const parentId = ensure(tx, names.slice(0, -1));
   return childKey(parentId, names.at(-1) as string);

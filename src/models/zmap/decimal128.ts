@@ -38,7 +38,7 @@ export function parseDecimal(text: string): Decimal {
   };
 }
 
-/** The exact sum; both must have come from decodeDecimal128() or be encodable. */
+/** Returns the exact sum; both must have come from decodeDecimal128() or be encodable. */
 export function addDecimals(a: Decimal, b: Decimal): Decimal {
   // Check the range first, or an extreme exponent would produce a number with a million digits.
   const x = fitted(a);
@@ -73,7 +73,7 @@ export function decimalText({ coefficient, exponent }: Decimal, notation = plain
   return notation(String(coefficient), exponent);
 }
 
-/** The number rounded to 34 digits, with an exponent that can be stored. */
+/** Returns the number rounded to 34 digits, with an exponent that can be stored. */
 function fitted(decimal: Decimal): FiniteDecimal {
   const { coefficient, exponent } = decimal;
   const result = decimalOf(coefficient, exponent);

@@ -60,7 +60,7 @@ test("mutation() SET_VERSIONSTAMPED_VALUE puts the stamp where the last four byt
   assert.equal(toHex(value), `11${"aa".repeat(10)}11`);
 });
 
-test("mutation() SET_VERSIONSTAMPED_VALUE refuses a parameter without room for the stamp", () => {
+test("mutation() SET_VERSIONSTAMPED_VALUE refuses a parameter without space for the stamp", () => {
   for (const param of [Buffer.alloc(0), Buffer.alloc(13), Buffer.alloc(14, 1)]) {
     assert.throws(
       () => mutation("SET_VERSIONSTAMPED_VALUE", param),

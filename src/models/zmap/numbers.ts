@@ -89,7 +89,7 @@ export function encodeD128(text: string): Buffer {
   return encodeDecimal128(parseDecimal(text));
 }
 
-/** The value in plain digits, without an exponent. Throws INVALID_ARGUMENT. */
+/** Returns the value in plain digits, without an exponent. Throws INVALID_ARGUMENT. */
 export function decodeD128(value: Uint8Array): string {
   return decimalText(decodeDecimal128(sized(value, 16, "16-byte Decimal128 (IEEE-754 BID)")));
 }

@@ -8,7 +8,7 @@ import type { KeyContext } from "../keys.ts";
 import { getString } from "../strings.ts";
 import { Sketch } from "./sketch.ts";
 
-/** PFADD: returns whether the key has changed. */
+/** Implements PFADD. Returns whether the key has changed. */
 export function addToSketch(
   tx: Transaction,
   keys: KeyContext,

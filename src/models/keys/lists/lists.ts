@@ -193,7 +193,7 @@ export function removeElements(
   return before - list.length;
 }
 
-/** LTRIM: keeps only the range. */
+/** Implements LTRIM. Keeps only the range. */
 export function trimList(tx: Transaction, keys: KeyContext, range: ListRange): void {
   const list = findList(tx, keys, range.key);
   if (list === undefined) return;

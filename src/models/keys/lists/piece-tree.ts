@@ -82,7 +82,7 @@ export class PieceTree {
     }
   }
 
-  /** All pieces in order, with undefined in the place of each missing node. */
+  /** Yields all pieces in order, with undefined in the place of each missing node. */
   *remainingPieces(entries = this.#root, height = this.#height): Generator<Piece | undefined> {
     if (height === 0) return yield* entries;
     for (const { id } of entries) {

@@ -26,7 +26,7 @@ test("listpackEntries() reads numbers and texts of all sizes", () => {
   assert.throws(() => [...listpackEntries(listpack.subarray(0, 30))], /a packed list is wrong/);
 });
 
-test("listpackEntries() reads both forms of the length behind an entry of 16,383 bytes", () => {
+test("listpackEntries() reads both forms of the length after an entry of 16,383 bytes", () => {
   const long = "x".repeat(16_378);
   for (const behind of [
     [0, 0xff, 0xff],

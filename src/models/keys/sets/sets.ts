@@ -78,7 +78,7 @@ export function moveBetweenSets(
   return true;
 }
 
-/** The members of a union, an intersection or a difference, each once. */
+/** Yields the members of a union, an intersection or a difference, each once. */
 export function* combineSets(
   operation: SetOperation,
   sets: readonly (MemberSet | undefined)[],

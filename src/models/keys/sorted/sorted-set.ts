@@ -108,7 +108,7 @@ export class SortedSet {
     this.collection.save(tx, event);
   }
 
-  /** The bound just before or just after a member, which need not exist. */
+  /** Returns the bound just before or just after a member, which need not exist. */
   boundAt({ member, score }: Scored, side: "before" | "after"): Key {
     if (member.length < LONG_MEMBER_BYTES) {
       return scoreKey(score) + member + (side === "after" ? "\0" : "");
@@ -120,7 +120,7 @@ export class SortedSet {
     return keyAfterPrefix(head) as Key;
   }
 
-  /** The number of members before a bound. */
+  /** Returns the number of members before a bound. */
   rankOf(bound: Key): number {
     if (bound === "") return 0;
     if (bound === lastPlace) return this.size;

@@ -20,7 +20,7 @@ export interface GroupRead {
   readonly limit: ResultLimit;
 }
 
-/** XREADGROUP with ">". Without new entries it writes nothing. */
+/** Implements XREADGROUP with ">". Without new entries it writes nothing. */
 export function deliverNew(tx: Transaction, group: ConsumerGroup, read: GroupRead): StreamEntry[] {
   const { stream, state } = group;
   const { consumer } = read;
@@ -71,7 +71,7 @@ export interface PendingRange extends IdRange {
   readonly minIdleMs: number;
 }
 
-/** XPENDING with a range. */
+/** Implements XPENDING with a range. */
 export function listPending(group: ConsumerGroup, range: PendingRange): PendingEntry[] {
   const consumer = range.consumer === undefined ? undefined : group.consumer(range.consumer);
   if (range.count <= 0 || consumer?.name !== range.consumer) return [];
@@ -117,7 +117,7 @@ export function claimEntries(
   return claimed;
 }
 
-/** XAUTOCLAIM. `next` is where to continue, or 0-0 at the end. */
+/** Implements XAUTOCLAIM. `next` is where to continue, or 0-0 at the end. */
 export function claimIdle(
   tx: Transaction,
   group: ConsumerGroup,
@@ -163,7 +163,7 @@ function claimOne(
   return "claimed";
 }
 
-/** How many entries the group has not read; undefined if deletions make that unknown. */
+/** Returns how many entries the group has not read; undefined if deletions make that unknown. */
 export function lagOf({ stream, state }: ConsumerGroup): number | undefined {
   const { entriesAdded } = stream.state;
   if (entriesAdded === 0) return 0;
@@ -177,7 +177,7 @@ export interface StreamCounters {
   readonly state: Pick<StreamState, "firstId" | "lastId" | "maxDeletedId" | "entriesAdded">;
 }
 
-/** Whether XDEL may have removed an entry at or after the id. */
+/** Returns whether XDEL may have removed an entry at or after the id. */
 function hasGapsFrom({ length, state }: StreamCounters, id: StreamId): boolean {
   return length > 0 && state.maxDeletedId >= state.firstId && state.maxDeletedId >= id;
 }

@@ -55,7 +55,7 @@ export function idText(id: StreamId): string {
   return `${partAt(id, 0)}-${partAt(id, PART_BYTES)}`;
 }
 
-/** The next or the previous id; undefined if there is none. */
+/** Returns the next or the previous id; undefined if there is none. */
 export function adjacentId(id: StreamId, step: 1 | -1): StreamId | undefined {
   for (let at = ID_BYTES - 1; at >= 0; at--) {
     const byte = id.charCodeAt(at) + step;
