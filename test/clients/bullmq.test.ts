@@ -1,4 +1,4 @@
-/** The unmodified BullMQ on a server process. Its state must survive kill -9. */
+/** Runs unmodified BullMQ against a server process. Its state must survive kill -9. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-/** npm influx, unchanged: everything that its users do with a database. */
+/** Exercises the API of the unmodified npm package `influx`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { escape, FieldType, InfluxDB } from "influx";
@@ -25,7 +25,7 @@ async function withClient(run: (client: InfluxDB) => Promise<void>): Promise<voi
   }
 }
 
-/** Three requests of two hosts, and a note. */
+/** The sample data has three requests from two hosts, and a note. */
 async function writeSome(client: InfluxDB): Promise<void> {
   const at = (ms: number): Date => new Date(1_700_000_000_000 + ms);
   const fields = { ms: 1.5, bytes: 10, ok: true };
@@ -52,7 +52,7 @@ async function writeSome(client: InfluxDB): Promise<void> {
   ]);
 }
 
-test("npm influx makes, lists and drops databases", async () => {
+test("npm influx creates, lists and drops databases", async () => {
   await withClient(async (client) => {
     await client.createDatabase("odd name");
     const names = await client.getDatabaseNames();
@@ -120,7 +120,7 @@ test("npm influx lists and drops measurements and series", async () => {
   });
 });
 
-test("npm influx keeps retention policies, and writes to and reads from them", async () => {
+test("npm influx manages retention policies, and writes to and reads from them", async () => {
   await withClient(async (client) => {
     await client.createRetentionPolicy("week", { duration: "7d", replication: 1 });
     await client.alterRetentionPolicy("week", { duration: "14d", replication: 1, isDefault: true });
@@ -137,7 +137,7 @@ test("npm influx keeps retention policies, and writes to and reads from them", a
   });
 });
 
-test("npm influx keeps continuous queries and users", async () => {
+test("npm influx manages continuous queries and users", async () => {
   await withClient(async (client) => {
     const each = "SELECT mean(ms) INTO slow FROM requests GROUP BY time(1m)";
     await client.createContinuousQuery("per_minute", each);
@@ -168,7 +168,7 @@ test("npm influx keeps continuous queries and users", async () => {
   });
 });
 
-test("npm influx tells errors of the server, and that it is there", async () => {
+test("npm influx reports server errors and pings the server", async () => {
   await withClient(async (client) => {
     await assert.rejects(client.query("SELEC 1"), /error parsing query: found SELEC/);
     await assert.rejects(client.query("SELECT mean(ms, 2) FROM requests"), /invalid number of arg/);

@@ -1,6 +1,6 @@
 /**
- * Clients of InfluxDB in other languages, on a real server: the `influx` shell, Python's package,
- * and requests as the Go client sends them.
+ * Tests InfluxDB clients in other languages against a real server: the `influx` shell, the Python
+ * package, and the requests that the Go client sends.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -66,7 +66,7 @@ cpu,1700000001000000000,c,,2
   );
 });
 
-/** Asks as Go's client does: its Content-Type is empty. */
+/** Sends a request with an empty Content-Type, as the Go client does. */
 function askAsGo(path: string, body = ""): Promise<string> {
   const headers = {
     "User-Agent": "InfluxDBClient",
@@ -97,7 +97,7 @@ test("the Go client creates, writes, and queries in chunks", async () => {
   assert.equal(await askAsGo(query), `${json} {"results":[${result}]}`);
 });
 
-/** Prints an object with what the package answers; its queries are answered in MessagePack. */
+/** This script prints the package's results. The package requests responses in MessagePack. */
 const script = `
 import json, sys
 from influxdb import InfluxDBClient
@@ -118,7 +118,7 @@ print(json.dumps({
 }))
 `;
 
-test("Python's client writes batches and reads them as they were", async (t) => {
+test("the Python client writes batches and reads them back unchanged", async (t) => {
   const python = requirePython(t, "influxdb");
   if (python === undefined) return;
   const { stdout } = await run(python, ["-c", script, port()]);
@@ -133,7 +133,7 @@ test("Python's client writes batches and reads them as they were", async (t) => 
 
 test("the JavaScript client of InfluxDB 2 finds the server healthy", async () => {
   const { transport } = new InfluxDB({ url: server.url(""), token: "t" });
-  // As HealthAPI.getHealth() asks.
+  // This is the request that HealthAPI.getHealth() sends.
   const health = (await transport.request("/health", "", { method: "GET" })) as { status: string };
   assert.equal(health.status, "pass");
   assert.match(await (await fetch(server.url("/health"))).text(), /^OK/);

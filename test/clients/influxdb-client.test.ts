@@ -1,4 +1,4 @@
-/** @influxdata/influxdb-client, unchanged: its write side, which speaks /api/v2/write. */
+/** Tests the write API of the unmodified @influxdata/influxdb-client, which uses /api/v2/write. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
@@ -14,7 +14,7 @@ const precisions: readonly (readonly [WritePrecisionType, string])[] = [
   ["s", "1700000000"],
 ];
 
-test("influxdb-client writes times of each precision, flushed when it says so", async () => {
+test("influxdb-client writes and flushes points with each time precision", async () => {
   const { server, post } = await influxServer();
   const url = await server.listen({ host: "127.0.0.1", port: 0 });
   try {
@@ -37,7 +37,7 @@ test("influxdb-client writes times of each precision, flushed when it says so", 
   }
 });
 
-test("influxdb-client packs what is large, and is told of what is refused", async () => {
+test("influxdb-client compresses large writes and receives errors for rejected points", async () => {
   const { server, post } = await influxServer();
   const url = await server.listen({ host: "127.0.0.1", port: 0 });
   const packed: (string | undefined)[] = [];
@@ -48,7 +48,7 @@ test("influxdb-client packs what is large, and is told of what is refused", asyn
   });
   const failures: Error[] = [];
   try {
-    // The type of the field is known, whichever batch comes first.
+    // Fix the field's type in advance, so that the order of the batches does not matter.
     await post("/write?db=db", "m n=0i 0");
     const writer = new InfluxDB({ url, token: "t" }).getWriteApi("o", "db", "ms", {
       gzipThreshold: 200,
@@ -60,7 +60,7 @@ test("influxdb-client packs what is large, and is told of what is refused", asyn
     writer.writeRecord("m n=1.5 7");
     await writer.flush().catch(() => undefined);
     await writer.close();
-    // A failed batch ends flush() while others are on their way.
+    // A failed batch ends flush() while other batches are still in flight.
     await until(() => answers.length >= 3);
     await Promise.all(answers);
     const found = await post("/query?db=db&q=SELECT+count(n)+FROM+m", "");

@@ -1,4 +1,4 @@
-/** A MULTI that exceeds the size of a transaction, as the clients of Redis report it. */
+/** Tests how Redis clients report a MULTI that exceeds the transaction size limit. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FlowProducer } from "bullmq";

@@ -1,6 +1,6 @@
 /**
- * Requests that programs of others send to InfluxDB 1.x, as they are on the wire, and the parts of
- * the answers that they look at: Telegraf's output, Grafana's data source, the loader of TSBS.
+ * Replays the InfluxDB 1.x requests of Telegraf, Grafana and the TSBS loader, and checks the parts
+ * of the responses that these programs depend on.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ type Server = Awaited<ReturnType<typeof influxServer>>;
 
 const form = { "content-type": "application/x-www-form-urlencoded" };
 
-/** What Telegraf sends a batch with. */
+/** The form in which Telegraf sends a batch. */
 function telegrafWrite(
   { post }: Server,
   lines: string,
@@ -24,7 +24,7 @@ function telegrafWrite(
   });
 }
 
-test("Telegraf makes its database again when the answer says that there is none", async () => {
+test("Telegraf recreates its database when the response says that it does not exist", async () => {
   const server = await influxServer();
   const lines = "cpu,cpu=cpu0,host=web1 usage_idle=97.5,usage_user=1.25 1700000000000000000\n";
   assert.match(await telegrafWrite(server, lines), /^404 .*database not found: \\"telegraf\\"/);
@@ -33,7 +33,7 @@ test("Telegraf makes its database again when the answer says that there is none"
   assert.equal(await telegrafWrite(server, lines), "204 ");
 });
 
-test("Telegraf finds the texts by which it drops or retries a batch", async () => {
+test("errors contain the phrases that Telegraf uses to drop or retry a batch", async () => {
   const server = await influxServer();
   const ask = (q: string) => server.post("/query", new URLSearchParams({ q }).toString(), form);
   await ask('CREATE DATABASE "telegraf"');
@@ -91,7 +91,7 @@ test("Grafana tests its data source, fills its menus and draws", async () => {
   );
 });
 
-test("TSBS's loader finds its database, makes it new and loads packed lines", async () => {
+test("the TSBS loader finds its database, recreates it and loads compressed lines", async () => {
   const server = await influxServer();
   const listed = await server.server.inject("/query?q=show%20databases");
   const { results } = listed.json<{ results: { series: { values: string[][] }[] }[] }>();

@@ -1,4 +1,4 @@
-/** The commands of libraries for locks, rate limiters and queues, through power cuts. */
+/** Runs the commands of common lock, rate limiter and queue libraries across power losses. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -27,7 +27,7 @@ const enqueueDue = `
 async function start(t: TestContext, count: number) {
   const all = await SimulatedShards.start(t, { count });
   let connections = 0;
-  /** Each command has its own connection, to the next process. */
+  /** Each command uses a new connection, and the connections rotate over the processes. */
   const ask = (line: string) =>
     all
       .connect(connections++ % count)
@@ -36,7 +36,7 @@ async function start(t: TestContext, count: number) {
   return {
     all,
     ask,
-    /** On different shards if there are several. */
+    /** With several shards, these keys are on different shards. */
     keys: [all.keyOn(0, "a"), all.keyOn(count - 1, "b"), all.keyOn(count >> 1, "c")] as const,
     load: (source: string) => all.connect(0).call(["SCRIPT", "LOAD", source]).then(String),
     async cutPower(): Promise<void> {

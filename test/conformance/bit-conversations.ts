@@ -1,4 +1,4 @@
-/** Bits of strings, as Redis 7 answers. */
+/** Bit commands and the replies that Redis 7 gives. */
 import type { Conversation } from "./conversation.ts";
 
 const syntaxError = "-ERR syntax error";

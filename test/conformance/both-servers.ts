@@ -1,4 +1,4 @@
-/** Clients of our server and of redis-server, for tests that pass values between them. */
+/** Connects clients to CronosDB and to redis-server, for tests that pass values between them. */
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 import { startRedisServer } from "../support/redis-server.ts";

@@ -1,4 +1,4 @@
-/** What clients of Redis Cluster, and tools of Kronotop, request from a cluster of one. */
+/** The commands that Redis Cluster clients and Kronotop tools send to a single node. */
 import type { Conversation } from "./conversation.ts";
 
 export const clusterConversations: readonly Conversation[] = [

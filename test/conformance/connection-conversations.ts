@@ -1,4 +1,4 @@
-/** Commands about connections, users and the server itself, as Redis 7 answers. */
+/** Connection, user and server commands, and the replies that Redis 7 gives. */
 import { map } from "./conversation.ts";
 import type { Conversation } from "./conversation.ts";
 

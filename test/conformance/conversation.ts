@@ -1,13 +1,13 @@
 /**
- * Conversations with a RESP server: commands and the replies they must get, held against our server
- * and, where they are Redis' own commands, against redis-server too.
+ * A conversation is a list of RESP commands with their expected replies. Conversations run against
+ * CronosDB, and those that use only Redis commands also run against redis-server.
  *
- * Expected replies are written down as
+ * Expected replies use this notation:
  *
  *   "+OK" "-ERR text" ":1" "$bulk" "nil"   a simple reply, an error, a number, a string, null
  *   [a, b]                                 an array
  *   map(a, b, …)                           a map; in RESP2 an array of keys and values
- *   pairs([a, b], …)                       an array of pairs; in RESP2 an array of all their parts
+ *   pairs([a, b], …)                       an array of pairs; in RESP2 a flat array
  *   anyOrder([a, b])                       an array whose elements may come in any order
  */
 import assert from "node:assert/strict";
@@ -18,7 +18,7 @@ import type { Reply } from "../support/resp-reader.ts";
 export type Version = 2 | 3;
 export type Expected = string | readonly Expected[] | ((version: Version) => Shown);
 type Shown = string | readonly Shown[];
-/** A command, as a line of words or as words, and what it must be answered. */
+/** A command, as a space-separated string or an array of words, and its expected reply. */
 export type Step = readonly [command: string | readonly string[], reply: Expected];
 
 export interface Conversation {
@@ -44,7 +44,7 @@ export function anyOrder(items: readonly Expected[]): Expected {
   return (version) => ["any order", ...sorted(items.map((item) => expectedOf(item, version)))];
 }
 
-/** Has the conversation, all of it in one write, and compares the replies. */
+/** Sends all commands of the conversation in one write and checks their replies. */
 export async function converse(
   connection: RespConnection,
   { name, steps }: Conversation,
@@ -78,7 +78,7 @@ function shownReply(reply: Reply): Shown {
   return reply.type === "map" ? ["map", ...items] : items;
 }
 
-/** The reply with its elements in order where the expectation does not need one. */
+/** Sorts the parts of a reply that are expected with anyOrder(). */
 function inOrderOf(want: Shown, got: Shown): Shown {
   if (typeof want === "string" || typeof got === "string") return got;
   if (want[0] === "any order") return ["any order", ...sorted(got)];

@@ -1,4 +1,6 @@
-/** The conversations about our own commands, over RESP2 and RESP3, each with an empty database. */
+/**
+ * Runs the conversations of CronosDB-specific commands over RESP2 and RESP3, on empty databases.
+ */
 import { test } from "node:test";
 import { respDatabase } from "../support/resp-database.ts";
 import { clusterConversations } from "./cluster-conversations.ts";

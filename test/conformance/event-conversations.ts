@@ -1,4 +1,4 @@
-/** Events over RESP, as far as replies are the same each time. Each finds an empty database. */
+/** Event commands with deterministic replies. Each conversation starts with an empty database. */
 import type { Conversation, Expected } from "./conversation.ts";
 
 const noTopic = "-ERR Topic t does not exist";

@@ -1,4 +1,4 @@
-/** Our reading and writing of Event messages beside that of a protobuf library. */
+/** Compares our encoding and decoding of Event messages with a protobuf library. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -13,7 +13,7 @@ const text = fc.string({ maxLength: 140, unit: "grapheme" });
 const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
 const event = fc.record({
   message_id: text,
-  // Doubles are what the library takes: exact up to 2^53.
+  // The library takes doubles, which are only exact up to 2^53.
   schedule_ts: fc.oneof(fc.maxSafeInteger(), fc.nat()),
   payload: fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes)),
   topic: text,

@@ -1,4 +1,4 @@
-/** Hashes, as Redis 7 answers. */
+/** Hash commands and the replies that Redis 7 gives. */
 import { anyOrder, map, pairs } from "./conversation.ts";
 import type { Conversation } from "./conversation.ts";
 

@@ -1,4 +1,4 @@
-/** Commands on keys of any type, as Redis 7 answers. */
+/** Commands on keys of any type, and the replies that Redis 7 gives. */
 import { anyOrder } from "./conversation.ts";
 import type { Conversation } from "./conversation.ts";
 

@@ -1,4 +1,4 @@
-/** Namespaces. Each conversation finds an empty database. */
+/** Namespace commands and their replies. Each conversation starts with an empty database. */
 import type { Conversation } from "./conversation.ts";
 
 const exists = (path: string) => `-NAMESPACEALREADYEXISTS Namespace already exists: ${path}`;

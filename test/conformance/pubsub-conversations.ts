@@ -1,4 +1,4 @@
-/** Pub/sub as far as replies are not pushes. */
+/** Pub/sub commands that have ordinary replies rather than push messages. */
 import type { Conversation, Expected } from "./conversation.ts";
 
 const arity = (name: string): Expected => `-ERR wrong number of arguments for '${name}' command`;

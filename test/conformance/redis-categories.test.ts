@@ -1,4 +1,4 @@
-/** The access categories of every command and second word, compared with redis-server's. */
+/** Compares the ACL categories of every command and subcommand with those of redis-server. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
@@ -7,12 +7,12 @@ import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { redisCategories } from "../../src/engine/operations/redis-categories.ts";
 import { startRedisServer } from "../support/redis-server.ts";
 
-/** Redis 7.2 has them, 7.0 not yet. */
+/** These commands exist in Redis 7.2 but not in 7.0. */
 const newer: ReadonlySet<string> = new Set(["client|setinfo", "client|no-touch"]);
 
 type Told = readonly [name: string, ...rest: readonly unknown[]];
 
-/** By name, second words too. */
+/** The result is keyed by command name and includes subcommands. */
 function categoriesIn(told: readonly Told[]): ReadonlyMap<string, readonly string[]> {
   return new Map(
     told.flatMap((each) => {
@@ -22,7 +22,7 @@ function categoriesIn(told: readonly Told[]): ReadonlyMap<string, readonly strin
   );
 }
 
-test("categoriesOf() tells of Redis' commands what redis-server tells", async (t) => {
+test("categoriesOf() agrees with redis-server", async (t) => {
   const port = await startRedisServer(t);
   if (port === undefined) return;
   const redis = new Redis(port, "127.0.0.1");

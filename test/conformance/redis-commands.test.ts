@@ -1,6 +1,6 @@
 /**
- * The conversations about Redis' commands, over RESP2 and RESP3, with our server and with
- * redis-server: both are held to the same expectations.
+ * Runs the conversations of Redis commands over RESP2 and RESP3 against both CronosDB and
+ * redis-server, with the same expected replies.
  */
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -29,7 +29,7 @@ const conversations = [
   ...upkeepConversations,
 ];
 
-test("our server answers as Redis does", async (t) => {
+test("CronosDB gives the expected Redis replies", async (t) => {
   const clock = new RealClock();
   const { engine } = await memoryEngine(clock);
   const faults: unknown[] = [];
@@ -52,7 +52,7 @@ test("our server answers as Redis does", async (t) => {
   t.assert.deepEqual(faults, []);
 });
 
-test("redis-server answers as we expect", async (t) => {
+test("redis-server gives the expected replies", async (t) => {
   const port = await startRedisServer(t);
   if (port === undefined) return;
   await holdAll(t, port);

@@ -1,7 +1,6 @@
 /**
- * Random commands, sent to our server and to redis-server: the replies must be the same bytes. What
- * neither promises is left out of the comparison: the order of a hash, what is drawn at random, and
- * the milliseconds that have passed.
+ * Sends random commands to CronosDB and redis-server and requires byte-identical replies. The
+ * comparison ignores unspecified details: hash order, random picks and elapsed milliseconds.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -20,7 +19,7 @@ const commandsOfSequence = 60;
 const roundingMs = 1_000;
 
 for (const seed of seeds(1, 1)) {
-  test(`random commands are answered as redis-server does, seed ${seed}`, async (t) => {
+  test(`replies to random commands match redis-server, seed ${seed}`, async (t) => {
     const port = await startRedisServer(t);
     if (port === undefined) return;
     const database = await respDatabase();
@@ -39,7 +38,7 @@ for (const seed of seeds(1, 1)) {
           replies(ours, commands, version),
           replies(theirs, commands, version),
         ]);
-        // The two servers have read their clocks at any moment in between.
+        // Each server may have read its clock at any time during the run.
         compare(commands, { got, want }, Date.now() - startMs + roundingMs);
       }
     });
@@ -48,7 +47,7 @@ for (const seed of seeds(1, 1)) {
 
 type Commands = readonly (readonly string[])[];
 
-/** The replies of a sequence on an empty database, as they came. */
+/** Runs the commands on an empty database and returns the raw replies. */
 async function replies(
   connection: RespConnection,
   commands: Commands,
@@ -65,7 +64,7 @@ function compare(
   { got, want }: Readonly<Record<"got" | "want", readonly string[]>>,
   toleranceMs: number,
 ): void {
-  // What EXEC answers is that of the commands since MULTI.
+  // The reply to EXEC contains the replies of the commands queued since MULTI.
   let queued: (readonly string[])[] = [];
   for (const [at, command] of commands.entries()) {
     const name = command[0]?.toUpperCase() ?? "";
@@ -85,7 +84,7 @@ function compare(
   }
 }
 
-/** The parts of a reply that are promised. */
+/** Reduces a reply to the parts that Redis guarantees. */
 function comparable(name: string, reply: string): unknown {
   if (reply.startsWith("-") || reply.startsWith("+QUEUED")) return reply;
   switch (name) {
@@ -112,7 +111,7 @@ function comparable(name: string, reply: string): unknown {
   }
 }
 
-/** Equal, or times and nearly so. */
+/** Reports whether two replies are equal, with a tolerance for times. */
 function isClose(a: unknown, b: unknown, toleranceMs: number): boolean {
   if (Array.isArray(a) && Array.isArray(b) && a.length === b.length) {
     return a.every((each, at) => isClose(each, b[at], toleranceMs));

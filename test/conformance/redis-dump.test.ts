@@ -39,7 +39,7 @@ async function contentOf(client: Redis): Promise<unknown> {
   if (type === "set") return (await client.smembers("k")).sort();
   if (type === "hash") return client.hgetall("k");
   if (type === "zset") return run(client, "ZRANGE k 0 -1 WITHSCORES");
-  // Without the figures of the radix tree.
+  // Omit the radix tree statistics.
   return ((await run(client, "XINFO STREAM k FULL COUNT 0")) as unknown[]).toSpliced(2, 4);
 }
 
@@ -73,7 +73,7 @@ test("DUMP and RESTORE exchange values with redis-server", async (t) => {
     }
   });
 
-  await t.test("the encodings of other versions", async () => {
+  await t.test("encodings from other Redis versions", async () => {
     const ziplist = Buffer.from("100000000d0000000200" + "000161" + "03f8" + "ff", "hex");
     const node = listpackOf([1, 0, 1, Buffer.from("f"), 0, 2, 5, 1, Buffer.from("v"), 4]);
     const older = [
@@ -107,7 +107,7 @@ test("DUMP and RESTORE exchange values with redis-server", async (t) => {
     }
   });
 
-  await t.test("a damaged payload changes nothing, or gives a valid key", async () => {
+  await t.test("a corrupt payload either changes nothing or creates a valid key", async () => {
     const random = new SeededRandom(testSeed);
     await run(theirs, "CONFIG SET rdbcompression no");
     for (const lines of samples(6)) {

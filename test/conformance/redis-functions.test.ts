@@ -1,4 +1,4 @@
-/** Random libraries and calls, sent to our server and to redis-server. */
+/** Sends random function libraries and calls to CronosDB and redis-server and compares replies. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
@@ -56,7 +56,7 @@ function randomCommand(from: RandomWords): string[] {
 }
 
 for (const seed of seeds(1, 1)) {
-  test(`functions and their dumps are those of redis-server, seed ${seed}`, async (t) => {
+  test(`functions and their dumps match redis-server, seed ${seed}`, async (t) => {
     const port = await startRedisServer(t);
     if (port === undefined) return;
     const database = await respDatabase();

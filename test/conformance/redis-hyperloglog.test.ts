@@ -6,13 +6,13 @@ import { testSeed as seed } from "../support/torture.ts";
 import { bothServers } from "./both-servers.ts";
 import { expectSameReplies } from "./same-replies.ts";
 
-test("HyperLogLog commands are answered as redis-server does", (t) => {
+test("replies to HyperLogLog commands match redis-server", (t) => {
   const words = { key: "a|a|b|b|c|text|list", value: "x|y|\xff|12345678|a-longer-element-of-25-b" };
   const commands = ["PFADD key [value] [value]", "PFCOUNT|PFMERGE key [key] [key]", "STRLEN key"];
   return expectSameReplies(t, { seed, setup: ["SET text 1", "LPUSH list 1"], words, commands });
 });
 
-test("HyperLogLogs have the counts of redis-server, and each continues the other's", async (t) => {
+test("HyperLogLog counts match redis-server, and each server can add to the other's values", async (t) => {
   const servers = await bothServers(t);
   if (servers === undefined) return;
   const { ours, theirs } = servers;

@@ -1,4 +1,4 @@
-/** What commands do with their keys, compared with the key specifications of redis-server. */
+/** Compares how commands access their keys with the key specifications of redis-server. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
@@ -10,7 +10,7 @@ import { respDatabase } from "../support/resp-database.ts";
 
 type Told = readonly [name: string, ...rest: readonly unknown[]];
 
-/** "R", "W", "RW" or "-" for each key specification, by name, second words too. */
+/** Maps each command and subcommand to "R", "W", "RW" or "-" for each key specification. */
 function usesIn(told: readonly Told[]): ReadonlyMap<string, readonly string[]> {
   return new Map(
     told.flatMap((each) => {
@@ -42,7 +42,7 @@ test("keyUses() agrees with redis-server", async (t) => {
   for (const spec of compared) {
     const name = spec.name.toLowerCase();
     const expected = theirs.get(name) ?? [];
-    // The specification of SET is that of SET with GET.
+    // Redis specifies the key of SET as if the GET option were given.
     const command = { name, writes: spec.flags.includes("write"), getsOld: name === "set" };
     const uses = keyUses(
       command,
@@ -56,7 +56,7 @@ test("keyUses() agrees with redis-server", async (t) => {
   }
 });
 
-/** The key specifications of a command and its second words, without Redis' notes. */
+/** Returns the key specifications of a command and its subcommands, without the notes. */
 function specificationsIn(told: readonly Told[]): (readonly [string, unknown])[] {
   return told.flatMap((each) => {
     const specifications = (each[8] as readonly (readonly unknown[])[]).map((fields) => {

@@ -30,7 +30,7 @@ const commands = [
 ];
 
 for (const seed of seeds(1, 1)) {
-  test(`list commands are answered as redis-server does, seed ${seed}`, (t) => {
+  test(`replies to list commands match redis-server, seed ${seed}`, (t) => {
     return expectSameReplies(t, { seed, setup: ["SET text 1"], words, commands });
   });
 }

@@ -1,4 +1,4 @@
-/** Scripts, sent to our server and to redis-server: the replies must be the same bytes. */
+/** Sends scripts to CronosDB and redis-server and requires byte-identical replies. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -22,7 +22,7 @@ async function replies(connection: RespConnection, commands: Commands): Promise<
 }
 
 for (const seed of seeds(1, 1)) {
-  test(`scripts are answered as redis-server does, seed ${seed}`, async (t) => {
+  test(`replies to scripts match redis-server, seed ${seed}`, async (t) => {
     const port = await startRedisServer(t);
     if (port === undefined) return;
     const database = await respDatabase();

@@ -55,7 +55,7 @@ const sortedCommands = [
   "ZRANDMEMBER zset [n,WITHSCORES]",
 ];
 
-/** Sets have no order, and of a random choice only the size is known. */
+/** Sets are unordered, and only the size of a random pick can be compared. */
 function normalize(reply: string, command: string): string {
   const [head = ""] = reply.split("\r\n", 1);
   if (/^.RANDMEMBER/.test(command)) return head.replace(/^\$\d+/, "a member");
@@ -73,7 +73,7 @@ const setup = ["SET text 1", "SADD s1 a b 1", lex, "ZADD rising 1 10 2 a 2 ab 3 
 
 for (const seed of seeds(1, 1)) {
   for (const [type, commands] of Object.entries({ set: setCommands, zset: sortedCommands })) {
-    test(`${type} commands are answered as redis-server does, seed ${seed}`, (t) => {
+    test(`replies to ${type} commands match redis-server, seed ${seed}`, (t) => {
       return expectSameReplies(t, { seed, setup, words, commands, normalize });
     });
   }

@@ -5,7 +5,7 @@ import { expectSameReplies } from "./same-replies.ts";
 const words = { key: "l|l|s|z|out|none|w1", n: "1|2|3|10|20", m: "0|1|2|5|-1" };
 const tail = "[LIMIT,m,m] [GET,#|w*|h*->f|h*->|w1] [GET,#] [ASC|DESC] [STORE,out]";
 
-// Sets have only integers, and ALPHA no equal weights: Redis leaves other orders open.
+// Sets hold only integers and ALPHA weights are unique, as the order is otherwise unspecified.
 const setup = ["SADD s 1 10 2", "MSET w1 7 w2 50 w3 6 w10 4", "HSET h1 f 1e1", "HSET h2 f -inf"];
 const commands = [
   "RPUSH l n n",
@@ -16,7 +16,7 @@ const commands = [
 ];
 
 for (const seed of seeds(1, 1)) {
-  test(`SORT is answered as redis-server does, seed ${seed}`, (t) => {
+  test(`replies to SORT match redis-server, seed ${seed}`, (t) => {
     return expectSameReplies(t, { seed, setup, words, commands });
   });
 }

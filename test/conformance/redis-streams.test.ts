@@ -63,7 +63,7 @@ function normalize(reply: string, command: string): string {
 }
 
 for (const seed of seeds(1, 1)) {
-  test(`stream commands are answered as redis-server does, seed ${seed}`, (t) => {
+  test(`replies to stream commands match redis-server, seed ${seed}`, (t) => {
     return expectSameReplies(t, { seed, setup, words, commands, normalize });
   });
 }

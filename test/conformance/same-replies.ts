@@ -13,10 +13,10 @@ export interface Grammar {
   readonly seed: number;
   /** Commands that start each sequence. */
   readonly setup: readonly string[];
-  /** `a|b` is a choice; `[a,b]` are optional words; a name of `words` stands for its choices. */
+  /** Command templates. `a|b` is a choice, `[a,b]` is optional, and keys of `words` expand. */
   readonly commands: readonly string[];
   readonly words: Readonly<Record<string, string>>;
-  /** Removes from a reply what depends on the clock or the implementation. */
+  /** Removes the parts of a reply that depend on the clock or the implementation. */
   readonly normalize?: (reply: string, command: string) => string;
 }
 
@@ -48,7 +48,7 @@ export async function expectSameReplies(t: TestContext, grammar: Grammar): Promi
   });
 }
 
-/** A blocking command comes inside MULTI, where it does not wait. */
+/** Generates a command. Blocking commands are wrapped in MULTI so that they do not wait. */
 function randomCommand(from: RandomWords, { commands, words }: Grammar): readonly string[] {
   const [name = "", ...args] = from
     .of(commands)

@@ -1,4 +1,4 @@
-/** Strings, as Redis 7 answers. */
+/** String commands and the replies that Redis 7 gives. */
 import { map } from "./conversation.ts";
 import type { Conversation } from "./conversation.ts";
 

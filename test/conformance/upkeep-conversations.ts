@@ -1,4 +1,4 @@
-/** Commands for operators of Redis, and what bit commands make of numbers that do not fit. */
+/** Administrative Redis commands, and the overflow handling of BITFIELD. */
 import { map } from "./conversation.ts";
 import type { Conversation, Expected } from "./conversation.ts";
 

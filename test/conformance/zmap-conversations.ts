@@ -1,4 +1,4 @@
-/** Ordered maps. Each conversation finds an empty database. */
+/** Ordered-map commands and their replies. Each conversation starts with an empty database. */
 import type { Conversation, Expected } from "./conversation.ts";
 
 const badInteger = "-ERR value is not an integer or out of range";
@@ -7,7 +7,7 @@ const zeros = "\0".repeat(14);
 
 const entry = (name: string): Expected => [`$${name}`, `$${name.toUpperCase()}`];
 
-/** a to e, each with its capital letter. */
+/** Steps that set the keys a to e to their capital letters. */
 const fiveLetters: Conversation["steps"] = ["a", "b", "c", "d", "e"].map((name) => {
   return [["ZSET", name, name.toUpperCase()], "+OK"];
 });

@@ -1,4 +1,4 @@
-/** Who gets to the console, by which way, and what they find there. */
+/** Tests access to the console: proxies, logins, permissions and cross-site requests. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, request } from "node:http";
@@ -10,7 +10,7 @@ import type { Browser } from "playwright-core";
 import { consoleServer } from "./console-server.ts";
 import { skip, startBrowser, Visitor } from "./visitor.ts";
 
-/** Resolves with its origin. */
+/** Starts the server and returns its origin. */
 async function serve(t: TestContext, listener: RequestListener): Promise<string> {
   const server = createServer(listener);
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -24,7 +24,7 @@ async function logIn(visitor: Visitor, user: string, password: string): Promise<
   await visitor.press("Log in");
 }
 
-describe("the way to the console", { skip }, () => {
+describe("access to the console", { skip }, () => {
   let browser: Browser;
   before(async () => (browser = await startBrowser()));
   after(() => browser.close());
@@ -33,7 +33,7 @@ describe("the way to the console", { skip }, () => {
   const buttons = (visitor: Visitor) =>
     visitor.page.getByRole("main").getByRole("button").allInnerTexts();
 
-  test("behind a prefix: one login, rights by operation, and a silent server", async (t) => {
+  test("behind a path prefix: login, per-operation permissions and an unresponsive server", async (t) => {
     const own = await consoleServer(browser, { password: "long" });
     t.after(() => own.stop());
     const { server, db, command } = own;
@@ -80,7 +80,7 @@ describe("the way to the console", { skip }, () => {
     await visitor.page.close();
   });
 
-  test("read only is held by the server, and other sites get nothing", async (t) => {
+  test("the server enforces read-only mode and rejects cross-site requests", async (t) => {
     const own = await consoleServer(browser, { flags: ["--console", "read-only"] });
     t.after(() => own.stop());
     const { visitor, server, db } = own;

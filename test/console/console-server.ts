@@ -1,4 +1,4 @@
-/** An empty server with a visitor at its console, for the tests of a file. */
+/** Starts an empty server with a browser on its console, shared by the tests of one file. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -12,7 +12,7 @@ import { Visitor } from "./visitor.ts";
 export interface ConsoleServer {
   readonly server: ServerProcess;
   readonly visitor: Visitor;
-  /** The way of a program into the same database. */
+  /** A client of the same database, which bypasses the console. */
   readonly db: RemoteDatabase;
   command(...words: readonly (string | number)[]): Promise<unknown>;
   stop(): Promise<void>;

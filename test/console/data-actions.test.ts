@@ -1,4 +1,4 @@
-/** Each action of the console on data and users is done once, and its effect checked. */
+/** Performs each console action on data and users once, and checks its effect. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
@@ -8,7 +8,7 @@ import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
 import { skip, startBrowser } from "./visitor.ts";
 
-describe("the console and data", { skip }, () => {
+describe("console actions on data", { skip }, () => {
   let browser: Browser;
   let own: ConsoleServer;
   before(async () => (own = await consoleServer((browser = await startBrowser()))));
@@ -22,7 +22,7 @@ describe("the console and data", { skip }, () => {
   const databases = async () =>
     (await own.db.series("home").query("SHOW DATABASES"))[0]?.rows.map(({ name }) => name) ?? [];
 
-  test("a query is completed, its error underlined, and its chart follows new points", async () => {
+  test("a query is autocompleted, its error is underlined, and its chart follows new points", async () => {
     const { visitor, db } = own;
     const { page } = visitor;
     await visitor.open("series");
@@ -52,7 +52,7 @@ describe("the console and data", { skip }, () => {
     await page.locator(".cm-line", { hasText: "LIMTI" }).waitFor();
   });
 
-  test("a link runs no statement that changes something, and DROP asks first", async () => {
+  test("a link never runs a modifying statement, and DROP asks for confirmation", async () => {
     const { visitor, db } = own;
     await db.series("spare").createDatabase();
     await visitor.open("series?db=spare#q=DROP+DATABASE+spare");
@@ -63,11 +63,11 @@ describe("the console and data", { skip }, () => {
     assert.ok(!(await databases()).includes("spare"));
   });
 
-  test("a running query is ended", async () => {
+  test("a running query can be killed", async () => {
     const { visitor, server, db } = own;
     await db.series("slow").createDatabase();
     await db.series("slow").write("m v=1 0");
-    // Nobody reads its million rows, so it waits.
+    // The query keeps running because its million rows are never read.
     const windows = "WHERE time >= 0 AND time < 900000s GROUP BY time(1s)";
     const q = `SELECT mean(v) AS "${"v".repeat(2000)}" FROM m ${windows}`;
     const response = await fetch(
@@ -85,7 +85,7 @@ describe("the console and data", { skip }, () => {
     assert.match((await response.text()).slice(-300), /interrupted/);
   });
 
-  test("keys are set, given an expiry and deleted, one or by prefix", async () => {
+  test("keys are set, given an expiry and deleted, individually or by prefix", async () => {
     const { visitor, db, command } = own;
     await visitor.open("keys");
     await visitor.press("New key");
@@ -202,7 +202,7 @@ describe("the console and data", { skip }, () => {
     assert.deepEqual(await indexes(), []);
   });
 
-  test("a user is made, asked about, changed and deleted; an API key is shown once", async () => {
+  test("a user is created, checked, changed and deleted, and an API key is shown once", async () => {
     const { visitor, db, command } = own;
     const ann = async () =>
       (await command("ACL", "GETUSER", "ann")) as Readonly<Record<string, unknown>> | null;
@@ -238,7 +238,7 @@ describe("the console and data", { skip }, () => {
     assert.deepEqual(await keys(), []);
   });
 
-  test("nodes show their zones and shards, and shards the replicas that are behind", async () => {
+  test("nodes show their zones and shards, and shards show their lagging replicas", async () => {
     const { page } = own.visitor;
     const about = { index: 1, role: "following", addresses: {}, recordsBehind: 0, lagMs: 0 };
     const nodes = ["n1", "n2", "n3"].map((name) => ({ ...about, name }));

@@ -1,4 +1,4 @@
-/** Each action of the console on events is done once, and its effect read from the database. */
+/** Performs each console action on events once, and checks its effect in the database. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
@@ -11,7 +11,7 @@ import { skip, startBrowser } from "./visitor.ts";
 
 const FAR = Date.UTC(2090, 0, 1);
 
-describe("the console and events", { skip }, () => {
+describe("console actions on events", { skip }, () => {
   let browser: Browser;
   let own: ConsoleServer;
   before(async () => (own = await consoleServer((browser = await startBrowser()))));
@@ -32,7 +32,7 @@ describe("the console and events", { skip }, () => {
     );
   };
 
-  test("a newcomer comes to /, publishes an event and sees it fire", async () => {
+  test("a new user opens /, publishes an event and sees it fire", async () => {
     const { visitor, server, db } = own;
     await visitor.page.goto(server.url("/"));
     await visitor.sees("No events yet");
@@ -107,7 +107,7 @@ describe("the console and events", { skip }, () => {
     await visitor.sees("No dead letters");
   });
 
-  test("all that match are counted, confirmed, and changed by a job", async () => {
+  test("a bulk change counts the matching events, asks for confirmation and runs as a job", async () => {
     const { visitor } = own;
     await publish("bulk", 400, FAR);
     const selectAll = async (filter: string): Promise<void> => {
@@ -139,7 +139,7 @@ describe("the console and events", { skip }, () => {
     await untilEqual(() => pending("bulk"), []);
   });
 
-  test("dragging over the axis chooses a span of time", async () => {
+  test("dragging over the axis selects a time range", async () => {
     const { visitor, db } = own;
     await db.events.publishBatch(
       [2, 200].map((hours) => ({
@@ -163,7 +163,7 @@ describe("the console and events", { skip }, () => {
     await visitor.sees("in-2-h");
   });
 
-  test("a topic is paused, set and deleted, and the page tells who did it", async () => {
+  test("a topic is paused, configured and deleted, and the page shows who did it", async () => {
     const { visitor, db } = own;
     const topic = async () => (await db.events.listTopics()).find((each) => each.topic === "set");
     await publish("set", 1, FAR);
@@ -181,7 +181,7 @@ describe("the console and events", { skip }, () => {
     assert.equal(await topic(), undefined);
   });
 
-  test("a group is paused, moved and forgotten", async () => {
+  test("a group is paused, repositioned and deleted", async () => {
     const { visitor, db } = own;
     const group = async () => (await db.events.listGroups("work"))[0];
     const lag = async () => [...((await group())?.lag.values() ?? [])].reduce((a, b) => a + b, 0);
@@ -203,7 +203,7 @@ describe("the console and events", { skip }, () => {
     assert.equal(await group(), undefined);
   });
 
-  test("dead letters go out again, at once or as planned, or are purged", async () => {
+  test("dead letters are redriven immediately or on a schedule, or are purged", async () => {
     const { visitor, db } = own;
     const dead = async () => (await db.events.listDeadLetters({ topic: "fail" })).items.length;
     await db.events.configureTopic("fail", { maxAttempts: 1 });
@@ -238,7 +238,7 @@ describe("the console and events", { skip }, () => {
     await visitor.sees("Purged 2 dead letters of fail");
   });
 
-  test("a schedule is made, run, paused, changed and deleted", async () => {
+  test("a schedule is created, run, paused, changed and deleted", async () => {
     const { visitor, db } = own;
     const schedule = async () => (await db.events.listSchedules("cron"))[0];
     await visitor.open("schedules");
@@ -283,7 +283,7 @@ describe("the console and events", { skip }, () => {
     assert.equal(await schedule(), undefined);
   });
 
-  test("a run is started, signalled and retried, and its texts stay text", async () => {
+  test("a workflow run is started, signalled and retried, and its strings are not rendered as HTML", async () => {
     const { visitor, db } = own;
     const markup = "<img src=x>";
     let attempts = 0;

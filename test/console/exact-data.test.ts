@@ -1,4 +1,4 @@
-/** The console draws what is stored, lists all of it, and an edit changes nothing else. */
+/** Checks that the console shows stored data exactly and in full, and that edits are lossless. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
@@ -33,15 +33,18 @@ const everyType = [
 let browser: Browser;
 let own: ConsoleServer;
 
-describe("the console and exact data", { skip }, () => {
+describe("data fidelity in the console", { skip }, () => {
   before(async () => (own = await consoleServer((browser = await startBrowser()))));
   after(() => own.stop().finally(() => browser.close()));
 
-  test("every type survives an edit beside it, in an object, an array or the document", editsTypes);
-  test("bytes that are not text survive an edit of a key and of a pair", editsBytes);
-  test("a list of documents goes on after the server has dropped its query", resumesDocuments);
-  test("schedules are drawn and found beyond the first answer", followsSchedules);
-  test("a steady load has bars of one height, and a scale", drawsRates);
+  test(
+    "every type survives an edit of a sibling in an object, an array or the document",
+    editsTypes,
+  );
+  test("binary data survives an edit of a key and of a map entry", editsBytes);
+  test("a document list continues after the server has dropped its cursor", resumesDocuments);
+  test("schedules beyond the first response are drawn and can be found", followsSchedules);
+  test("a steady load is drawn as bars of equal height, with a scale", drawsRates);
   test("the last hour ends now, and the legend is rounded", endsNow);
 });
 
@@ -96,7 +99,7 @@ async function editsBytes(): Promise<void> {
 async function resumesDocuments(): Promise<void> {
   const { visitor, db } = own;
   await db.bucket("many").insertMany(Array.from({ length: 130 }, (_, _id) => ({ _id })));
-  // A page that is asked for twice gets the answer of one that is asked for too late.
+  // Requesting a page twice gives the same error as requesting it after the cursor expired.
   await visitor.page.route(/\/many\/find/, async (route) => {
     if (route.request().postData()?.includes('"after"')) await route.fetch();
     await route.continue();
@@ -116,7 +119,7 @@ async function followsSchedules(): Promise<void> {
       db.events.schedule({ topic: "cron", name, cron: "0 */6 * * *", payload: "old" }),
     ),
   );
-  // As a busy server does, which ends an answer when its time is up.
+  // Imitate a busy server, which cuts a response short when it runs out of time.
   await page.route(/\/api\/v1\/schedules(?:\/runs)?\?.*limit=(?:25|15)\b/, (route) =>
     route.continue({
       url: route

@@ -1,6 +1,6 @@
 /**
- * Every page of the console, on a server with a million events, ten schedules and failing workers.
- * With CONSOLE_PICTURES=docs/pictures it also takes the pictures of the docs.
+ * Visits every console page on a server with a million events, ten schedules and failing workers.
+ * With CONSOLE_PICTURES=docs/pictures it also takes the screenshots for the docs.
  */
 import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";
@@ -37,7 +37,7 @@ describe("with a million events", { skip }, () => {
   });
 
   for (const [name, screen] of Object.entries({ desktop, phone })) {
-    test(`each page keeps the policy, has no barrier and no markup: ${name}`, async () => {
+    test(`each page obeys the content security policy, is accessible and escapes HTML: ${name}`, async () => {
       assert.ok(shop && browser);
       const visitor = await Visitor.of(browser, shop.server.url("/console/"), screen);
       const { page, faults } = visitor;
@@ -58,7 +58,7 @@ describe("with a million events", { skip }, () => {
     });
   }
 
-  test("a list reads on as it is scrolled, and draws only the rows near the screen", async () => {
+  test("a list loads more rows on scrolling, and renders only those near the viewport", async () => {
     assert.ok(shop && browser);
     const visitor = await Visitor.of(browser, shop.server.url("/console/"));
     await visitor.open("topic?topic=emails&from=%2B1d");

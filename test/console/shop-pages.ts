@@ -1,10 +1,10 @@
-/** Every page of the console on the shop's database, each with a text that shows it has come. */
+/** Lists every console page of the shop database, with a text that appears once it has loaded. */
 import { markup } from "./shop.ts";
 
 export interface ShopPage {
   readonly path: string;
   readonly shows: string | RegExp;
-  /** The name of its picture in the docs. */
+  /** The name of the page's screenshot in the docs. */
   readonly picture?: string;
 }
 
@@ -13,7 +13,7 @@ const query = new URLSearchParams({
 });
 const named = encodeURIComponent(markup);
 
-/** `deadId`: of a dead letter of the topic emails. */
+/** Returns the pages. `deadId` is the id of a dead letter in the topic "emails". */
 export function shopPages(deadId: string): readonly ShopPage[] {
   return [
     { path: "", shows: /mailer on emails is .* behind/, picture: "overview" },

@@ -1,6 +1,6 @@
 /**
- * The database of an invented shop, for the console's tests and pictures: two days of past, many
- * events to come, and a mail server that has refused connections for a quarter of an hour.
+ * The database of a fictional shop, for console tests and screenshots. It has two days of history,
+ * many future events, and a mail server that has been down for a quarter of an hour.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -20,10 +20,10 @@ const HOUR = 3_600_000;
 const DAY = 86_400_000;
 const OUTAGE_MS = 14 * MINUTE;
 
-/** If a page took it for markup, it would ask for this address and run this code. */
+/** A string that would load an image and run code if a page failed to escape it. */
 export const markup = '<img src="x" onerror="window.wasRun=true">';
 
-/** With their shares of the events. */
+/** The topics, with their relative shares of the events. */
 const topics = { emails: 10, reminders: 5, invoices: 2, webhooks: 2, exports: 1 } as const;
 const drawn = Object.entries(topics).flatMap(([topic, share]) => Array<string>(share).fill(topic));
 const groups = [
@@ -49,7 +49,7 @@ const schedules = [
   ["invoices", "dunning", "45 */2 * * *", "UTC"],
 ] as const;
 
-/** What the shop's programs do, at the time of their clock. */
+/** Generates the shop's events and time-series points. */
 class Traffic {
   readonly #random = new SeededRandom(18);
   #made: number;
@@ -102,12 +102,12 @@ function startWorkers(
 
 export interface Shop {
   readonly server: ServerProcess;
-  /** Of a dead letter of the topic emails. */
+  /** The id of a dead letter in the topic "emails". */
   readonly deadId: string;
   stop(): Promise<void>;
 }
 
-/** A server with the shop's database and programs. `pending`: events that are due later. */
+/** Starts a server with the shop's data and workload. `pending` is the number of future events. */
 export async function startShop(pending: number): Promise<Shop> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-shop-"));
   await writeShop(directory, pending);
@@ -124,7 +124,7 @@ export async function startShop(pending: number): Promise<Shop> {
   return { server, deadId: items[0]?.id ?? "", stop };
 }
 
-/** Writes it into a directory, on a clock that runs from two days ago until now. */
+/** Writes the shop's database to a directory, simulating the last two days. */
 export async function writeShop(directory: string, pending: number): Promise<void> {
   const start = Date.now();
   const clock = new SimulatedClock(start - 2 * DAY);
@@ -136,7 +136,7 @@ export async function writeShop(directory: string, pending: number): Promise<voi
     await db.events.schedule({ topic, name, cron, timeZone, payload: `{"run":"${name}"}` });
   }
   await writeData(db);
-  // Ever fewer the farther away they are.
+  // Events become sparser further in the future.
   const dueAt = (share: number): number => start + 20_000 + share ** 1.6 * 30 * DAY;
   for (let first = 0; first < pending; first += 10_000) {
     const count = Math.min(10_000, pending - first);
@@ -191,7 +191,7 @@ async function writeData(db: CoreDatabase): Promise<void> {
   });
 }
 
-/** The same programs on a running server. Resolves with what stops them. */
+/** Runs the shop's workload against a server, and returns a function that stops it. */
 export function runShop(db: RemoteDatabase): () => Promise<void> {
   const traffic = new Traffic(5_000_000);
   const workers = startWorkers(db, () => true);

@@ -1,4 +1,4 @@
-/** Headless Chromium at the console, as a person would use it: by roles, names and keys. */
+/** Drives the console in headless Chromium as a user would, through ARIA roles, labels and keys. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -11,14 +11,14 @@ const axeSource = readFileSync(
   createRequire(import.meta.url).resolve("axe-core/axe.min.js"),
   "utf8",
 );
-/** For a machine that is very busy; nothing waits this long when all is well. */
+/** A generous timeout that allows for a very busy machine. */
 const PATIENCE_MS = 90_000;
 
 export const desktop = { viewport: { width: 1360, height: 860 } } as const;
 export const phone = { viewport: { width: 390, height: 800 }, colorScheme: "dark" } as const;
 
 const program = findServer("chromium");
-/** For the options of a test. With CI=true a missing browser is a failure. */
+/** The `skip` option for browser tests. With CI=true, a missing browser fails the test instead. */
 export const skip =
   program === undefined && process.env["CI"] !== "true" && "chromium is not installed";
 
@@ -34,7 +34,7 @@ interface Finding {
 
 export class Visitor {
   readonly page: Page;
-  /** Violations of the content security policy, and errors that no part of a page has caught. */
+  /** Content security policy violations and uncaught page errors. */
   readonly faults: string[] = [];
   readonly #base: string;
 
@@ -43,7 +43,7 @@ export class Visitor {
     this.#base = base;
   }
 
-  /** `base`: the address of the console, with its last slash. */
+  /** Opens a browser context. `base` is the console's URL, including the trailing slash. */
   static async of(
     browser: Browser,
     base: string,
@@ -61,13 +61,13 @@ export class Visitor {
   }
 
   async open(path: string): Promise<void> {
-    // An address that differs only behind # would not be loaded.
+    // The browser would not reload a URL that differs only in its fragment.
     if (path.includes("#")) await this.page.goto("about:blank");
     await this.page.goto(this.#base + path);
     await this.page.locator("h1").waitFor();
   }
 
-  /** The open dialog, or else the page. */
+  /** Returns the open dialog, or the page body if no dialog is open. */
   async #front(): Promise<Locator> {
     const dialog = this.page.getByRole("dialog");
     return (await dialog.count()) > 0 ? dialog : this.page.locator("body");
@@ -84,7 +84,7 @@ export class Visitor {
     }
   }
 
-  /** Playwright's own waitForFunction needs eval, which the page's policy refuses. */
+  /** Polls an expression in the page. waitForFunction() needs eval, which the page forbids. */
   async until(expression: string): Promise<void> {
     const explain = async (): Promise<string> => {
       const text = await this.page.locator("body").innerText();
@@ -101,7 +101,7 @@ export class Visitor {
     await this.page.getByRole("link", { name, exact: true }).first().click();
   }
 
-  /** Fills the dialog that is opening, by the labels of its fields, and presses its button. */
+  /** Fills in the fields of a dialog by their labels and clicks the `action` button. */
   async submit(
     action: string | RegExp,
     fields: Readonly<Record<string, string>> = {},
@@ -112,7 +112,7 @@ export class Visitor {
     await dialog.getByRole("button", { name: action, exact: true }).click();
   }
 
-  /** The same, and waits until it is done. */
+  /** Submits a dialog and waits for it to close. */
   async complete(...given: Parameters<Visitor["submit"]>): Promise<void> {
     await this.submit(...given);
     const dialog = this.page.getByRole("dialog");
@@ -121,7 +121,7 @@ export class Visitor {
       .catch(async () => assert.fail(await dialog.innerText()));
   }
 
-  /** Presses a key as soon as the foot of the page names it with these words. */
+  /** Presses a shortcut key once the page's footer lists it with the given label. */
   async key(key: string, label: string): Promise<void> {
     await this.page.locator("footer li", { hasText: label }).first().waitFor();
     await this.page.keyboard.press(key);
@@ -132,10 +132,10 @@ export class Visitor {
     return readFileSync(await file.path());
   }
 
-  /** What axe calls serious or critical, and what does not fit the width of the screen. */
+  /** Returns serious accessibility violations found by axe, and any horizontal overflow. */
   async barriers(): Promise<string[]> {
     await this.page.evaluate(`window.axe || ${`(() => {${axeSource}\n})()`}, 0`);
-    // Rows of a table are alike, and judging the contrast of hundreds takes seconds.
+    // Check only the first table rows. They are all alike, and hundreds would take seconds.
     const run =
       'axe.run({ exclude: [["tbody > tr:nth-child(n+9)"]] }, { resultTypes: ["violations"] })';
     const findings = await this.page.evaluate<Finding[]>(

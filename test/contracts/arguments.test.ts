@@ -1,6 +1,6 @@
 /**
- * What every public function says about wrong arguments: in one process, over the network, and in
- * transactions of both. A function without a row here fails the test.
+ * Checks the error that every public function gives for invalid arguments: embedded, over the
+ * network, and in transactions of both. A function without an entry here fails the test.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { isCronosError } from "../../src/base/errors.ts";
 import { open } from "../../src/index.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
 
-/** Arguments that are wrong, and the part of the error that names field, value and expectation. */
+/** Invalid arguments, and the part of the error that names the field, value and expectation. */
 type Cases = readonly (readonly [args: readonly unknown[], says: string])[];
 
 const noKey: Cases = [[[], "key undefined: expected text or bytes"]];
@@ -19,7 +19,7 @@ const number: Cases = [
   [["a", {}], "{}: expected"],
 ];
 const numbers = { get: noKey, set: number, increment: number };
-/** There is nothing to give them. */
+/** These functions take no arguments. */
 const nothing: Cases = [];
 
 const publish: Cases = [
@@ -263,7 +263,7 @@ interface Table {
   readonly [name: string]: Cases | Table;
 }
 
-/** Its own tests say what it takes. */
+/** The arguments of this function are covered by its own tests. */
 const clock: Table = new Proxy({}, { get: () => nothing });
 
 const noJob: Cases = [[["mail"], 'job "mail": expected']];
@@ -346,14 +346,14 @@ const scope: Table = {
   events: { ...inTransactions, cancelEvents: selector, rescheduleEvents: moved },
 };
 
-/** One call with wrong arguments. */
+/** One call with invalid arguments. */
 interface WrongCall {
   readonly what: string;
   readonly call: () => unknown;
   readonly says: string;
 }
 
-/** Those of each function of the object, and of the objects in it. */
+/** Collects the invalid calls for each function of an object and of its nested objects. */
 function* wrongCalls(api: object, table: Table, path: string): Generator<WrongCall> {
   for (const name in api) {
     const member: unknown = Reflect.get(api, name);
@@ -384,7 +384,7 @@ async function checkAll(api: object, table: Table, path: string): Promise<void> 
   }
 }
 
-/** The same for functions that do not give promises. */
+/** Checks the errors of synchronous functions. */
 function checkAllAtOnce(api: object, table: Table, path: string): void {
   for (const wrong of wrongCalls(api, table, path)) {
     let thrown: unknown;
@@ -406,7 +406,7 @@ function isCases(row: Cases | Table): row is Cases {
   return Array.isArray(row);
 }
 
-test("open() gives a database that refuses wrong arguments, and says why", async (t) => {
+test("the database from open() rejects invalid arguments with a clear message", async (t) => {
   const db = await open(":memory:");
   t.after(() => db.close());
   await checkAll(db, database, "db");
@@ -419,7 +419,7 @@ test("open() gives a database that refuses wrong arguments, and says why", async
   await checkAll(db.series("x"), series, "series()");
 });
 
-test("transact() gives a transaction that refuses wrong arguments, and says why", async (t) => {
+test("the transaction from transact() rejects invalid arguments with a clear message", async (t) => {
   const db = await open(":memory:");
   t.after(() => db.close());
   await db.transact((tx) => {
@@ -431,7 +431,7 @@ test("transact() gives a transaction that refuses wrong arguments, and says why"
   });
 });
 
-test("connect() gives a database that refuses the same arguments in the same words", async (t) => {
+test("the database from connect() rejects the same arguments with the same messages", async (t) => {
   const { remote } = await serveDatabase(t);
   await checkAll(remote, database, "remote");
   await checkAll(remote.zmap(), { ...zmap, watch }, "zmap()");
@@ -443,7 +443,7 @@ test("connect() gives a database that refuses the same arguments in the same wor
     await checkAll(tx.zmap(), zmap, "tx.zmap()");
     await checkAll(tx.bucket("b"), bucket, "tx.bucket()");
   });
-  // One that is not waited for fails the transaction, as any other does.
+  // An invalid call fails the transaction even if it is not awaited.
   await assert.rejects(
     remote.transact(async (tx) => void tx.keys().set("a", Number.NaN)),
     /keys\(\).set\(\) value NaN/,

@@ -1,4 +1,4 @@
-/** What src/store/base-tree.ts says, as tests that every BaseTree must pass. */
+/** Tests that every implementation of the BaseTree interface (src/store/base-tree.ts) must pass. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -8,7 +8,7 @@ import type { Key } from "../../src/base/key.ts";
 import { keyBytesMax } from "../../src/store/base-tree.ts";
 import type { BaseTree, Mutation, RangeOptions, ReadView } from "../../src/store/base-tree.ts";
 
-/** Opens the tree that the place holds; a new one at first. Close one before opening another. */
+/** Opens the tree in one storage location, which starts empty. Close it before reopening. */
 export type OpenTree = () => Promise<BaseTree>;
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
@@ -26,7 +26,7 @@ function rowsOf(view: ReadView, query: Query = {}): string[] {
   return Array.from(rows, ([key, value]) => `${key}=${Buffer.from(value).toString("latin1")}`);
 }
 
-/** Runs the suite against the trees that `place` gives, a fresh place each time. */
+/** Defines the suite. `place` must provide a new storage location for each test. */
 export function baseTreeContract(
   name: string,
   place: (context: TestContext) => Promise<OpenTree>,
@@ -256,7 +256,7 @@ interface Batch {
   readonly rows: readonly (readonly [Key, Uint8Array | null])[];
 }
 
-/** The mutations of a batch in the order that write() wants, applied to the model as well. */
+/** Applies a batch to the model and returns its mutations in the order that write() requires. */
 function batchMutations(model: Map<Key, Uint8Array>, { ranges, rows }: Batch): Mutation[] {
   for (const [start, end] of ranges) {
     for (const key of model.keys()) {

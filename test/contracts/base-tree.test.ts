@@ -21,7 +21,7 @@ baseTreeContract("LmdbTree", async (context) => {
   return async () => openLmdbTree(directory);
 });
 
-/** A partition for each first byte. */
+/** Keys are partitioned by their first byte. */
 const rules = [{ prefix: "", bytes: 1 }];
 
 baseTreeContract("RunTree", async (context) => {

@@ -1,4 +1,4 @@
-/** Buckets in transactions, in one process and over the network. */
+/** Tests buckets in transactions, both embedded and over the network. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { libraryDatabase } from "../../src/jobs/with-jobs.ts";
@@ -14,7 +14,7 @@ interface Order {
 const ann: Order = { customer: "ann", total: 12 };
 const bob: Order = { customer: "bob", total: 5 };
 
-test("tx.bucket() changes documents, keys and events together, or nothing", async (t) => {
+test("tx.bucket() changes documents, keys and events atomically", async (t) => {
   const { database } = await serveDatabase(t);
   const db: Database = libraryDatabase(database);
   const orders = db.bucket<Order>("orders");
@@ -47,7 +47,7 @@ test("tx.bucket() changes documents, keys and events together, or nothing", asyn
   assert.equal(await orders.count(), 1);
 });
 
-test("tx.bucket(): an error that is caught changes nothing of the rest", async (t) => {
+test("tx.bucket(): a caught error does not affect the rest of the transaction", async (t) => {
   const { database: db } = await serveDatabase(t);
   await db.bucket("b").createIndex({ a: 1 }, { unique: true });
   await db.transact((tx) => {
@@ -63,7 +63,7 @@ test("tx.bucket(): an error that is caught changes nothing of the rest", async (
   assert.deepEqual(await db.bucket("b").distinct("_id"), [1, 4]);
 });
 
-test("tx.bucket() reads on while it writes, and is of no use afterwards", async (t) => {
+test("tx.bucket() can iterate while it writes, and is unusable after the transaction", async (t) => {
   const { database: db } = await serveDatabase(t);
   const documents = Array.from({ length: 2_500 }, (_, at) => ({ _id: at, old: true }));
   await db.bucket("b").insertMany(documents);
@@ -81,7 +81,7 @@ test("tx.bucket() reads on while it writes, and is of no use afterwards", async 
   assert.throws(() => [...kept.find()], hasCode("CLOSED"));
 });
 
-test("tx.bucket() works in namespaces, and db.bucket() not in a transaction", async (t) => {
+test("tx.bucket() works in namespaces, and db.bucket() is rejected inside a transaction", async (t) => {
   const { database: db } = await serveDatabase(t);
   await db.namespaces.create("shop");
   await db.transact((tx) => {
@@ -121,7 +121,7 @@ test("tx.bucket() over the network is one transaction with keys and events", asy
     assert.equal(await db.namespace("shop").bucket("orders").count(), 0);
     let count = 0;
     for await (const { _id } of tx.bucket("numbers").find({}, { sort: { _id: 1 } })) {
-      // Another namespace in between.
+      // Use another namespace between the calls.
       if (count === 0) await bucket.updateOne({ _id: id }, { $set: { total: 13 } });
       assert.equal(_id, count++);
     }
@@ -139,7 +139,7 @@ test("tx.bucket() over the network is one transaction with keys and events", asy
   assert.equal(await db.bucket("numbers").count(), 2_500);
 });
 
-test("tx.bucket() over the network runs again when others change what it has read", async (t) => {
+test("tx.bucket() over the network is retried when another client changes the data it read", async (t) => {
   const { remote, database: db } = await serveDatabase(t);
   await db.bucket("b").insert({ _id: 1, n: 1 });
   let runs = 0;

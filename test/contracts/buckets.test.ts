@@ -1,4 +1,4 @@
-/** Buckets of the library: the same in one process and over the network. */
+/** Checks that the bucket API behaves the same embedded and over the network. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";

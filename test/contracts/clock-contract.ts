@@ -1,16 +1,16 @@
-/** What src/ports/clock.ts says, as tests that every Clock must pass. */
+/** Tests that every implementation of the Clock interface (src/ports/clock.ts) must pass. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../src/ports/clock.ts";
 
-/** A clock, what lets at least `ms` of its time pass, and what steps its wall clock. */
+/** A clock with controls: pass() lets at least `ms` elapse, and step() shifts the wall clock. */
 export interface ClockUnderTest {
   readonly clock: Clock;
   pass(ms: number): Promise<void>;
   step(ms: number): void;
 }
 
-/** Runs the suite against the clocks that `open` gives. */
+/** Defines the suite for the clocks that `open` creates. */
 export function clockContract(name: string, open: () => ClockUnderTest): void {
   test(`${name}: now() is an integer that moves with monotonic()`, async () => {
     const { clock, pass } = open();
@@ -68,7 +68,7 @@ export function clockContract(name: string, open: () => ClockUnderTest): void {
       order.push(who);
     };
     await new Promise<void>((resolve) => {
-      // Called outside of promises, and by one of them.
+      // Call afterPromises() both from a plain callback and from a promise continuation.
       setImmediate(() => {
         setImmediate(() => {
           order.push("immediate");

@@ -6,8 +6,8 @@ import { clockContract } from "./clock-contract.ts";
 const STEPS = 10;
 
 /**
- * A process that is stalled uses up only one step, so a timer that another one sets late still has
- * the remaining steps to fire.
+ * Wait in several steps. A stall then uses up only one step, which leaves time for timers that are
+ * set by other timers.
  */
 async function pass(ms: number): Promise<void> {
   const end = performance.now() + ms;

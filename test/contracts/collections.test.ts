@@ -122,7 +122,7 @@ for (const [name, start] of [
   ["open()", openLibrary],
   ["connect()", served],
 ] as const) {
-  test(`collections after ${name}: alone, in a transaction, and waiting`, async (t) => {
+  test(`collections after ${name}: single calls, transactions and blocking calls`, async (t) => {
     const db = await start(t);
     await allTypes(db.keys);
     await db.transact(async (tx) => inTransaction(tx.keys()));
@@ -146,7 +146,7 @@ test("collections work on each of several shards", async (t) => {
   await conversation.commit("token");
 });
 
-test("take() ends after waitMs, and sees nothing of a transaction that fails", async (t) => {
+test("take() times out after waitMs and does not see the writes of a failed transaction", async (t) => {
   const db = await openLibrary(t);
   const start = db.clock.now();
   const taken = db.keys.list.take("key", { waitMs: 70_000 });

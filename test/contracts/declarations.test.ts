@@ -1,8 +1,8 @@
 /**
- * Declarations are idempotent, because each worker process makes them again when it starts.
+ * Declarations must be idempotent, because each worker process repeats them when it starts.
  *
- * Each case runs twice, with a kill and a restart: declared once, and declared again at every step.
- * Both runs must show the same.
+ * Each case includes a kill and a restart, and runs twice: with a single declaration, and with the
+ * declaration repeated at every step. Both runs must have the same results.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,14 +12,14 @@ import { EngineFixture } from "../support/engine-fixture.ts";
 import type { Inbox } from "../support/engine-fixture.ts";
 
 const STEPS = 8;
-/** Not a divisor of any period below. */
+/** The step length does not divide any of the periods below. */
 const STEP_MS = 7300;
 
 interface Case {
   declare(db: EngineFixture): Promise<unknown>;
-  /** Uses what was declared, and returns what can be seen of it. */
+  /** Exercises the declared object and returns its observable state. */
   use(db: EngineFixture, step: number): Promise<unknown>;
-  /** What use() returns in the last step, as far as it is given. */
+  /** A subset of the result that use() must return in the last step. */
   readonly last: object;
 }
 
@@ -107,7 +107,7 @@ function scheduleCase(input: Partial<ScheduleInput>, last: object, pausedAt = ST
   });
 }
 
-/** A post stays unanswered for a step, so a webhook that started again would repeat it. */
+/** Each post stays in flight for a step, so a restarted webhook would send it twice. */
 function webhookCase(): Case {
   const posted: string[] = [];
   const secrets = new Set<string | undefined>();
@@ -135,7 +135,7 @@ function webhookCase(): Case {
     async use(db, step) {
       start(db);
       if (step === 0 || step === 6) await db.publishRange(step, step + 2);
-      // No post is left when the database is killed or closed.
+      // No post is in flight when the database is killed or closed.
       if (step === 2 || step === 7) await db.advance(2 * STEP_MS);
       await db.quiet();
       const webhooks = await db.engine.webhooks.list(caller);

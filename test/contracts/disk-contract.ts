@@ -1,4 +1,4 @@
-/** What src/ports/disk.ts says, as tests that every Disk must pass. */
+/** Tests that every implementation of the Disk interface (src/ports/disk.ts) must pass. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -11,7 +11,7 @@ export interface DiskUnderTest {
   readonly directory: string;
 }
 
-/** Runs the suite against the disks that `open` gives, a fresh directory each time. */
+/** Defines the suite. `open` must provide an empty directory for each test. */
 export function diskContract(
   name: string,
   open: (context: TestContext) => Promise<DiskUnderTest>,
@@ -148,7 +148,7 @@ export function diskContract(
       const writer = disk.openWriter(path);
       const written = Buffer.from("W");
       writer.write(written, 6);
-      // The bytes are the caller's again.
+      // The caller may reuse the buffer as soon as write() returns.
       written.fill("x");
       const into = Buffer.alloc(100);
       assert.equal(into.toString("utf8", 0, writer.read(into, 0)), expected);

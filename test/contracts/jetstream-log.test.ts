@@ -1,7 +1,6 @@
 /**
- * The JetStream log: the contract of every log, on a simulated stream and on a real cluster of
- * three nats-server processes; and on these, what happens when servers are killed under load, when
- * a stream is full, and when two writers meet.
+ * Runs the Log contract on the JetStream log, with a simulated stream and with three real NATS
+ * servers. Also tests servers killed under load, a full stream, and competing writers.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -30,21 +29,23 @@ import { SimulatedStream, noFaults } from "../support/simulated-stream.ts";
 import { until } from "../support/until.ts";
 import { logContract } from "./log-contract.ts";
 
-/** The other tests use only the newest one, and operators also run that of their distribution. */
+/** Test every installed version, because operators also run their distribution's older one. */
 const programByVersion = new Map(
   programs("nats-server").map((program) => {
     return [execFileSync(program, ["--version"], { encoding: "utf8" }).trim(), program];
   }),
 );
 
-/** Each of 16 writers rests between its appends, or there would be tens of thousands to verify. */
+/**
+ * The 16 writers pause between appends, or there would be tens of thousands of records to verify.
+ */
 const pauseMs = 20;
 
 const clock = new RealClock();
 const random = new RealRandom();
 
 logContract("JetstreamLog on SimulatedStream", async () => {
-  // Time stands still: nothing here waits for it.
+  // The clock never advances, because nothing here depends on a timer.
   const parts = { clock: new SimulatedClock(), random: new SeededRandom(1), epoch: epoch(9) };
   const stream = new SimulatedStream();
   let connection = stream.connect({ ...parts, faults: noFaults });
@@ -71,7 +72,7 @@ logContract("JetstreamLog on SimulatedStream", async () => {
 
 test("nats-server is installed", (t) => void requireServer(t, "nats-server"));
 
-/** Three servers, which run during the tests of one suite. */
+/** Runs three servers for the duration of one suite. */
 class Servers {
   #cluster: NatsCluster | undefined;
   #connection: NatsConnection | undefined;
@@ -122,7 +123,7 @@ function testContract({ open }: Servers, version: string): void {
         await log.close();
         log = await open(shard, 9);
       },
-      // What a killed process leaves: a log that was not closed, with messages on their way.
+      // Imitate a killed process by abandoning the log with messages in flight.
       kill: async () => {
         log = await open(shard, 9);
       },
@@ -144,7 +145,7 @@ function testRefusals(servers: Servers): void {
     assert.deepEqual(await texts(newer), ["old 1", "new 2"]);
   });
 
-  test("append() takes bodies that fill a message, and larger ones in parts", async () => {
+  test("append() accepts bodies that fill a message, and splits larger ones", async () => {
     const log = await open("large");
     const whole = must(log.batchBytesMax);
     assert.ok(whole > 8_000_000);
@@ -159,7 +160,7 @@ function testRefusals(servers: Servers): void {
     assert.deepEqual([state.last_seq, state.messages], [8, 0]);
   });
 
-  test("append() to a full stream is DISK_FULL until there is room and recover()", async () => {
+  test("append() to a full stream fails with DISK_FULL until space is freed and recover() is called", async () => {
     const manager = await servers.manager();
     const log = await open("full");
     await append(log, 1, "one");
@@ -175,7 +176,7 @@ function testRefusals(servers: Servers): void {
     assert.deepEqual(await texts(await open("full")), ["one", "two"]);
   });
 
-  test("openNatsLogStream() refuses a stream with other settings, naming them", async () => {
+  test("openNatsLogStream() rejects a stream with different settings and names them", async () => {
     const manager = await servers.manager();
     await manager.streams.add({
       name: streamNameOf("foreign"),
@@ -192,14 +193,14 @@ function testRefusals(servers: Servers): void {
 }
 
 function testKills(servers: Servers): void {
-  test("JetstreamLog keeps what it acknowledged once, in order, while servers die", async () => {
+  test("JetstreamLog stores acknowledged records once and in order while servers are killed", async () => {
     const { cluster, open } = servers;
-    // With the default timeout, after which appends to a dead server are sent again.
+    // Use the default timeout, after which appends to a dead server are resent.
     const load = new Load(await open("killed", 1, REQUEST_MS));
     const manager = await servers.manager(2 * REQUEST_MS);
     await load.more(200);
 
-    // During an election the request gets no answer, or one without a leader.
+    // During an election the request times out, or its response names no leader.
     const streamLeader = (): Promise<string> =>
       until(async () => {
         const info = await manager.streams.info(streamNameOf("killed")).catch(() => undefined);
@@ -243,7 +244,7 @@ function isFenced(error: unknown): boolean {
   return isCronosError(error, "FENCED");
 }
 
-/** Appends with as many in flight as may be, until it is stopped. */
+/** Keeps the maximum number of appends in flight until it is stopped. */
 class Load {
   readonly acknowledged: string[] = [];
   readonly #log: Log;

@@ -1,4 +1,4 @@
-/** What jobs, batches and workflows do on every kind of database. The clock is the real one. */
+/** Scenarios for jobs, batches and workflows that run in real time on every kind of deployment. */
 import assert from "node:assert/strict";
 import { defineJob, defineWorkflow, JobError, PermanentError } from "../../src/index.ts";
 import type { ChildResult, Database, Json } from "../../src/index.ts";

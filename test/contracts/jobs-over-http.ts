@@ -1,4 +1,4 @@
-/** The HTTP routes of results and workflows, on a server with several processes or nodes. */
+/** Tests the HTTP routes for results and workflows on a server with several processes or nodes. */
 import assert from "node:assert/strict";
 import { defineWorkflow, PermanentError } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";

@@ -13,7 +13,7 @@ import { jobScenarios } from "./jobs-contract.ts";
 import { keyOrderScenario } from "./key-order-contract.ts";
 import { jobsOverHttp } from "./jobs-over-http.ts";
 
-/** `interrupt` takes the server away, and brings it or another one back. */
+/** `interrupt` stops the server, and then restarts it or fails over to another. */
 async function runAll(t: TestContext, db: Database, interrupt?: () => Promise<unknown>) {
   try {
     for (const [name, run] of Object.entries(jobScenarios)) await t.test(name, () => run(db));
@@ -23,7 +23,7 @@ async function runAll(t: TestContext, db: Database, interrupt?: () => Promise<un
     await interrupt?.();
     db.jobs.work(job, {}, () => "still here");
     assert.equal(await result, "still here");
-    await t.test("keys stay in order, blocked and postponed", finishKeyOrder);
+    await t.test("keys stay ordered, blocked and postponed", finishKeyOrder);
     const unanswered = (await db.jobs.add(defineJob("unanswered"), undefined)).result();
     await Promise.all([assert.rejects(unanswered, { code: "CLOSED" }), db.close()]);
   } finally {
@@ -59,7 +59,7 @@ test("jobs and workflows with several processes", async (t) => {
   await runAll(t, db);
 });
 
-test("jobs and workflows in a cluster, and through a change of the leader", async (t) => {
+test("jobs and workflows in a cluster, and across a failover", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const cluster = await ServerCluster.start(await openNatsAccount(program), { flags: steadyFlags });

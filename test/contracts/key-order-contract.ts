@@ -1,4 +1,4 @@
-/** Strict order per key on every kind of database. The clock is the real one. */
+/** A scenario for strict per-key ordering that runs in real time on every kind of deployment. */
 import assert from "node:assert/strict";
 import type { Database, EventDelivery } from "../../src/index.ts";
 import { dayMs, quietly } from "../support/library-database.ts";
@@ -8,7 +8,7 @@ const topic = "ordered";
 const group = "senders";
 const idsOf = (key: string): string[] => Array.from("12345", (n) => key + n);
 
-/** Leaves a key blocked and one postponed. Call the result after a restart or a failover. */
+/** Blocks one key and postpones another. Returns a check to run after a restart or failover. */
 export async function keyOrderScenario({ events }: Database): Promise<() => Promise<void>> {
   await refusesWithoutKeys(events);
   const limits = { perKey: { tag: "customer", ordered: true, onDead: "block" } } as const;
@@ -49,7 +49,7 @@ export async function keyOrderScenario({ events }: Database): Promise<() => Prom
   };
 }
 
-/** The refusal is the handler's error, so the attempt fails at once. */
+/** Checks that postponeKey() in a group without keys throws and fails the attempt immediately. */
 async function refusesWithoutKeys(events: Database["events"]): Promise<void> {
   const plain = { topic: "without-keys" };
   await events.configureTopic(plain.topic, { maxAttempts: 1 });

@@ -1,6 +1,6 @@
 /**
- * What src/log/log.ts says, as tests that every Log must pass. What a backend cannot do (survive
- * its process, fail on command) it leaves out of its harness, and the tests for it are skipped.
+ * Tests that every implementation of the Log interface (src/log/log.ts) must pass. If a harness
+ * omits a capability, such as reopening or fault injection, the tests that need it are skipped.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,23 +9,23 @@ import { isCronosError } from "../../src/base/errors.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import type { Log, LogAppend, LogRecord } from "../../src/log/log.ts";
 
-/** A log under test, and what can be done to it from outside. */
+/** A log under test, with hooks for restarting it and injecting faults. */
 export interface LogHarness {
-  /** The open log; a new one after reopen() and kill(). */
+  /** Returns the open log, which is a new instance after reopen() or kill(). */
   readonly log: () => Log;
   /** Closes the log and opens it again. */
   readonly reopen?: () => Promise<void>;
-  /** Ends the log's process as kill -9 does, and opens it in a new one. */
+  /** Simulates kill -9 and reopens the log. */
   readonly kill?: () => Promise<void>;
-  /** Appends fail from now on, and recover() as well. */
+  /** Makes all further calls of append() and recover() fail. */
   readonly breakAppends?: () => void;
-  /** Appends could succeed again, once the log is recovered. */
+  /** Removes the fault. Appends succeed again after recover(). */
   readonly heal?: () => void;
 }
 
 export type OpenHarness = (context: TestContext) => Promise<LogHarness>;
 
-/** Runs the suite against the logs that `open` gives, a new and empty one each time. */
+/** Defines the suite. `open` must provide a new, empty log for each test. */
 export function logContract(name: string, open: OpenHarness): void {
   testEmpty(name, open);
   testAppend(name, open);
@@ -338,9 +338,7 @@ function testReopen(name: string, open: OpenHarness): void {
   });
 }
 
-// --- What the tests are made of ----------------------------------------------------------------
-
-/** A record with these texts as its chunks. */
+/** Builds a record whose chunks are the given strings. */
 export function makeRecord(
   index: number,
   texts: readonly string[],
@@ -368,7 +366,7 @@ function append(log: Log, index: number): Promise<void> {
   return log.append(makeRecord(index, [bodyOf(index)]));
 }
 
-/** Appends until one fails (there may be room left), and returns the error, common to all. */
+/** Appends until an append fails. Asserts that later ones get the same error, and returns it. */
 async function appendUntilFailure(log: Log, from: number): Promise<unknown> {
   for (let next = from; next < from + 10_000; next += 3) {
     const indexes = [next, next + 1, next + 2];
@@ -387,7 +385,7 @@ async function appendUntilFailure(log: Log, from: number): Promise<unknown> {
   return assert.fail("appends do not fail");
 }
 
-/** Appends the records from `from` to `to`, as many at once as the log takes. */
+/** Appends the records `from` to `to`, with as many in flight as the log allows. */
 export async function fill(log: Log, from: number, to: number): Promise<void> {
   for (let index = from; index <= to;) {
     const appends: Promise<void>[] = [];
@@ -401,7 +399,7 @@ export async function fill(log: Log, from: number, to: number): Promise<void> {
 
 type ReadBack = Omit<LogRecord, "body"> & { readonly body: string };
 
-/** All the records from `from` on, with their bodies as text. */
+/** Reads all records starting at `from`, with their bodies as text. */
 export async function collect(log: Log, from: number): Promise<ReadBack[]> {
   const records: ReadBack[] = [];
   for await (const { index, time, epoch: recordEpoch, body } of log.read(logIndex(from))) {
@@ -414,7 +412,7 @@ async function readBodies(log: Log, from: number): Promise<string[]> {
   return (await collect(log, from)).map(({ body }) => body);
 }
 
-/** The integers from `from` to `to`. */
+/** Returns the integers from `from` to `to`, inclusive. */
 export function sequence(from: number, to: number): number[] {
   return Array.from({ length: Math.max(0, to - from + 1) }, (_, index) => from + index);
 }

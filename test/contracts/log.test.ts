@@ -14,7 +14,7 @@ import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
 import { logContract } from "./log-contract.ts";
 
 const fsyncModes: readonly FsyncMode[] = ["every_event", "batch", "periodic"];
-/** Small, so that a few dozen records span several segments. */
+/** Segments are small, so that a few dozen records span several of them. */
 const segmentBytes = 4096;
 
 logContract("MemoryLog", async () => {

@@ -1,6 +1,6 @@
 /**
- * One text, saved in every way in which editors, spreadsheets and shells save text, through every
- * reader: each gives what it gives for the clean text, or a message that names cause and place.
+ * Feeds every reader the same text in each encoding that editors, spreadsheets and shells produce.
+ * A reader must either return the same result as for plain UTF-8 or report the cause and position.
  */
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
@@ -19,7 +19,7 @@ import { serveDatabase } from "../support/grpc-database.ts";
 import { influxServer } from "../support/influx-server.ts";
 import { until } from "../support/until.ts";
 
-/** Reads a text in some encoding; gives what was understood. */
+/** Parses encoded text and returns the result. */
 type Read = (bytes: Buffer) => Promise<unknown>;
 
 const saved: readonly (readonly [string, (text: string) => Buffer])[] = [
@@ -44,7 +44,7 @@ const saved: readonly (readonly [string, (text: string) => Buffer])[] = [
 async function checkSaved(text: string, read: Read): Promise<void> {
   const clean = await read(Buffer.from(text));
   for (const [name, save] of saved) assert.deepEqual(await read(save(text)), clean, name);
-  // It could be any of the old code pages.
+  // The encoding is ambiguous: it could be any legacy code page.
   const legacy = Buffer.from(text, "latin1");
   await assert.rejects(read(legacy), /line 2, column \d+ has the byte F6, "ö" in Windows-1252/);
 }
@@ -58,7 +58,7 @@ const lines = [
   "",
 ].join("\n");
 
-/** Writes into a database of its own, and reads what is there but for times of writing. */
+/** Writes to a new database and reads the data back, without server-assigned timestamps. */
 function seriesReader(
   db: CoreDatabase,
   write?: (name: string, bytes: Buffer) => Promise<void>,
@@ -76,7 +76,7 @@ function seriesReader(
   };
 }
 
-test("lines: the library reads them however they were saved", async (t) => {
+test("line protocol: the library handles every encoding", async (t) => {
   const db = await open(":memory:");
   t.after(() => db.close());
   await checkSaved(lines, seriesReader(db));
@@ -87,12 +87,12 @@ test("lines: the library reads them however they were saved", async (t) => {
   assert.equal(stored?.rows[0]?.["s"], "x");
 });
 
-test("lines: connect() reads them however they were saved", async (t) => {
+test("line protocol: connect() handles every encoding", async (t) => {
   const { remote } = await serveDatabase(t);
   await checkSaved(lines, seriesReader(remote));
 });
 
-test("lines: POST /write reads them however they were saved", async () => {
+test("line protocol: POST /write handles every encoding", async () => {
   await checkSaved(lines, async (bytes) => {
     const { post } = await influxServer();
     const answer = await post("/write?db=db", bytes);
@@ -104,7 +104,7 @@ test("lines: POST /write reads them however they were saved", async () => {
   assert.match(await post("/write?db=db", cut), /^400 .*UTF-16 but is truncated/);
 });
 
-test("lines: UDP reads them however they were saved", async (t) => {
+test("line protocol: UDP handles every encoding", async (t) => {
   const db = await open(":memory:");
   const socket = createSocket("udp4");
   t.after(() => db.close());
@@ -130,7 +130,7 @@ test("lines: UDP reads them however they were saved", async (t) => {
 
 const json = '{\n  "node-id": "node-7", "data-dir": "Köln",\n  "max-retries": 7\n}\n';
 
-test("JSON: bodies of HTTP are read however they were saved", async () => {
+test("JSON: HTTP bodies are handled in every encoding", async () => {
   await checkSaved(json, async (bytes) => parseJson(bytes));
   const points = '[\n{"name": "m", "columns": ["ö"],\n "points": [[1.5]]}\n]';
   const read = async (bytes: Buffer) => [...linesOfJson(bytes, "ms")].filter(Boolean);
@@ -138,7 +138,7 @@ test("JSON: bodies of HTTP are read however they were saved", async () => {
   await checkSaved(points.replace("[1.5]", `${"[1.5],".repeat(12_000)}[2]`), read);
 });
 
-test("JSON: the configuration is read however it was saved", async (t) => {
+test("JSON: the configuration file is handled in every encoding", async (t) => {
   const path = join(temporary(t), "cronosdb.json");
   await checkSaved(json, async (bytes) => {
     writeFileSync(path, bytes);
@@ -152,7 +152,7 @@ function temporary(t: TestContext): string {
   return directory;
 }
 
-test("lines: what was typed otherwise is refused with its cause", async (t) => {
+test("line protocol: mistyped characters are rejected with an explanation", async (t) => {
   const db = await open(":memory:");
   t.after(() => db.close());
   const series = db.series("typed");
@@ -180,7 +180,7 @@ test("lines: what was typed otherwise is refused with its cause", async (t) => {
   }
 });
 
-test("lines: returns that are data stay", async (t) => {
+test("line protocol: carriage returns inside values are preserved", async (t) => {
   const db = await open(":memory:");
   t.after(() => db.close());
   const series = db.series("data");

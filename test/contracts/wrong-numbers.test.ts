@@ -1,6 +1,6 @@
 /**
- * A number that open() refuses is refused over connect() too. Protocol Buffers would round it, wrap
- * it, or take it for a field that is not set.
+ * A number that open() rejects must also be rejected over connect(). Protocol Buffers would
+ * otherwise round it, wrap it, or treat it as an unset field.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -51,7 +51,7 @@ async function firstOf(subscription: Subscription): Promise<void> {
     .finally(() => subscription.close());
 }
 
-test("wrong numbers get the same answer from open() and connect()", async (t) => {
+test("invalid numbers have the same result with open() and connect()", async (t) => {
   const embedded = await open(":memory:");
   t.after(() => embedded.close());
   const both = [embedded.events, (await serveDatabase(t)).events];

@@ -10,7 +10,7 @@ import { verifyLmdbTree } from "../../src/store/lmdb/verify-lmdb-tree.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { writerRows } from "./base-tree-writer.ts";
 
-/** Lets the writer run until it reported so many writes and a bit more, and kills it. */
+/** Kills the writer shortly after it has reported the given number of writes. */
 async function killWriter(directory: string, writes: number): Promise<number> {
   const program = join(import.meta.dirname, "base-tree-writer.js");
   const child = spawn(process.execPath, [program, directory], {
@@ -28,7 +28,7 @@ async function killWriter(directory: string, writes: number): Promise<number> {
   return reported;
 }
 
-test("LmdbTree: killed in a write, it holds whole slices and a true index", async () => {
+test("LmdbTree killed during a write has only complete slices and a correct applied index", async () => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-kill-"));
   for (const writes of [1, 2, 3]) {
     const reported = await killWriter(directory, writes);
@@ -40,7 +40,7 @@ test("LmdbTree: killed in a write, it holds whole slices and a true index", asyn
     const tree = openLmdbTree(directory);
     const values = Array.from(tree.range("", undefined), ([, value]) => Number(String(value)));
     await tree.close();
-    // Rows are written in the order of keys: those of an unfinished write come first.
+    // Rows are written in key order, so the rows of an unfinished write come first.
     const torn = values.filter((value) => value === applied + 1).length;
     const expected = values.map((_, n) => (n < torn ? applied + 1 : applied));
     assert.deepEqual(values, expected);

@@ -1,6 +1,6 @@
 /**
- * Child of base-tree-kill.test.ts: writes a base tree over and over until it is killed. Write i
- * puts the value i into every row; a line is printed for each one that is durable.
+ * The child process of base-tree-kill.test.ts. It rewrites a base tree until it is killed. Write i
+ * sets every row to i, and prints a line once it is durable.
  */
 import { logIndex } from "../../src/base/ids.ts";
 import type { Mutation } from "../../src/store/base-tree.ts";

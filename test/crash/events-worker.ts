@@ -1,6 +1,6 @@
 /**
- * Child of kill-events.test.ts: opens a database and loads it until it is killed. Every line on its
- * standard output is one fact as JSON (see WorkerFact), written before the next thing happens.
+ * The child process of kill-events.test.ts. It runs an event workload until it is killed. Before
+ * each further step, it writes a WorkerFact to standard output as a line of JSON.
  *
  *   events-worker <directory> <file with a plan as JSON>
  */
@@ -22,17 +22,17 @@ const retryBackoffMs = 50;
 const publishers = 3;
 const farFutureMs = 3_600_000;
 
-/** What one life of the worker does. */
+/** The instructions for one run of the worker. */
 export interface WorkerPlan {
   readonly seed: number;
-  /** Names the events of this life. */
+  /** The number of this run, which is the prefix of its event ids. */
   readonly life: number;
   readonly fsyncMode: FsyncMode;
-  /** False: nothing is published any more, what is left is delivered until the parent ends it. */
+  /** Whether to publish new events. If false, the worker only drains the remaining ones. */
   readonly publish: boolean;
-  /** Events of earlier lives to publish again. */
+  /** Events from earlier runs to publish again, which must be detected as duplicates. */
   readonly known: readonly KnownEvent[];
-  /** Batches of earlier processes, which ended before the answer. */
+  /** Batches whose outcome is unknown because an earlier run was killed while publishing. */
   readonly unknown: readonly (readonly string[])[];
 }
 
@@ -43,7 +43,7 @@ export interface KnownEvent {
   readonly offset: number;
 }
 
-/** What the worker says. Times are Unix ms of the wall clock. */
+/** A step that the worker reports to its parent. Times are Unix milliseconds. */
 export type WorkerFact =
   | { readonly kind: "ready"; readonly ms: number; readonly cpuMs: number }
   | { readonly kind: "publish"; readonly ids: readonly string[]; readonly at: readonly number[] }
@@ -65,7 +65,7 @@ export interface DeadFact {
   readonly lastError: string;
 }
 
-/** How the subscriber treats an event; it is a part of its id. */
+/** How the subscriber treats an event. It is encoded in the last character of the event's id. */
 export type Character = "good" | "poison" | "flaky" | "ignored";
 
 export function characterOf(id: string): Character {
@@ -127,7 +127,7 @@ class Worker {
     }
   }
 
-  /** Most are due soon, some are due already, some later than any kill, a few much later. */
+  /** Returns a random delay. Most events are overdue or due soon, and a few much later. */
   #delay(): number {
     const kind = this.#random.below(20);
     if (kind < 6) return -this.#random.below(1000);
@@ -185,13 +185,13 @@ class Worker {
       else await delivery.ack();
       say({ kind: isBad ? "nacked" : "acked", id });
     } catch (error) {
-      // A machine that was too slow: the delivery timed out before it was answered.
+      // On a slow machine, the delivery can time out before it is settled.
       if (!isCronosError(error, "NOT_FOUND")) throw error;
       say({ kind: "settled-late", id });
     }
   }
 
-  /** Writes to the base tree and trims the log now and then, as a larger database would. */
+  /** Periodically flushes to the base tree and trims the log, as a larger database would. */
   async #compact(): Promise<void> {
     for (;;) {
       await scenarioPause(this.#random.below(300));

@@ -1,6 +1,6 @@
 /**
- * A server that is killed (SIGKILL) at random moments while events become points: in the end each
- * event that was acknowledged is one point, and no point is without an event.
+ * Kills a server with SIGKILL at random moments while a binding turns events into points. Each
+ * acknowledged event must end up as exactly one point, and every point must have an event.
  */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -48,7 +48,7 @@ class Hunt {
     }
   }
 
-  /** Waits until nothing is left to write, and holds the points against the events. */
+  /** Waits for the binding to catch up, then compares the points with the events. */
   async verify(): Promise<string> {
     const server = await ServerProcess.start(this.#directory);
     try {

@@ -1,6 +1,6 @@
 /**
- * Servers killed while due events write documents: each event counts exactly once, in a document of
- * its own and in one that all of them change.
+ * Kills a server while bindings turn due events into document writes. Each event must be applied
+ * exactly once, both to its own document and to a shared document.
  */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -67,7 +67,7 @@ class Hunt {
     await ask(server, "PUT", "bindings/total", total);
   }
 
-  /** Waits until nothing is left to write, and holds the documents against the events. */
+  /** Waits for the bindings to catch up, then compares the documents with the events. */
   async verify(): Promise<string> {
     const server = await ServerProcess.start(this.#directory);
     try {
@@ -84,7 +84,7 @@ class Hunt {
       await until(
         async () => {
           found = (await ask(server, "GET", "buckets/each/documents"))["documents"] as typeof found;
-          // A server may be killed before it has written any.
+          // The server may have been killed before it wrote any document.
           const totals = (await ask(server, "GET", "buckets/total/documents")) as unknown;
           total = (totals as Documents).documents[0] ?? { _id: "all", count: 0, sum: 0 };
           return total["count"] === found.length && missing().length === 0;

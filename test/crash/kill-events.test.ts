@@ -1,7 +1,6 @@
 /**
- * A database that is killed (SIGKILL) at random moments under load: nothing that it acknowledged is
- * lost, nothing is early, everything due is delivered, ids stay unique, acknowledged events stay
- * acknowledged, and it is ready again soon.
+ * Kills a database with SIGKILL at random moments under load. It must lose no acknowledged write,
+ * deliver every due event and none early, keep ids unique, remember acks, and recover quickly.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -22,9 +21,11 @@ import type { WorkerFact, WorkerPlan } from "./events-worker.ts";
 import { KillLedger } from "./kill-ledger.ts";
 
 const program = bundledProgram(join(import.meta.dirname, "events-worker.js"));
-/** Of processor time; in torture, which runs one file at a time, also of elapsed time. */
+/**
+ * The recovery limit in processor time. Torture runs are serial, so they also check elapsed time.
+ */
 const readyMsMax = 2_000;
-/** Events of earlier lives that a worker publishes again. */
+/** The number of events from earlier runs that a worker publishes again. */
 const knownMax = 500;
 
 class Hunt {
@@ -40,13 +41,13 @@ class Hunt {
     this.#random = new SeededRandom(seed);
   }
 
-  /** Lets a worker live for a random time under load, and kills it. */
+  /** Runs a worker under load for a random time and kills it. */
   async round(): Promise<void> {
     const lifeMs = this.#random.below(500);
     await this.#live(true, () => scenarioPause(lifeMs));
   }
 
-  /** Lets a last worker deliver what is left. */
+  /** Runs a final worker that delivers the remaining events. */
   async drain(): Promise<void> {
     const missing = (): readonly string[] => this.#ledger.missing(Date.now()).slice(0, 10);
     await this.#live(false, async (hasEnded) => {
@@ -61,7 +62,7 @@ class Hunt {
     return `${counts}, ready after ${median} ms, at most ${ms.at(-1)?.toFixed(0) ?? ""} ms`;
   }
 
-  /** One worker: from when it is ready, for as long as `life` runs. */
+  /** Starts a worker, calls `life` once it is ready, and then kills it. */
   async #live(publish: boolean, life: (hasEnded: () => boolean) => Promise<void>): Promise<void> {
     const planFile = join(this.#directory, "plan.json");
     await writeFile(planFile, JSON.stringify(this.#plan(publish)));
@@ -73,7 +74,7 @@ class Hunt {
     let failure: unknown;
     const ready = new Promise<void>((resolve) => {
       createInterface(child.stdout).on("line", (line) => {
-        if (!line.endsWith("}")) return; // Cut off by the kill.
+        if (!line.endsWith("}")) return; // The kill truncated this line.
         const fact = JSON.parse(line) as WorkerFact;
         if (fact.kind === "ready") {
           this.readyMs.push(fact.ms);
@@ -122,7 +123,7 @@ async function hunt(context: TestContext, seed: number): Promise<void> {
 }
 
 for (const seed of seeds(1, 1)) {
-  test(`a database killed again and again keeps its promises, seed ${seed}`, async (context) => {
+  test(`a repeatedly killed database keeps its guarantees, seed ${seed}`, async (context) => {
     await replayable(seed, () => hunt(context, seed));
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Handlers that end the process of the database, again and again, until every event is settled: the
- * attempts that failed are exactly those that handlers had when the process ended.
+ * Handlers crash the embedded database's process repeatedly, until every event is settled. A crash
+ * must count as a failed attempt for exactly those events that were being handled.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -19,9 +19,9 @@ import type { DeadEvent, Manner, MortalFact, MortalPlan } from "./mortal-worker.
 
 const program = bundledProgram(join(import.meta.dirname, "mortal-worker.js"));
 
-/** What is known of an event, and which hand-out may come next. */
+/** The known state of an event, which determines the attempt that may be delivered next. */
 interface Progress {
-  /** Attempts that were handed out, in order. */
+  /** The attempts that were delivered, in order. */
   readonly handedOut: number[];
   failures: number;
   state: "waits" | "in work" | "done" | "done, perhaps";
@@ -55,8 +55,8 @@ class Ledger {
   }
 
   /**
-   * The process ended. What was acknowledged just before may come again, if something else had
-   * been written meanwhile.
+   * Records a crash. An event acknowledged just before it may be redelivered if another write was
+   * in progress.
    */
   died(): void {
     for (const event of this.#events.values()) {
@@ -67,7 +67,7 @@ class Ledger {
     }
   }
 
-  /** Every event was done, or had all of its attempts; the dead letters are those. */
+  /** Checks that every event either succeeded or used all its attempts and is a dead letter. */
   check(): void {
     const dead = [...this.#events].filter(([, { failures }]) => failures === maxAttempts);
     const found = this.dead ?? [];
@@ -88,7 +88,7 @@ class Ledger {
   }
 }
 
-/** Starts the worker until everything is settled. */
+/** Restarts the worker until all events are settled. */
 async function live(ids: readonly string[], how: Omit<MortalPlan, "publish">): Promise<Ledger> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-handlers-"));
   const ledger = new Ledger(ids);
@@ -136,7 +136,7 @@ test("kill in a loop over a subscription: three attempts", async () => {
 });
 
 for (const seed of seeds(2, 8)) {
-  test(`handlers of all manners, seed ${seed}`, async (context) => {
+  test(`a random mix of handler behaviours, seed ${seed}`, async (context) => {
     await replayable(seed, async () => {
       const random = new SeededRandom(seed);
       const all = Object.keys(manners) as Manner[];
@@ -146,7 +146,7 @@ for (const seed of seeds(2, 8)) {
         const of = n % 8 === 0 ? deadly : harmless;
         return `${n} ${of[random.below(of.length)] ?? "quick"}`;
       });
-      // In any order.
+      // Shuffle the events.
       for (let n = ids.length - 1; n > 0; n--) {
         ids.push(...ids.splice(random.below(n + 1), 1));
       }

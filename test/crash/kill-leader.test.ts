@@ -1,6 +1,6 @@
 /**
- * A cluster whose leader is killed (SIGKILL) again and again while clients write over RESP: the
- * next leader has what was acknowledged, and in the end all nodes have the same rows.
+ * Repeatedly kills a cluster's leader with SIGKILL while clients write over RESP. Each new leader
+ * must have all acknowledged writes, and all nodes must end up with the same rows.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -36,7 +36,7 @@ class Hunt {
     return this.#writers.reduce((sum, { ledger }) => sum + ledger.acknowledgedCount, 0);
   }
 
-  /** Writes, kills the leader, and compares what the next one has with what was sent. */
+  /** Writes, kills the leader, and checks the new leader's data against the writes. */
   async round(): Promise<void> {
     const cluster = this.#cluster;
     const leader = await cluster.leader();
@@ -73,7 +73,7 @@ async function hunt(context: TestContext, program: string, seed: number): Promis
 }
 
 for (const seed of seeds(1, 1)) {
-  test(`a cluster whose leader is killed under load keeps its word, seed ${seed}`, async (t) => {
+  test(`a cluster keeps acknowledged writes when its leader is killed under load, seed ${seed}`, async (t) => {
     const program = requireServer(t, "nats-server");
     if (program !== undefined) await replayable(seed, () => hunt(t, program, seed));
   });

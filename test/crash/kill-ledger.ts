@@ -1,10 +1,9 @@
 /**
- * What a database that is killed again and again must keep to: built from the facts that its
- * workers reported before they died, and checked against every fact that follows.
+ * Tracks the expected state of a database that is killed repeatedly. It is built from the reports
+ * of the workers, and each new report is checked against it.
  *
- * A worker writes a fact down before it does the next thing, so a fact that is missing means only
- * that the outcome is unknown: a publish that was begun may or may not be stored, an
- * acknowledgement that was not confirmed may or may not count.
+ * A worker reports each step before it takes the next, so a missing report only means that the
+ * outcome is unknown: an unconfirmed publish or acknowledgement may or may not have taken effect.
  */
 import assert from "node:assert/strict";
 import { diedError } from "../../src/models/events/deliveries/died-in-work.ts";
@@ -14,15 +13,15 @@ import type { DeadFact, KnownEvent, WorkerFact } from "./events-worker.ts";
 interface EventState {
   readonly id: string;
   readonly at: number;
-  /** "unknown": its publish was never answered. */
+  /** Whether the event is stored, or "unknown" if its publish was never confirmed. */
   stored: boolean | "unknown";
   cancel: "none" | "unknown" | "done";
   place: { readonly partition: number; readonly offset: number } | undefined;
-  /** "unknown": the worker died before the answer. */
+  /** Whether the event is acknowledged, or "unknown" if the worker died during the ack. */
   acked: boolean | "unknown";
   nacks: number;
   deliveries: number;
-  /** Life of the worker in which it was last delivered. */
+  /** The run of the worker in which the event was last delivered. */
   deliveredIn: number;
 }
 
@@ -37,7 +36,7 @@ export interface LedgerCounts {
 
 export class KillLedger {
   readonly #events = new Map<string, EventState>();
-  /** Batches whose publish was not answered. */
+  /** The batches whose publish was not confirmed, keyed by their first id. */
   readonly #open = new Map<string, readonly string[]>();
   #dead = new Map<string, DeadFact>();
   #pending: ReadonlySet<string> = new Set();
@@ -91,7 +90,7 @@ export class KillLedger {
     }
   }
 
-  /** Up to `count` acknowledged events, the newest and some older ones, to be published again. */
+  /** Picks about `count` stored events to publish again: the newest and some older ones. */
   known(count: number): KnownEvent[] {
     const known: KnownEvent[] = [];
     const candidates = [...this.#events.values()].filter(
@@ -105,12 +104,12 @@ export class KillLedger {
     return known;
   }
 
-  /** Batches of which it is unknown whether they are stored. */
+  /** Returns the batches that may or may not be stored. */
   unknown(): (readonly string[])[] {
     return [...this.#open.values()];
   }
 
-  /** What still has to happen before the database is quiet; empty when all is as promised. */
+  /** Describes each event that has not reached its expected final state yet. */
   missing(now: number): string[] {
     const missing: string[] = [];
     for (const event of this.#events.values()) {
@@ -217,7 +216,7 @@ export class KillLedger {
       if (characterOf(id) === "poison") assert.ok(isRefused || lastError === diedError, lastError);
       assert.ok(this.#event(id).acked !== true, `${id} is acknowledged and a dead letter`);
       const character = characterOf(id);
-      // Others die only if a slow machine let their deliveries time out, or of the kills.
+      // A good event can only die if timeouts or kills used up all of its attempts.
       assert.ok(character !== "good" || this.#event(id).deliveries >= maxAttempts, `${id} died`);
     }
   }

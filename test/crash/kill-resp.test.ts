@@ -1,7 +1,7 @@
 /**
- * A server that is killed (SIGKILL) at random moments while clients write over RESP: what was
- * acknowledged is there, what was not is there entirely or not at all, and counts of keys and
- * fields, expiries and pending events agree with it.
+ * Kills a server with SIGKILL at random moments while clients write over RESP. Acknowledged writes
+ * must survive and all others must be atomic. Key and field counts, expiry times and pending events
+ * must be consistent with the data.
  */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -18,14 +18,14 @@ import { connect, RespWriter, sharedCounter } from "./resp-writer.ts";
 
 const writerCount = 6;
 const lifeMsMax = 500;
-/** How long active expiry may take. Only torture, which runs one file at a time, can tell. */
+/** The time limit for active expiry. Only torture runs, which are serial, can enforce it. */
 const expiryLimit = isTorture ? { timeoutMs: 3_000 } : {};
 
 class Hunt {
   readonly #directory: string;
   readonly #random: SeededRandom;
   readonly #writers: readonly RespWriter[];
-  /** Answers, and atoms without one that were found done and not done. */
+  /** Counts of acknowledged writes, and of unacknowledged writes that were or were not applied. */
   readonly told = { acknowledged: 0, unknownHeld: 0, unknownLost: 0 };
 
   constructor(directory: string, seed: number) {
@@ -36,7 +36,7 @@ class Hunt {
     });
   }
 
-  /** Holds what the server before left against what was sent, writes, and kills. */
+  /** Verifies the data that the previous server left, writes more, and kills the server. */
   async round(isLast: boolean): Promise<void> {
     const server = await ServerProcess.start(this.#directory);
     try {
@@ -88,7 +88,7 @@ class Hunt {
     }
   }
 
-  /** Keys that are there now, and how many of them expire some time. */
+  /** Counts the existing keys, and those among them that have an expiry. */
   #living(others: number): { readonly keys: number; readonly timed: number } {
     const now = Date.now();
     const all = this.#writers.flatMap(({ ledger: { newest } }) => {
@@ -116,7 +116,7 @@ async function hunt(context: TestContext, seed: number): Promise<void> {
 }
 
 for (const seed of seeds(1, 1)) {
-  test(`a server killed under load over RESP keeps its word, seed ${seed}`, async (context) => {
+  test(`a server killed under RESP load keeps acknowledged writes, seed ${seed}`, async (context) => {
     await replayable(seed, () => hunt(context, seed));
   });
 }

@@ -1,7 +1,7 @@
 /**
- * A server that is killed (SIGKILL) at random moments while clients write points over HTTP, with
- * memory so small that it seals, merges and flushes all the time: points whose 204 came are there,
- * no others are, and counts and index agree with them.
+ * Kills a server with SIGKILL at random moments while clients write points over HTTP. Its memory is
+ * so small that it constantly seals, merges and flushes. Acknowledged points must survive, no
+ * unexpected points may appear, and counts and the index must be consistent with the data.
  */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -32,7 +32,7 @@ class Hunt {
     });
   }
 
-  /** Requests answered and not, and points of those that were done. */
+  /** Counts of acknowledged and unacknowledged requests, and of the points that were written. */
   get told(): Readonly<Record<string, number>> {
     const told = { answered: 0, points: 0, halfDone: 0 };
     for (const { ledger } of this.#writers) {
@@ -43,7 +43,7 @@ class Hunt {
     return told;
   }
 
-  /** Holds what the server before left against what was sent, writes, and kills. */
+  /** Verifies the data that the previous server left, writes more, and kills the server. */
   async round(isLast: boolean): Promise<void> {
     const server = await ServerProcess.start(this.#directory, flags);
     try {
@@ -62,7 +62,7 @@ class Hunt {
   }
 }
 
-/** Series are counted from the index as they are listed. */
+/** The series count from the index must equal the number of listed series. */
 async function verifyCardinality(url: string): Promise<void> {
   const [measurements] = await select(url, "SHOW MEASUREMENTS");
   for (const [name] of measurements?.values ?? []) {
@@ -85,7 +85,7 @@ async function hunt(context: TestContext, seed: number): Promise<void> {
 }
 
 for (const seed of seeds(1, 1)) {
-  test(`a server killed under points keeps its word, seed ${seed}`, async (context) => {
+  test(`a server killed while writing points keeps acknowledged writes, seed ${seed}`, async (context) => {
     await replayable(seed, () => hunt(context, seed));
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Child of kill-handlers.test.ts: a worker whose handlers may end the process. Every line on its
- * standard output is one fact, written before the next thing happens.
+ * The child process of kill-handlers.test.ts, a worker whose handlers can crash the process. It
+ * reports each step on standard output before it takes the next.
  *
  *   mortal-worker <directory> <plan as JSON>
  */
@@ -16,7 +16,7 @@ export const group = "g";
 export const maxAttempts = 3;
 const retryBackoffMs = 40;
 
-/** What handlers do with an event; its id ends in it. */
+/** The handler behaviours. Each event's id ends with the name of its behaviour. */
 export const manners = {
   quick: () => {},
   slow: () => scenarioPause(5),
@@ -42,7 +42,7 @@ export interface MortalPlan {
   readonly concurrency: number;
   /** Events to publish first. */
   readonly publish: readonly string[];
-  /** Work in a loop over a subscription, instead of a worker. */
+  /** Whether to iterate over a subscription instead of using work(). */
   readonly isLoop: boolean;
 }
 
@@ -90,7 +90,7 @@ async function run(directory: string, plan: MortalPlan): Promise<void> {
   say({ kind: "settled", dead });
 }
 
-/** Waits until every event is done or dead, and that is durable. */
+/** Waits until every event is durably acknowledged or dead, and returns the dead letters. */
 function deadWhenSettled({ events }: Engine): Promise<readonly DeadEvent[]> {
   return until(async () => {
     const { eventsPending, eventsReady, eventsInFlight, deadLetters } = events.counts();

@@ -1,10 +1,10 @@
 /**
- * What one connection wrote, and what a server that was killed may show of it.
+ * Tracks the writes of one RESP connection and the states that are valid after a server kill.
  *
- * A writer has keys, hashes, ordered-map keys and events of its own, so its requests decide what is
- * there. It sends several requests before it waits, each an atom: one command, or several in MULTI
- * or BEGIN. `states` are what its things look like after none, one, two … of the atoms that are not
- * acknowledged; a restarted server must show exactly one of them.
+ * Each writer has private keys, hashes, map entries and events, so its requests alone determine
+ * their state. It pipelines several atomic writes, each a single command or a MULTI or BEGIN
+ * transaction. A restarted server must show the state after some prefix of the unacknowledged
+ * writes.
  */
 import assert from "node:assert/strict";
 
@@ -16,7 +16,7 @@ export type Op =
   | { readonly kind: "zset"; readonly key: string; readonly value: string }
   | { readonly kind: "publish" | "cancel"; readonly id: string; readonly at: number };
 
-/** Times are Unix ms; 0: it does not expire. */
+/** The data of one writer. Expiry times are Unix milliseconds, or 0 for no expiry. */
 export interface Holding {
   readonly strings: Map<string, { readonly value: string; readonly at: number }>;
   readonly hashes: Map<string, { readonly fields: Map<string, string>; readonly at: number }>;
@@ -25,7 +25,7 @@ export interface Holding {
   readonly events: Map<string, number>;
 }
 
-/** What a server showed, and between which times it was requested. */
+/** The data read from a server, and the time interval in which it was read. */
 export interface Observation {
   readonly holding: Holding;
   /** Stored events, due or not. */
@@ -40,10 +40,10 @@ export function emptyHolding(): Holding {
   return { strings: new Map(), hashes: new Map(), zmap: new Map(), events: new Map() };
 }
 
-/** How far the server's clock may be from ours. */
+/** The maximum difference between the server's clock and the test's. */
 const CLOCK_MS = 20;
 
-/** The request that does it. */
+/** Returns the RESP command for an operation. */
 export function requestOf(op: Op, topic: string): readonly string[] {
   switch (op.kind) {
     case "set":
@@ -66,7 +66,7 @@ export function requestOf(op: Op, topic: string): readonly string[] {
   }
 }
 
-/** What is there after the operations. */
+/** Returns a copy of the state with the operations applied. */
 export function after(before: Holding, ops: readonly Op[]): Holding {
   const next = structuredClone(before);
   for (const op of ops) apply(next, op);
@@ -121,7 +121,7 @@ function changeFields({ hashes }: Holding, op: Op & { readonly kind: "hset" | "h
   else hashes.set(op.key, hash);
 }
 
-/** What is wrong if the writer's things should look like `want`; undefined: nothing. */
+/** Describes how the observed data differs from `want`, or returns undefined if it matches. */
 export function mismatch(want: Holding, seen: Observation): string | undefined {
   const { holding } = seen;
   for (const [key, { value, at }] of want.strings) {
@@ -159,7 +159,7 @@ function mustBeGone(at: number, { from }: Observation): boolean {
   return at !== 0 && at < from - CLOCK_MS;
 }
 
-/** The same text for the same contents, in whatever order they came. */
+/** Formats a value as JSON with sorted maps, so that equal contents give equal text. */
 function shown(value: unknown): string {
   return JSON.stringify(value, (_, part: unknown) => {
     return part instanceof Map ? Object.fromEntries([...part].toSorted(byKey)) : part;
@@ -171,27 +171,27 @@ function byKey([a]: readonly [unknown, unknown], [b]: readonly [unknown, unknown
 }
 
 export class RespLedger {
-  /** What may be there now: after 0, 1, 2 … atoms that were not acknowledged. */
+  /** The possible states. Entry n is the state after the first n unacknowledged writes. */
   #states: Holding[] = [emptyHolding()];
 
   #acknowledgedCount = 0;
 
-  /** Atoms acknowledged in all. */
+  /** The total number of acknowledged writes. */
   get acknowledgedCount(): number {
     return this.#acknowledgedCount;
   }
 
-  /** What is there when all that was sent has happened. */
+  /** The state after all writes sent so far. */
   get newest(): Holding {
     return this.#states.at(-1) ?? emptyHolding();
   }
 
-  /** Atoms that were sent and not acknowledged. */
+  /** The number of writes that were sent but not acknowledged. */
   get unknown(): number {
     return this.#states.length - 1;
   }
 
-  /** Every event that one of the states has. */
+  /** The ids of the events that exist in any possible state. */
   get possibleEvents(): ReadonlySet<string> {
     return new Set(this.#states.flatMap(({ events }) => [...events.keys()]));
   }
@@ -206,7 +206,7 @@ export class RespLedger {
     assert.ok(this.#states.length > 0, "more was acknowledged than sent");
   }
 
-  /** A restarted server showed this: it must be one of the states. Returns how many atoms held. */
+  /** Asserts that the data is a possible state. Returns how many unacknowledged writes survived. */
   settle(seen: Observation): number {
     const wrong = this.#states.map((state) => mismatch(state, seen));
     const held = wrong.indexOf(undefined);
@@ -216,7 +216,7 @@ export class RespLedger {
     return held;
   }
 
-  /** What expired or fell due before the observation is not looked at again. */
+  /** Stops tracking keys that expired and events that fell due before the observation. */
   #forgetThePast(seen: Observation): void {
     const { strings, events } = this.newest;
     for (const [key, { at }] of strings) {

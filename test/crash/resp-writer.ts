@@ -1,6 +1,6 @@
 /**
- * A connection that writes at random until the server is gone, and afterwards looks at what is
- * left. What it writes is its own: names start with the writer's name.
+ * A RESP client that writes random data until the server is killed, and verifies it after the
+ * restart. Its keys start with the writer's name, so writers do not interfere with each other.
  */
 import assert from "node:assert/strict";
 import { Redis } from "ioredis";
@@ -13,14 +13,14 @@ const soonKeys = 6;
 const hashKeys = 4;
 const zmapKeys = 8;
 const eventsMax = 40;
-/** Atoms that are sent before the answers are waited for. */
+/** The maximum number of atomic writes that are pipelined. */
 const atomsInFlightMax = 4;
 const opsOfAtomMax = 5;
-/** What expires or is due soon does so within this time. */
+/** The maximum delay of short-lived keys and of events that are due soon. */
 const soonMs = 1500;
 const farMs = 3_600_000;
 
-/** The counter that all writers count up, outside of what they check exactly. */
+/** A counter that all writers increment. It is not tracked by their ledgers. */
 export const sharedCounter = "shared:counter";
 
 export class RespWriter {
@@ -28,7 +28,7 @@ export class RespWriter {
   readonly #name: string;
   readonly #random: SeededRandom;
   #next = 0;
-  /** Answers of the shared counter, and how often it was incremented. */
+  /** The values that INCR returned for the shared counter. `countsSent` counts the attempts. */
   readonly counted: number[] = [];
   countsSent = 0;
 
@@ -37,7 +37,7 @@ export class RespWriter {
     this.#random = random;
   }
 
-  /** Writes until the connection ends; rejects when the server refuses something. */
+  /** Writes until the connection closes. Rejects if the server replies with an error. */
   async write(port: number): Promise<void> {
     const redis = connect(port);
     try {
@@ -80,7 +80,7 @@ export class RespWriter {
     this.counted.push(await redis.incr(sharedCounter));
   }
 
-  /** Removing what has expired is a write, with which a transaction could conflict. */
+  /** Picks an operation. Transactions set `nothingExpires`, as expiry could conflict with them. */
   #op(nothingExpires: boolean): Op {
     const random = this.#random;
     const now = Date.now();
@@ -139,8 +139,8 @@ export class RespWriter {
   }
 
   /**
-   * Looks at everything that is the writer's, and holds it against what it sent. Returns how many
-   * atoms happened without an acknowledgement.
+   * Reads all of the writer's data and checks it against the ledger. Returns the number of writes
+   * that were applied without being acknowledged.
    */
   async verify(port: number): Promise<number> {
     const redis = connect(port);
@@ -175,7 +175,7 @@ export class RespWriter {
   async #observeEvents(redis: Redis): Promise<Pick<Observation, "stored" | "pending">> {
     const topic = this.#name;
     const none = (error: unknown): null => {
-      // A node of a cluster that does not lead knows nothing.
+      // TRYAGAIN comes from a node that is not the leader, and does not mean "not found".
       if (error instanceof Error && error.message.startsWith("TRYAGAIN")) throw error;
       return null;
     };
@@ -207,7 +207,7 @@ async function observeHash(
   return length === 0 ? undefined : { fields, at: Math.max(0, Number(at)) };
 }
 
-/** A connection that ends when the server does. */
+/** Opens a connection that does not reconnect when the server dies. */
 export function connect(port: number): Redis {
   const redis = new Redis(port, "127.0.0.1", { retryStrategy: () => null });
   redis.on("error", () => {});

@@ -13,7 +13,7 @@ import { bodyOf, openWrittenLog } from "./segment-log-writer.ts";
 
 const fsyncModes: readonly FsyncMode[] = ["batch", "every_event", "periodic"];
 
-/** Lets the writer run for about `ms` from its first line on, kills it; returns its last line. */
+/** Kills the writer about `ms` after its first line of output, and returns its last line. */
 async function killWriter(args: readonly string[], ms: number): Promise<number> {
   const program = join(import.meta.dirname, "segment-log-writer.js");
   const child = spawn(process.execPath, [program, ...args], {
@@ -31,7 +31,7 @@ async function killWriter(args: readonly string[], ms: number): Promise<number> 
 }
 
 for (const fsyncMode of fsyncModes) {
-  test(`SegmentLog ${fsyncMode}: killed while writing, it has what it acknowledged`, async () => {
+  test(`SegmentLog ${fsyncMode}: acknowledged records survive a kill during writes`, async () => {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-kill-"));
     for (let round = 0; round < rounds(3, 100); round++) {
       const acknowledged = await killWriter([directory, fsyncMode], (round * 37) % 150);

@@ -1,6 +1,6 @@
 /**
- * Child of segment-log-kill.test.ts: appends to a log, several records at once, until it is killed.
- * The body of a record repeats its index; a line is printed for each record that is acknowledged.
+ * The child process of segment-log-kill.test.ts. It appends records concurrently until it is
+ * killed, and prints the index of each acknowledged record. A record's body repeats its index.
  */
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import type { LogAppend } from "../../src/log/log.ts";
@@ -12,12 +12,12 @@ import { RealRandom } from "../../src/ports/real-random.ts";
 
 const components = { disk: new RealDisk(), clock: new RealClock(), random: new RealRandom() };
 
-/** Opens the log that is written and killed: small segments, so that kills fall between them. */
+/** Opens the log under test. Segments are small, so that some kills hit a segment switch. */
 export function openWrittenLog(directory: string, fsyncMode: FsyncMode) {
   return openSegmentLog(directory, components, { fsyncMode, segmentBytes: 1024 * 1024 });
 }
 
-/** The body of record `index`: up to 40 KB. */
+/** Returns the body of record `index`, which has up to 40 KB. */
 export function bodyOf(index: number): Buffer {
   return Buffer.alloc(1 + ((index * 7919) % 40_000), `${index};`);
 }

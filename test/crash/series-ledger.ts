@@ -1,20 +1,20 @@
 /**
- * What one connection wrote of time series, and what a server that was killed may show of it.
+ * Tracks the time-series writes of one connection and the states that are valid after a kill.
  *
- * A writer has series of its own, and sends one request at a time. So at most one request has no
- * answer, and what the others lead to is exact. Of a request without an answer may be done:
- * - lines: the first n of the body, whole lines. A body is stored in slices, as much as is read in
- *   a few milliseconds: each is there whole or not at all, and none without those before it;
- * - DELETE: any of the points that it deletes; a point is there as it was, or not at all;
- * - DROP: all of it or nothing.
+ * Each writer has private series and sends one request at a time, so at most one request has an
+ * unknown outcome. That request may have been applied as follows:
+ * - A write stores a prefix of its lines, because the body is committed in order, in atomic slices
+ *   of a few milliseconds each.
+ * - DELETE removes any subset of its points, and leaves the others unchanged.
+ * - DROP is applied completely or not at all.
  */
 import assert from "node:assert/strict";
 
 export type Cell = number | string | boolean;
 export type Fields = Readonly<Record<string, Cell>>;
-/** Rows of a series by Unix ms. */
+/** The rows of a series, keyed by Unix milliseconds. */
 type Rows = Map<number, Fields>;
-/** By measurement, then by the series' tag `s`. */
+/** The data of one writer, keyed by measurement and then by the value of tag `s`. */
 export type Holding = Map<string, Map<string, Rows>>;
 
 export interface SentPoint {
@@ -29,7 +29,7 @@ export type Request =
   | {
       readonly kind: "delete";
       readonly measurement: string;
-      /** Unix ms, both included. */
+      /** The inclusive time range, in Unix milliseconds. */
       readonly from: number;
       readonly to: number;
     }
@@ -38,13 +38,13 @@ export type Request =
 
 export class SeriesLedger {
   #holding: Holding = new Map();
-  /** Sent, and not answered. */
+  /** The request that is in flight. */
   #open: Request | undefined;
-  /** By measurement: series that were written and not dropped since; some may have no points. */
+  /** The series of each measurement that were written and not dropped. Some may be empty. */
   readonly #known = new Map<string, Set<string>>();
   readonly counts = { answered: 0, points: 0, halfDone: 0 };
 
-  /** What is there, once settle() has said which it is. */
+  /** The expected data. After a kill, it is only valid once settle() has run. */
   get holding(): Holding {
     return this.#holding;
   }
@@ -62,7 +62,7 @@ export class SeriesLedger {
     this.#apply(request);
   }
 
-  /** Holds what a restarted server shows against what was sent. */
+  /** Checks the data of a restarted server and resolves the outcome of the open request. */
   settle(seen: Holding): void {
     const request = this.#open;
     this.#open = undefined;
@@ -77,14 +77,14 @@ export class SeriesLedger {
     assert.equal(after, undefined, `not before ${request.kind}: ${before}; not after: ${after}`);
   }
 
-  /** Series of the measurement that SHOW SERIES must return, and may return. */
+  /** Returns the series that SHOW SERIES must list, and those that it may list. */
   series(measurement: string): { readonly must: Set<string>; readonly may: Set<string> } {
     const rows = this.#holding.get(measurement) ?? new Map<string, Rows>();
     const must = [...rows].filter(([, { size }]) => size > 0).map(([series]) => series);
     return { must: new Set(must), may: this.#known.get(measurement) ?? new Set() };
   }
 
-  /** Applies lines until what there should be is what is there. */
+  /** Applies lines one at a time until the expected data matches the observed data. */
   #settleLines(points: readonly SentPoint[], seen: Holding): void {
     const wrong = new Set<string>();
     for (const [place, reason] of mismatches(this.#holding, seen)) {
@@ -106,7 +106,7 @@ export class SeriesLedger {
     same(this.#holding, seen);
   }
 
-  /** What it could delete is as it was, or gone; the rest is as it was. */
+  /** Accepts the removal of any points in the deleted range. All others must be unchanged. */
   #settleDelete(request: Request & { readonly kind: "delete" }, seen: Holding): void {
     for (const [series, rows] of this.#holding.get(request.measurement) ?? []) {
       for (const time of rows.keys()) {
@@ -140,7 +140,7 @@ export class SeriesLedger {
     }
   }
 
-  /** The fields of points at the same time are merged, the later ones win. */
+  /** Adds a point. Fields with the same timestamp are merged, and later values win. */
   #put({ measurement, series, time, fields }: SentPoint): void {
     const all = this.#holding.get(measurement) ?? new Map<string, Rows>();
     const rows: Rows = all.get(series) ?? new Map();
@@ -160,7 +160,7 @@ function mismatch(want: Holding, seen: Holding): string | undefined {
   return undefined;
 }
 
-/** The points that are not what they should be, with what is wrong with them. */
+/** Yields the location and a description of each point that differs. */
 function* mismatches(want: Holding, seen: Holding): Generator<readonly [string, string]> {
   for (const measurement of new Set([...want.keys(), ...seen.keys()])) {
     const wanted = want.get(measurement);

@@ -1,6 +1,6 @@
 /**
- * A connection that writes points over HTTP at random until the server is gone, and afterwards
- * looks at what is left: points, counts that are answered from blocks' summaries, the index.
+ * An HTTP client that writes random points until the server is killed. After the restart it
+ * verifies the points, the aggregates that come from block summaries, and the index.
  */
 import assert from "node:assert/strict";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -15,12 +15,12 @@ const shared: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   mem: { used: "integer", ok: "boolean", free: "float" },
   log: { text: "string", level: "integer" },
 };
-/** Types that the field of a writer's own measurement has, one after the other. */
+/** The field of a writer's private measurement takes the next of these types after each drop. */
 const ownTypes = ["float", "string", "integer", "boolean"];
 const seriesCount = 24;
 const startMs = Date.UTC(2026, 0, 5);
 const minuteMs = 60_000;
-/** Points lie on a grid, so that many meet older ones: minutes of a day, hours of five weeks. */
+/** Timestamps are the minutes of a day or the hours of five weeks, so that many collide. */
 const minutes = 1440;
 const hours = 840;
 
@@ -41,7 +41,7 @@ export class SeriesWriter {
   readonly #name: string;
   readonly #random: SeededRandom;
   #next = 0;
-  /** How often the own measurement was dropped. */
+  /** The number of times that the private measurement was dropped. */
   #generation = 0;
 
   constructor(name: string, random: SeededRandom) {
@@ -49,7 +49,7 @@ export class SeriesWriter {
     this.#random = random;
   }
 
-  /** Writes until the connection ends; rejects when the server refuses something. */
+  /** Writes until the connection closes. Rejects if the server responds with an error. */
   async write(url: string): Promise<void> {
     for (;;) {
       const request = this.#request();
@@ -66,7 +66,7 @@ export class SeriesWriter {
     }
   }
 
-  /** Resolves with what is wrong; "": nothing. */
+  /** Sends a request and returns its error message, or "" on success. */
   async #send(url: string, request: Request): Promise<string> {
     if (request.kind === "lines") {
       const body = request.points.map((point) => this.#lineOf(point)).join("\n");
@@ -152,7 +152,7 @@ export class SeriesWriter {
     return type === "integer" ? random.below(1_000_000) : random.below(1_000_000) / 8;
   }
 
-  /** Looks at everything that is the writer's, and holds it against what it sent. */
+  /** Reads all of the writer's data and checks it against the ledger. */
   async verify(url: string): Promise<void> {
     const seen: Holding = new Map();
     for (const measurement of this.#measurements) {
@@ -162,7 +162,7 @@ export class SeriesWriter {
     const own = `own_${this.#name}`;
     const hadOwn = this.ledger.series(own).may.size > 0;
     this.ledger.settle(seen);
-    // The measurement was dropped by the request that was not answered.
+    // The unacknowledged request dropped the measurement.
     if (hadOwn && this.ledger.series(own).may.size === 0) this.#generation++;
     for (const measurement of this.#measurements) {
       await this.#verifyFigures(url, measurement);
@@ -174,7 +174,7 @@ export class SeriesWriter {
     return `WHERE w = '${this.#name}'`;
   }
 
-  /** Count, smallest, largest and sum, which whole blocks answer without being decoded. */
+  /** Checks count, min, max and sum, which are read from block summaries without decoding. */
   async #verifyFigures(url: string, measurement: string): Promise<void> {
     for (const [name, type] of Object.entries(this.#typesOf(measurement))) {
       const values: Cell[] = [];
@@ -227,7 +227,7 @@ function seriesOf({ tags, columns, values }: Table): [string, Map<number, Fields
   return [tags?.["s"] ?? "", new Map(rows)];
 }
 
-/** The tables that a statement answers; rejects when it answers an error. */
+/** Runs a statement and returns its series. Rejects if the response has an error. */
 export async function select(url: string, statement: string): Promise<readonly Table[]> {
   const { results } = await ask(url, statement);
   assert.equal(results[0]?.error, undefined, statement);

@@ -1,4 +1,4 @@
-/** Follows deploy/Containerfile in the root of a stage. What it does not know is an error. */
+/** Executes deploy/Containerfile in a temporary root. Unsupported instructions are errors. */
 import { cpSync, mkdirSync, symlinkSync } from "node:fs";
 import { join, relative } from "node:path";
 import { projectRoot } from "../../tools/source-tree.ts";
@@ -12,14 +12,16 @@ export interface Image {
   healthCheck: readonly string[];
   stopSignal: NodeJS.Signals;
   ports: readonly string[];
-  /** Absent where the rehearsal cannot be another user. */
+  /** The user to run as. It is omitted if the test cannot switch users. */
   user?: { readonly uid: number; readonly gid: number };
 }
 
 export interface BuildOptions {
-  /** A checkout, or the installed package. */
+  /** The build context, which is a checkout or the installed package. */
   readonly context: string;
-  /** Without a registry and without root: lmdb is the checkout's, the user stays the same. */
+  /**
+   * Avoids the npm registry and root privileges, using the checkout's lmdb and the current user.
+   */
   readonly isQuick: boolean;
 }
 

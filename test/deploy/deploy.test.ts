@@ -1,4 +1,6 @@
-/** The files of deploy/ work. `npm run rehearse` has the steps that take long or need programs. */
+/**
+ * Tests the files in deploy/. `npm run rehearse` adds the steps that are slow or need other tools.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,21 +24,21 @@ before(async () => {
 });
 after(() => stage.close());
 
-test("the unit starts, reloads and stops a server, and gives up at a wrong setting", async () => {
+test("the systemd unit starts, reloads and stops a server, and does not restart on a bad setting", async () => {
   await rehearseUnit(stage);
 });
 
-test("the image serves as compose.yaml says, and comes back on a new disk", async () => {
+test("the image runs as configured in compose.yaml and can be restored to a new disk", async () => {
   await rehearseOne({ stage, image });
 });
 
-test("alerts and dashboard name only metrics that a node has", async () => {
+test("alerts and the dashboard only use metrics that a node exports", async () => {
   const metrics = new ServerMetrics();
   metrics.observeCluster(() => alone);
   metrics.httpRequest({ method: "GET", path: "/", status: 200, durationMs: 1 });
   metrics.grpcCall({ method: "Publish", code: "OK", details: "", durationMs: 1 });
   const { text } = await metrics.text(new FakeEvents());
-  // Prometheus adds the first; the others are there on Linux only.
+  // Prometheus adds the first of these metrics, and the others exist only on Linux.
   const known = new Set(["up", "process_open_fds", "process_max_fds"]);
   for (const [name] of text.matchAll(/^\w+/gm)) known.add(name);
   for (const query of [...alertRules().map(({ expr }) => expr), ...dashboardQueries()]) {

@@ -1,4 +1,4 @@
-/** The services of a compose file as processes on a stage, with the verbs of `docker compose`. */
+/** Runs the services of a compose file as local processes, imitating `docker compose`. */
 import assert from "node:assert/strict";
 import { chownSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { parse } from "yaml";
@@ -26,7 +26,7 @@ interface ComposeFile {
   readonly volumes: Readonly<Record<string, unknown>>;
 }
 
-/** Those of Service, and those that only an engine can follow. */
+/** The keys of Service, and the keys that are ignored because they need a container engine. */
 const knownKeys = new Set(
   (
     "image command environment volumes ports healthcheck depends_on pull_policy networks restart " +
@@ -36,9 +36,9 @@ const knownKeys = new Set(
 
 export interface ComposeParts {
   readonly stage: Stage;
-  /** The image "cronosdb". Programs of others are those of this machine. */
+  /** The image "cronosdb". For other images, locally installed programs are used. */
   readonly image: Image;
-  /** Changes a file that is mounted, for an older program than that of its image. */
+  /** Rewrites a mounted file for a local program that is older than the version in its image. */
   readonly adapt?: (text: string) => string;
 }
 
@@ -59,7 +59,7 @@ export class LocalCompose {
     );
   }
 
-  /** `up --wait`: of these services and what they depend on, or of all. */
+  /** Like `up --wait`, starts the named services and their dependencies, or all services. */
   async up(...names: readonly string[]): Promise<void> {
     const wanted = names.length > 0 ? names : Object.keys(this.#file.services);
     const needed = new Set(wanted.flatMap((name) => Object.keys(this.#of(name).depends_on ?? {})));
@@ -86,7 +86,7 @@ export class LocalCompose {
     }
   }
 
-  /** `run`, or `exec` of the program: with these arguments, to its end. */
+  /** Like `run` or `exec`, runs the service's program to completion and returns its output. */
   async run(name: string, ...args: readonly string[]): Promise<string> {
     const words = [...(this.#imageOf(name)?.entrypoint ?? []), ...args];
     return this.#parts.stage.run(...(await this.#inside(name, words)));
@@ -98,7 +98,7 @@ export class LocalCompose {
     return (await end).code === 0;
   }
 
-  /** The address of a port of the machine, by the service that it is published for. */
+  /** Returns the actual address of a port that the compose file publishes on the host. */
   async published(port: number): Promise<string> {
     for (const [name, { ports = [] }] of Object.entries(this.#file.services)) {
       const inside = ports.find((each) => each.startsWith(`127.0.0.1:${port}:`))?.split(":")[2];
@@ -114,7 +114,7 @@ export class LocalCompose {
     return this.#parts.stage.path(`/volumes/${this.#file.name}/${name}`);
   }
 
-  /** The next start has a new one. */
+  /** Deletes a volume, so that the next start creates an empty one. */
   removeVolume(name: string): void {
     rmSync(this.volume(name), { recursive: true });
   }
@@ -133,7 +133,7 @@ export class LocalCompose {
     return this.#of(name).image === "cronosdb" ? this.#parts.image : undefined;
   }
 
-  /** A command as it is run in the container of a service. */
+  /** Translates a command from the service's container to local paths and addresses. */
   async #inside(name: string, words: readonly string[]): Promise<[string[], StartOptions]> {
     const { stage, adapt = String } = this.#parts;
     const { environment, volumes = [] } = this.#of(name);
@@ -153,7 +153,7 @@ export class LocalCompose {
     return [await Promise.all(words.map(placed)), { env, ...image?.user }];
   }
 
-  /** A new volume has the owner of the image's directory; and what a new disk has. */
+  /** Creates a missing volume with the image directory's owner and, like a disk, a lost+found. */
   #made(name: string, inside: string): string {
     const path = this.volume(name);
     if (existsSync(path)) return path;

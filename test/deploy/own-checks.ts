@@ -1,4 +1,4 @@
-/** What the programs that read the files of deploy/ say about them. */
+/** Validates the files in deploy/ with the tools that consume them. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "../../tools/source-tree.ts";
@@ -8,13 +8,13 @@ import type { Stage } from "./stage.ts";
 
 const deploy = join(projectRoot, "deploy");
 
-/** By the program that each needs. `cronosdb` is installed on the stage. */
+/** The checks, keyed by the tool that each needs. `cronosdb` must be installed on the stage. */
 export const ownChecks: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   async "systemd-analyze"(stage) {
     const unit = stage.path("/cronosdb.service");
     const installed = `ExecStart=${stage.path("/usr/local/bin")}/`;
     writeFileSync(unit, deployFile("cronosdb.service").replace("ExecStart=", installed));
-    // Unknown settings are only warnings.
+    // Unknown settings only cause warnings, so check stderr as well as the exit code.
     const { code, stderr } = await stage.start(["systemd-analyze", "verify", unit]).end;
     if (code !== 0 || stderr.includes("cronosdb.service")) throw new Error(stderr);
     await stage.run(["systemd-analyze", "security", "--offline=true", "--threshold=20", unit]);

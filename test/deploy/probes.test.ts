@@ -1,4 +1,4 @@
-/** What a container platform sees of a server: health probes, the health check and signals. */
+/** Tests the behaviour that container platforms rely on: probes, the health check and signals. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
@@ -15,7 +15,7 @@ import { until } from "../support/until.ts";
 for (const processes of ["1", "2"]) {
   test(`a slow start with --processes ${processes} is alive, but not ready`, async (t) => {
     const { dataDir, start } = shardedServers(t);
-    // The start blocks while it reads this pipe.
+    // Startup blocks while the server reads this pipe.
     const lock = join(dataDir, "LOCK");
     mkdirSync(dataDir);
     execFileSync("mkfifo", [lock]);
@@ -42,7 +42,7 @@ for (const processes of ["1", "2"]) {
   });
 }
 
-test("cronosdb health finds the port and TLS of a server by its ready file", async (t) => {
+test("cronosdb health reads the server's port and TLS setting from its ready file", async (t) => {
   const { folder, start } = shardedServers(t);
   const authority = new Authority();
   const { cert, key, ca } = writeFiles(t, { ...authority.issue(), ca: authority.cert });
@@ -57,7 +57,7 @@ test("cronosdb health finds the port and TLS of a server by its ready file", asy
   assert.ok(!existsSync(file));
 });
 
-test("as process 1, every command ends at a SIGTERM that comes while it loads", (t) => {
+test("as process 1, every command exits on a SIGTERM that arrives while it loads", (t) => {
   const asProcess1 = ["--user", "--map-root-user", "--pid", "--fork", "--kill-child"];
   if (spawnSync("unshare", [...asProcess1, "true"]).status !== 0) return t.skip("No namespaces");
   const { folder } = shardedServers(t);

@@ -1,4 +1,4 @@
-/** The PromQL of deploy/. */
+/** Extracts the PromQL queries from the alert rules and the dashboard in deploy/. */
 import { parse } from "yaml";
 import { deployFile } from "./stage.ts";
 
@@ -14,7 +14,7 @@ export function alertRules(): AlertFile["groups"][number]["rules"] {
   return (parse(deployFile("alerts.yaml")) as AlertFile).groups.flatMap(({ rules }) => rules);
 }
 
-/** With values in place of Grafana's variables. */
+/** Returns the dashboard's queries with values substituted for Grafana's variables. */
 export function dashboardQueries(): string[] {
   const { panels } = JSON.parse(deployFile("grafana-dashboard.json")) as Dashboard;
   return panels.flatMap(({ targets = [] }) => {
@@ -24,7 +24,7 @@ export function dashboardQueries(): string[] {
   });
 }
 
-/** All names that are no label, function or operator. */
+/** Returns the metric names in a query, ignoring labels, functions and operators. */
 export function metricsIn(query: string): string[] {
   const bare = query.replaceAll(/\{[^}]*\}|\[[^\]]*\]|\bby \([^)]*\)|\band\b/g, "");
   return bare.match(/\b[a-z]\w*\b(?!\s*\()/g) ?? [];

@@ -1,7 +1,4 @@
-/**
- * The steps of docs/operations/deploy.md with the compose files: start, upgrade, backup, a new
- * disk.
- */
+/** Runs the compose procedures of docs/operations/deploy.md: start, upgrade, backup and restore. */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
 import type { ClusterStatus } from "../../src/cli/cluster/remote-cluster.ts";
@@ -43,7 +40,7 @@ export async function rehearseOne(parts: ComposeParts): Promise<void> {
   await compose.stop("cronosdb");
 }
 
-/** A client writes all the time; `tell` is told of each step. */
+/** Runs the cluster procedures while a client keeps writing. Reports each step to `tell`. */
 export async function rehearseCluster(
   parts: ComposeParts,
   tell: (step: string) => void,
@@ -81,19 +78,21 @@ export async function rehearseCluster(
   await compose.stop(...nodes, ...brokers);
 }
 
-/** Until `cluster status` shows what docs/operations/deploy.md tells to wait for. */
+/** Waits until `cluster status` shows the healthy state described in docs/operations/deploy.md. */
 async function settled(compose: LocalCompose): Promise<void> {
   await until(async () => {
     const told = await compose.run("n1", "cluster", "status", ownUrl, "--json").catch(() => "{}");
     const { nodes: all = [], brokers: nats } = JSON.parse(told) as Partial<ClusterStatus>;
     const roles = all.map(({ role, lagMs }) => (lagMs < 1_000 ? role : "late"));
-    // Of an old version of nats-server it always tells.
+    // An old nats-server always causes the sync_interval warning, so ignore it.
     const isWell = nats?.findings.every((text) => text.includes("sync_interval")) === true;
     return isWell && roles.toSorted().join() === "following,following,leading";
   });
 }
 
-/** Returns what ends it, and gives the keys that were acknowledged. */
+/**
+ * Starts writing keys. The returned function stops the writer and returns the acknowledged keys.
+ */
 function keepWriting(compose: LocalCompose): () => Promise<readonly string[]> {
   const keys: string[] = [];
   const state = { isStopped: false };

@@ -1,4 +1,6 @@
-/** What systemd does with deploy/cronosdb.service, but for its sandbox. `cronosdb` is installed. */
+/**
+ * Runs deploy/cronosdb.service as systemd would, without the sandbox. Needs `cronosdb` installed.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
@@ -37,13 +39,13 @@ export async function rehearseUnit(stage: Stage): Promise<void> {
   assert.deepEqual([setting("Type"), setting("NotifyAccess")], ["notify", "all"]);
   await until(() => existsSync(`${env.NOTIFY_SOCKET}--ready`));
   const status = await stage.addressed("http://127.0.0.1:8080/api/v1/server", "unit");
-  // It writes where the sandbox lets it.
+  // The server must write to the paths that the sandbox allows.
   assert.ok(existsSync(stage.path(`${state}/records`)));
   await until(() => readdirSync(stage.path(backups)).length > 0);
 
   configure({ "query-timeout": "77s" });
   const reload = setting("ExecReload").replace("$MAINPID", String(child.pid)).replace("$$", "$");
-  // Like systemd on a minimal system: no shell built-ins, and no other programs.
+  // Run the command as on a minimal system, without shell built-ins or programs on the PATH.
   await stage.run(["sh", "-c", `PATH=/nowhere; exec ${reload}`]);
   await until(async () => /query-timeout/.test(await (await fetch(status)).text()));
 

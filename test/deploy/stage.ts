@@ -1,6 +1,7 @@
 /**
- * Where the files of deploy/ are rehearsed without containers or systemd: absolute paths are in a
- * temporary root, and each address is a free port of 127.0.0.1. All else is as the files say.
+ * A staging environment that runs the files in deploy/ without containers or systemd. It maps
+ * absolute paths into a temporary root and addresses to free ports on 127.0.0.1, and changes
+ * nothing else.
  */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -22,7 +23,7 @@ export interface Started {
 }
 
 export interface StartOptions {
-  /** All of it, besides PATH. */
+  /** The complete environment of the process, except for PATH. */
   readonly env?: Readonly<Record<string, string | undefined>>;
   readonly cwd?: string;
   readonly uid?: number;
@@ -47,7 +48,7 @@ export class Stage {
     return join(this.root, absolute);
   }
 
-  /** The text with its paths in the root, or where they are mounted. */
+  /** Rewrites the absolute paths in `text` to point into the temporary root or a mount. */
   rooted(text: string, mounts: ReadonlyMap<string, string> = new Map()): string {
     return text.replaceAll(absolutePath, (path) => {
       const mount = [...mounts].find(([inside]) => `${path}/`.startsWith(`${inside}/`));
@@ -55,7 +56,7 @@ export class Stage {
     });
   }
 
-  /** The text with the addresses that stand for those in it, as `host` means them. */
+  /** Rewrites the addresses in `text` to local ports. Loopback addresses refer to `host`. */
   async addressed(text: string, host: string): Promise<string> {
     const ports: number[] = [];
     for (const [, name = "", port] of text.matchAll(address)) {
@@ -76,14 +77,14 @@ export class Stage {
     return started;
   }
 
-  /** Resolves with its output; rejects unless it ends with 0. */
+  /** Runs a command and returns its output. Rejects if the exit code is not 0. */
   async run(command: readonly string[], options: StartOptions = {}): Promise<string> {
     const { code, stdout, stderr } = await this.start(command, options).end;
     if (code === 0) return stdout;
     throw new Error(`${command.join(" ")} ended with ${code}: ${stdout}${stderr}`);
   }
 
-  /** Ends what still runs, and removes everything. */
+  /** Kills the remaining processes and deletes the temporary root. */
   async close(): Promise<void> {
     for (const { child } of this.#started) child.kill("SIGKILL");
     await Promise.allSettled(this.#started.map(({ end }) => end));

@@ -1,6 +1,6 @@
 /**
- * docs/reference/errors.md has a section for each code that can leave the system, and for no other.
- * Examples of errors that need no failing machine are what the product says.
+ * Checks that docs/reference/errors.md has a section for exactly the error codes that users can
+ * see, and that its examples match the real messages wherever the error is easy to trigger.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -41,7 +41,7 @@ after(() => db.close());
 
 const event = { topic: "orders", id: "a", at: 1, payload: "x" };
 
-/** Makes the error of each code. */
+/** The functions that trigger the error of each code. */
 const failures: Readonly<Record<string, () => unknown>> = {
   INVALID_ARGUMENT: () => db.events.publish({ ...event, id: "" }),
   NOT_FOUND: () => db.events.pauseSchedule("reports", "nightly", true),
@@ -71,11 +71,11 @@ const failures: Readonly<Record<string, () => unknown>> = {
   },
 };
 
-/** Addresses and times differ. */
+/** Mask addresses and times, which vary between runs. */
 const withoutNumbers = (text: string): string => text.replace(/127\.0\.0\.1:\d+|\d+ ms/g, "…");
 
 for (const [code, fail] of Object.entries(failures)) {
-  test(`docs/reference/errors.md shows an error ${code} as it is`, async () => {
+  test(`docs/reference/errors.md shows the real message of ${code}`, async () => {
     const section = sections.find((each) => each.startsWith(`${code}\n`)) ?? "";
     const example = /^> (.*)$/m.exec(section)?.[1] ?? "";
     await assert.rejects(

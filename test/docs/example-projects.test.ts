@@ -1,4 +1,4 @@
-/** The projects in examples/, compiled against the package's types and run with its bundle. */
+/** Compiles the projects in examples/ against the package's types and runs them with its bundle. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,6 +1,6 @@
 /**
- * The server of one example: an empty database in a directory, on free ports. It runs in the test's
- * process, because a process of its own would cost more than most examples.
+ * Starts a server with an empty database on free ports for one documentation example. It runs in
+ * the test's process, because starting another process would cost more than most examples.
  */
 import { join } from "node:path";
 import { readSettings } from "../../src/server/config/read-settings.ts";
@@ -9,7 +9,7 @@ import { serverParts } from "../../src/server/server-parts.ts";
 import { Server } from "../../src/server/server.ts";
 import type { RunnableBlock } from "./runnable-blocks.ts";
 
-/** The ports that the docs name. */
+/** The default ports, which the docs use. */
 const usualPorts = { grpc: 9000, http: 8080, resp: 5484, mongo: 27_017 } as const;
 const names = Object.keys(usualPorts) as readonly (keyof typeof usualPorts)[];
 
@@ -27,7 +27,7 @@ export function startExampleServer(folder: string, block: RunnableBlock): Promis
   return Server.start(settings.config, { ...serverParts(), log, settings });
 }
 
-/** The code with the server's ports instead of the usual ones. */
+/** Replaces the default ports in `code` with the server's actual ports. */
 export function withPortsOf({ readyLine }: Server, code: string): string {
   return names.reduce((text, name) => {
     const port = readyLine[name]?.split(":").at(-1);

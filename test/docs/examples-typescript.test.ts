@@ -1,4 +1,4 @@
-/** The examples of the docs in TypeScript do what they say. */
+/** Runs the TypeScript examples in the docs and checks their output. */
 import { testExamples } from "./examples.ts";
 
 testExamples({ ofTypeScript: true });

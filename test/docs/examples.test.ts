@@ -1,4 +1,4 @@
-/** The examples of the docs for a shell and in Python do what they say. */
+/** Runs the shell and Python examples in the docs and checks their output. */
 import { testExamples } from "./examples.ts";
 
 testExamples({ ofTypeScript: false });

@@ -13,13 +13,15 @@ import { startExampleServer, withPortsOf } from "./example-server.ts";
 import { missingLine, runnableBlocks } from "./runnable-blocks.ts";
 import type { RunnableBlock } from "./runnable-blocks.ts";
 
-/** Only ends an example that hangs. */
+/** This timeout is generous because it only serves to end an example that hangs. */
 const exampleTimeoutMs = 120_000;
 
 const program = join(projectRoot, "dist/src/cli/main.js");
 const grpcurl = join(projectRoot, "dist/test/docs/grpcurl.js");
 
-/** They take minutes, so two files share them: those in TypeScript, and all others. */
+/**
+ * Defines tests for the TypeScript examples or for all others. The split saves minutes per file.
+ */
 export function testExamples({ ofTypeScript }: { readonly ofTypeScript: boolean }): void {
   const pages = ["README.md", "CONTRIBUTING.md", ...filesUnder("docs", ".md")];
   const examples = pages.flatMap((page) => {
@@ -27,7 +29,7 @@ export function testExamples({ ofTypeScript }: { readonly ofTypeScript: boolean 
       .filter(({ kind }) => kind.startsWith("ts ") === ofTypeScript)
       .map((block) => ({ page, block, name: `${page.replaceAll("/", "-")}-${block.line}` }));
   });
-  // Inside the project, where the package finds itself by its name.
+  // The folder is inside the project so that examples can import the package by its name.
   const folder = mkdtempSync(join(projectRoot, "dist/example-"));
   after(() => rmSync(folder, { recursive: true }));
   if (ofTypeScript) before(() => compile(examples, folder));
@@ -38,11 +40,11 @@ export function testExamples({ ofTypeScript }: { readonly ofTypeScript: boolean 
   }
 }
 
-/** `script`: what was compiled of it, if it is in TypeScript. */
+/** Runs one example. For TypeScript, `script` is the path of the compiled code. */
 async function runExample(t: TestContext, block: RunnableBlock, script: string): Promise<void> {
   if (block.code.includes("redis-cli") && requireServer(t, "redis-cli") === undefined) return;
   if (block.code.includes("mongorestore") && !isInstalled("mongorestore")) {
-    // Debian does not have it either.
+    // Skip even in CI, because Debian does not package mongorestore.
     t.skip("mongorestore is not installed");
     return;
   }
@@ -73,7 +75,7 @@ function isInstalled(name: string): boolean {
   return spawnSync(name, ["--version"]).status === 0;
 }
 
-/** Runs the command and compares what it prints. */
+/** Runs the command and checks its output against the block's expected output. */
 async function expectOutput(
   block: RunnableBlock,
   command: readonly string[],
@@ -82,7 +84,7 @@ async function expectOutput(
   const [name = "", ...args] = command;
   const options = { ...place, timeout: exampleTimeoutMs };
   const child = spawn(name, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });
-  // What an example that has failed leaves running would keep the pipes open.
+  // Background processes of a failed example would otherwise keep the pipes open.
   child.once("exit", (code) => {
     if (code !== 0) setImmediate(() => [child.stdout, child.stderr].map((pipe) => pipe.destroy()));
   });
@@ -92,7 +94,7 @@ async function expectOutput(
   assert.equal(missing, undefined, `${block.code}\nprinted\n${run.stdout}`);
 }
 
-/** The environment of a reader: its commands are there, and no test runner is around. */
+/** Returns an environment like a user's, with the commands on the PATH and no test runner. */
 function exampleEnvironment(folder: string): NodeJS.ProcessEnv {
   const commands = join(folder, ".commands");
   mkdirSync(commands);
@@ -105,7 +107,7 @@ function exampleEnvironment(folder: string): NodeJS.ProcessEnv {
   return { ...environment, PATH: `${commands}${delimiter}${process.env["PATH"]}` };
 }
 
-/** All at once, each as a module of its own: the compiler takes longest to read Node's types. */
+/** Compiles all examples in one run, because most of the time goes into loading Node's types. */
 function compile(
   examples: readonly { readonly name: string; readonly block: RunnableBlock }[],
   folder: string,

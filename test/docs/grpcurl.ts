@@ -1,9 +1,9 @@
 /**
- * grpcurl as far as the manual uses it, for machines that do not have it:
+ * A stand-in for grpcurl that supports the options used in the manual:
  *
  *   grpcurl -plaintext [-max-time seconds] -d json host:port package.Service/Method
  *
- * Answers are printed as JSON. A call that fails, or takes too long, ends with status 1.
+ * Responses are printed as JSON. The exit status is 1 if the call fails or times out.
  */
 import { parseArgs } from "node:util";
 import { Client, credentials } from "@grpc/grpc-js";
@@ -12,7 +12,7 @@ import type { ServiceDefinition } from "@grpc/proto-loader";
 import { join } from "node:path";
 import { projectRoot } from "../../tools/source-tree.ts";
 
-// What a flag of one dash is to grpcurl is one of two to Node.
+// grpcurl's long flags have one dash, but parseArgs() expects two.
 const args = process.argv.slice(2).map((word) => word.replace(/^-(\w{2,})/, "--$1"));
 const { values, positionals } = parseArgs({
   args,

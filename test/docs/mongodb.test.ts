@@ -1,4 +1,4 @@
-/** docs/guides/mongodb.md names every command that there is. */
+/** Checks that docs/guides/mongodb.md lists every supported command. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

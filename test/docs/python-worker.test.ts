@@ -1,6 +1,6 @@
 /**
- * examples/worker.py against a server with a simulated clock. The clock moves only after the worker
- * has extended its lease, so a slow machine cannot make the lease run out.
+ * Runs examples/worker.py against a server with a simulated clock. The clock only advances after
+ * the worker has extended its lease, so the lease cannot expire on a slow machine.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";

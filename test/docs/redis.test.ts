@@ -1,4 +1,4 @@
-/** The list of Redis commands in docs/guides/redis.md is that of the server. */
+/** Checks that the list of Redis commands in docs/guides/redis.md matches the server. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,11 +1,11 @@
-/** Which blocks of a text are run, and when their output is right. */
+/** Tests which Markdown blocks are run, and how their output is matched. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { missingLine, runnableBlocks } from "./runnable-blocks.ts";
 
 const fence = "```";
 
-test("runnableBlocks() takes marked blocks only, with the output behind them", () => {
+test("runnableBlocks() returns only marked blocks, with the output that follows them", () => {
   const markdown = [
     "# Title",
     `${fence}bash run`,

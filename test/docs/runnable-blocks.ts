@@ -1,18 +1,18 @@
 /**
- * The examples in README and docs/ that tests run, so that they stay true. A fenced block is run
- * when its opening line says so:
+ * Finds the examples in README.md and docs/ that tests run to keep them correct. The opening line
+ * of a fenced block selects how it runs:
  *
- *   ```bash run       in an empty directory, with `cronosdb` as a command
+ *   ```bash run       in an empty directory, with `cronosdb` on the PATH
  *   ```ts run         type-checked, then run in an empty directory; `cronosdb` can be imported
- *   ```bash server    like bash run, while a server with an empty database listens; what the text
- *                     calls localhost:9000, :8080, :5484 and :27017, or -p 5484, are its ports
- *   ```bash secured   the same with CRONOS_REQUIREPASS=change-me
- *   ```ts server      like ts run, with such a server
- *   ```ts secured     the same with that password
- *   ```python server  by a Python that has redis-py, with such a server
+ *   ```bash server    like bash run, with a server on an empty database; localhost:9000, :8080,
+ *                     :5484, :27017 and -p 5484 are replaced with its ports
+ *   ```bash secured   like bash server, with CRONOS_REQUIREPASS=change-me
+ *   ```ts server      like ts run, with a server
+ *   ```ts secured     like ts server, with CRONOS_REQUIREPASS=change-me
+ *   ```python server  with a Python that has redis-py, and a server
  *
- * A block ```text output right behind it holds what it prints: each line must come, in this order;
- * `…` in it stands for anything.
+ * If a ```text output block follows, the example must print its lines in that order. `…` in a line
+ * matches any text.
  */
 
 export type BlockKind =
@@ -26,10 +26,10 @@ export type BlockKind =
 
 export interface RunnableBlock {
   readonly kind: BlockKind;
-  /** Line of its opening fence in the file, from 1. */
+  /** The line number of the opening fence, counting from 1. */
   readonly line: number;
   readonly code: string;
-  /** What it must print, line by line; empty when nothing is said about it. */
+  /** The expected lines of output, or an empty array if the docs show none. */
   readonly output: readonly string[];
 }
 
@@ -49,7 +49,7 @@ const kinds: readonly BlockKind[] = [
   "python server",
 ];
 
-/** The blocks of a Markdown text that are to be run. */
+/** Returns the blocks of a Markdown text that are marked to be run. */
 export function runnableBlocks(markdown: string): RunnableBlock[] {
   const fences = fencesOf(markdown);
   return fences.flatMap((fence, at) => {
@@ -61,7 +61,7 @@ export function runnableBlocks(markdown: string): RunnableBlock[] {
   });
 }
 
-/** The first of the expected lines that `printed` does not have behind the ones before it. */
+/** Returns the first expected line that does not appear, in order, in `printed`. */
 export function missingLine(expected: readonly string[], printed: string): string | undefined {
   const lines = printed.split("\n").map((line) => line.trimEnd());
   let from = 0;

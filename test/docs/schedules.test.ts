@@ -1,7 +1,4 @@
-/**
- * docs/guides/schedules.md: its cron expressions are valid, and those it calls invalid are
- * rejected.
- */
+/** Checks the valid and invalid cron expressions shown in docs/guides/schedules.md. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,7 +21,7 @@ test("docs/guides/schedules.md shows valid cron expressions", () => {
   for (const cron of expressions) checkCronRule({ cron, timeZone: "UTC" });
 });
 
-test("docs/guides/schedules.md calls expressions invalid that are rejected", () => {
+test("the expressions that docs/guides/schedules.md calls invalid are rejected", () => {
   for (const cron of ["5/15 * * * *", "0 0 30 2 *"]) {
     assert.ok(page.includes(`\`${cron.replace("5/15 * * * *", "5/15")}\``));
     assert.throws(() => checkCronRule({ cron, timeZone: "UTC" }));

@@ -6,7 +6,7 @@ import { usageOf } from "../../src/cli/shell/word-grammar.ts";
 import { words } from "../../src/cli/shell/words.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 
-test("docs/guides/shell.md has each plain word as the help shows it", () => {
+test("docs/guides/shell.md lists each shell command as the help shows it", () => {
   const path = join(projectRoot, "docs/guides/shell.md");
   const page = readFileSync(path, "utf8").replaceAll("\\|", "|");
   const missing = words.map(usageOf).filter((usage) => !page.includes(`\`${usage}\``));

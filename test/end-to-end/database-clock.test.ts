@@ -1,4 +1,4 @@
-/** Handlers that take real time, under a clock that is moved by a day at once. */
+/** Tests handlers that take real time while a simulated clock advances by a whole day. */
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -17,7 +17,7 @@ async function directoryFor(context: TestContext): Promise<string> {
   return directory;
 }
 
-/** What takes the machine time, and the clock of the database none. */
+/** Work that takes real time but no simulated time. */
 async function readFiles(): Promise<void> {
   for (let times = 0; times < 50; times++) await readFile(import.meta.filename);
 }
@@ -37,13 +37,13 @@ async function checkHandlers(db: MemoryDatabase): Promise<void> {
   assert.equal(db.clock.now(), start + 25 * hour);
 }
 
-test("advance() waits for handlers at work: each event is handled at its time", async () => {
+test("advance() waits for running handlers, so each event is handled at its due time", async () => {
   const db = await open(":memory:");
   await checkHandlers(db);
   await db.close();
 });
 
-test("a database in a directory may have such a clock, which never goes back", async (t) => {
+test("an on-disk database can use a simulated clock, which never goes back", async (t) => {
   const directory = await directoryFor(t);
   const db = await open(directory, { clock: "simulated" });
   await checkHandlers(db);
@@ -70,7 +70,7 @@ test("advance() resolves when all events that fell due are handled, however many
   await db.close();
 });
 
-test("advance() goes on without handlers that wait for the clock, or do not end", async () => {
+test("advance() does not wait for handlers that wait for the clock or never finish", async () => {
   const db = await open(":memory:");
   const order: string[] = [];
   db.events.work({ topic: "clock" }, async () => {

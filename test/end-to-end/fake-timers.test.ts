@@ -1,4 +1,6 @@
-/** A database in a program whose timers are fake goes on, whichever was loaded first. */
+/**
+ * The database must keep working under fake timers, whether they are installed before or after it.
+ */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -42,7 +44,7 @@ console.log("done");
 `;
 
 for (const order of ["fake first", "fake later"]) {
-  test(`a database works though the timers of its program are fake: ${order}`, async (t) => {
+  test(`a database works in a program with fake timers: ${order}`, async (t) => {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-fake-"));
     t.after(() => rm(directory, { recursive: true }));
     const flags = ["--disable-warning=ExperimentalWarning", "--input-type=module"];

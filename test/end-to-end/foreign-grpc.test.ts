@@ -1,6 +1,6 @@
 /**
- * Clients made from the proto file alone, with the settings that grpc-js has by default: what
- * becomes of their events when something is wrong with them or their network.
+ * Tests what happens to the events of a third-party client when it or its network fails. The
+ * clients are built from the proto file alone, with the default settings of grpc-js.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -30,7 +30,7 @@ const pingAnswer = Buffer.from("000008060100000000", "hex");
 const definition = loadPackageDefinition(loadSync(join(projectRoot, "proto/cronos_db.proto")));
 const EventService = (definition["cronos_db"] as GrpcObject)["EventService"];
 
-/** A client of EventService; closed when the test ends. */
+/** Creates an EventService client that is closed when the test ends. */
 function connect(t: TestContext, address: string, options = {}) {
   const service = EventService as ServiceClientConstructor;
   const client = new service(address, credentials.createInsecure(), options);
@@ -45,7 +45,7 @@ function connect(t: TestContext, address: string, options = {}) {
     stream.write({ consumerGroup: "g", topic: "t", partitionId: -1, maxBatchSize: 1 });
     return stream;
   };
-  /** Resolves when each side has read all that the other had sent, and the answers to that. */
+  /** Resolves when both sides have read everything sent so far, including the responses. */
   const roundTrip = async (): Promise<void> => {
     const acks = open("Ack");
     for (let trip = 0; trip < 3; trip++) {
@@ -57,7 +57,7 @@ function connect(t: TestContext, address: string, options = {}) {
   return { subscribe, acks: () => open("Ack"), roundTrip };
 }
 
-test("an event that is too large for a client fails alone, and says why", async (t) => {
+test("an event that is too large for a client fails with a reason, without affecting others", async (t) => {
   const { database, address, clock } = await serveDatabase(t);
   await database.events.configureTopic("t", { partitions: 1, maxAttempts: 3 });
   const client = connect(t, address);
@@ -68,7 +68,7 @@ test("an event that is too large for a client fails alone, and says why", async 
     const stream = client.subscribe();
     stream.on("data", ({ event: { messageId }, deliveryId, attempt }: Delivery) => {
       attempts.set(messageId, [...(attempts.get(messageId) ?? []), attempt]);
-      // It has several at a time, and works on them when the large one comes.
+      // The client is handling several other events when the large one arrives.
       void scenarioPause(100).then(() => acks.write({ deliveryId, success: true }));
     });
     stream.once("error", ({ message }: Error) => {
@@ -99,8 +99,8 @@ test("an event that is too large for a client fails alone, and says why", async 
   );
 });
 
-test("a client whose network vanished has failed what it worked on, and no more", async (t) => {
-  // For the timers of grpc-js, which sends the pings. The database does not use these timers.
+test("when a client's network fails silently, only its events in progress count as failed", async (t) => {
+  // Mock the timers that grpc-js uses to send pings. The database does not use them.
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const keepalive = { everyMs: 200, timeoutMs: 200 };
   const { database, address, clock } = await serveDatabase(t, { keepalive });
@@ -114,7 +114,7 @@ test("a client whose network vanished has failed what it worked on, and no more"
     await database.events.publish({ topic: "t", id, at: clock.now(), payload: "x" });
   }
   await until(() => had.length >= 3);
-  // It answers pings as long as it can.
+  // The client responds to pings while its network works.
   for (let ping = 0; ping < 6; ping++) {
     t.mock.timers.tick(keepalive.everyMs);
     await client.roundTrip();
@@ -140,7 +140,7 @@ test("a client whose network vanished has failed what it worked on, and no more"
   assert.equal((await database.stats()).subscriptions, 1);
 });
 
-test("a client may ask as often as it likes whether the server is there", async (t) => {
+test("a client can send keepalive pings at any rate", async (t) => {
   const { database, address } = await serveDatabase(t);
   const relay = await TcpRelay.to(t, address);
   let answers = 0;

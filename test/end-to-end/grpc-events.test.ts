@@ -1,4 +1,4 @@
-/** Publishing and delivery over gRPC with the engine behind it, on simulated time. */
+/** Tests publishing and delivery over gRPC on a real engine, in simulated time. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
@@ -16,7 +16,7 @@ interface Delivery {
   readonly attempt: number;
 }
 
-/** Deliveries as they come. */
+/** Collects deliveries as they arrive. */
 function collect(stream: ClientReadableStream<object>): Delivery[] {
   const deliveries: Delivery[] = [];
   stream.on("data", (delivery: Delivery) => deliveries.push(delivery));
@@ -90,7 +90,7 @@ test("Publish counts delay_ms from the arrival of the event", async (t) => {
   assert.equal(both["error"], "delay_ms excludes schedule_ts: got both");
 });
 
-test("Publish answers wrong events and duplicates with the words clients know", async (t) => {
+test("Publish reports invalid events and duplicates with the messages that clients expect", async (t) => {
   const { caller, clock } = await serveDatabase(t);
   const right = event("a", clock.now());
   const publish = async (changes: object) => {
@@ -116,7 +116,7 @@ test("Publish answers wrong events and duplicates with the words clients know", 
   assert.equal(empty["success"], false);
 });
 
-test("PublishBatch and PublishStream store what is right", async (t) => {
+test("PublishBatch and PublishStream store the valid events", async (t) => {
   const { caller, clock, database } = await serveDatabase(t);
   const now = clock.now();
   const batch = [event("a", now), event("a", now), event("", now), event("b", now)];
@@ -140,7 +140,7 @@ test("PublishBatch and PublishStream store what is right", async (t) => {
   assert.equal((await database.stats()).eventsPending, 0);
 });
 
-test("a subscription gets its topic and partition, and shares with its group", async (t) => {
+test("a subscription receives events of its topic and partition, and shares them with its group", async (t) => {
   const { caller, clock } = await serveDatabase(t);
   const now = clock.now();
   const events = Array.from({ length: 400 }, (_, index) => event(`e${index}`, now));
@@ -162,13 +162,13 @@ test("a subscription gets its topic and partition, and shares with its group", a
   await until(() => idsOf(partitions.flat()).length === 400);
   assert.deepEqual(idsOf(partitions.flat()).sort(), all);
   assert.ok(partitions.every((each) => idsOf(each).length > 0));
-  // Their speed is unknown: each gets a few at first, and a little later what no other one takes.
+  // The consumers' speed is unknown, so each gets a few events first and the rest a little later.
   await clock.advance(4000);
   await until(() => idsOf(members.flat()).length === 400);
   assert.deepEqual(idsOf(members.flat()).sort(), all);
 });
 
-test("connect() delivers again what was given back, until it is acknowledged", async (t) => {
+test("connect() redelivers a nacked event until it is acknowledged", async (t) => {
   const { events, clock } = await serveDatabase(t);
   const receipt = await events.publish({ topic: "t", id: "a", at: clock.now(), payload: "x" });
   assert.equal(receipt.duplicate, false);
@@ -177,7 +177,7 @@ test("connect() delivers again what was given back, until it is acknowledged", a
   const first = await iterator.next();
   assert.equal(first.value.attempt, 1);
   await first.value.nack("not now");
-  // Past the pause before the second attempt.
+  // Advance past the backoff before the second attempt.
   await clock.advance(10_000);
   const second = await iterator.next();
   assert.deepEqual([second.value.id, second.value.attempt], ["a", 2]);
@@ -186,7 +186,7 @@ test("connect() delivers again what was given back, until it is acknowledged", a
   await subscription.close();
 });
 
-test("connect() publishes batches of any size and refuses what is too large", async (t) => {
+test("connect() publishes batches of any size and rejects oversized events", async (t) => {
   const { events, clock } = await serveDatabase(t);
   const batch = Array.from({ length: 5000 }, (_, index) => {
     return { topic: "t", id: `${index}`, at: clock.now() + 1000, payload: Buffer.alloc(1000) };

@@ -1,6 +1,6 @@
 /**
- * The rpcs about what is stored, with the engine behind them: through connect(), and over the bare
- * wire where it says more.
+ * Tests the rpcs that inspect and manage stored events on a real engine. They are called through
+ * connect(), or directly where the raw response has more detail.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -65,7 +65,7 @@ test("pending events are listed in pages, found, moved and cancelled", async (t)
   await assert.rejects(neither, { code: status.INVALID_ARGUMENT });
 });
 
-test("replay gives stored events in order of schedule time", async (t) => {
+test("replay returns stored events in order of schedule time", async (t) => {
   const { events, clock } = await serveDatabase(t);
   const now = clock.now();
   await publishSome(events, now, 6);
@@ -135,7 +135,7 @@ test("groups are created, moved and deleted", async (t) => {
   assert.deepEqual(await events.getGroup("g"), []);
 });
 
-test("dead letters are listed, driven again and purged", async (t) => {
+test("dead letters are listed, redriven and purged", async (t) => {
   const { events, clock } = await serveDatabase(t);
   await events.configureTopic("t", { maxAttempts: 1 });
   for (const id of ["a", "b"]) {
@@ -200,7 +200,7 @@ test("a schedule is created, paused, previewed, run and deleted", async (t) => {
   assert.equal(await events.deleteSchedule("t", "tick"), false);
 });
 
-test("partitions, log and scheduler say how they are", async (t) => {
+test("partitions, the log and the scheduler report their status", async (t) => {
   const { caller, events, clock } = await serveDatabase(t);
   await publishSome(events, clock.now(), 20);
   const partitions = await events.listPartitions("t");

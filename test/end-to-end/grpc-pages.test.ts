@@ -1,4 +1,4 @@
-/** Pages of listings stay below what clients of gRPC take by default: 4 MiB. */
+/** Pages of list responses must stay below 4 MiB, the default message limit of gRPC clients. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -15,7 +15,7 @@ interface Listing {
   readonly limit?: number;
 }
 
-/** How many items each page has; the caller refuses an answer of more than 4 MiB. */
+/** Returns the item count of each page. The client rejects responses over 4 MiB. */
 async function pagesOf(caller: GrpcCaller, { rpc, items, limit = 10_000 }: Listing) {
   const service = rpc === "ListSchedules" ? "ScheduleService" : "EventService";
   const sizes: number[] = [];
@@ -54,7 +54,7 @@ test("ListPending and ListDeadLetters end a page before it is too large", async 
   assert.deepEqual([sum(dead), dead.length], [201, pending.length]);
 });
 
-test("ListSchedules has pages for who asks for them", async (t) => {
+test("ListSchedules is paginated on request", async (t) => {
   const { caller, events } = await serveDatabase(t);
   const schedule = { topic: "t", cron: "* * * * *", payload: Buffer.alloc(50_000) };
   for (let k = 0; k < 100; k++) await events.schedule({ ...schedule, name: `s${k}` });
@@ -67,7 +67,7 @@ test("ListSchedules has pages for who asks for them", async (t) => {
   await assert.rejects(other, /Page token must be/);
 });
 
-test("answerBytes() is no less than what an event takes in an answer", () => {
+test("answerBytes() never underestimates the size of an event in a response", () => {
   const { serialize } = messageDefinition("ListPendingResponse");
   const text = fc.string({ maxLength: 200 });
   const number = fc.nat({ max: 2 ** 48 - 1 });

@@ -1,4 +1,4 @@
-/** The package as npm packs and installs it, in programs and in bundles of programs. */
+/** Tests the packed npm package, both imported directly and bundled into an application. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import {
@@ -24,7 +24,7 @@ const installed = join(folder, "node_modules/cronosdb");
 let server: ServerProcess;
 
 before(async () => {
-  // Not installed from a registry: lmdb, the one package it needs, is the project's.
+  // To avoid the registry, the only dependency, lmdb, is taken from the project.
   run("npm", ["pack", "--ignore-scripts", "--pack-destination", folder], projectRoot);
   mkdirSync(installed, { recursive: true });
   const packed = `cronosdb-${productVersion}.tgz`;
@@ -64,7 +64,7 @@ function runsIn(file: string): void {
   assert.equal(output, "done\ndone\n");
 }
 
-test("the package is imported, and required", () => {
+test("the package can be loaded with import and with require", () => {
   writeFileSync(join(folder, "program.mjs"), asModule);
   runsIn("program.mjs");
   writeFileSync(join(folder, "program.cjs"), asCommonJs);
@@ -115,7 +115,7 @@ test("links in the packed pages lead to packed files", () => {
   }
 });
 
-test("a copy that was not built says so", () => {
+test("an unbuilt copy of the package reports that it must be built", () => {
   const directory = mkdtempSync(join(folder, "unbuilt-"));
   mkdirSync(join(directory, "bin"));
   copyFileSync(join(installed, "bin/cronosdb.js"), join(directory, "bin/cronosdb.mjs"));

@@ -1,4 +1,4 @@
-/** The library where the program is in a realm of its own: see test/support/own-realm.ts. */
+/** Tests the library in a separate JavaScript realm. See test/support/own-realm.ts. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -33,7 +33,7 @@ assert.equal(found.rows[0].sum, 3);
 await db.close();
 `;
 
-test("a program in a realm of its own opens what a killed one left, stores bytes", async (t) => {
+test("a program in a separate realm recovers a killed database and stores bytes", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-realm-"));
   t.after(() => rm(directory, { recursive: true }));
   const { pid } = spawnSync(process.execPath, ["-e", ""]);

@@ -1,4 +1,4 @@
-/** Events that are due so many milliseconds from now, in the library and over connect(). */
+/** Tests publishing with a relative delay, both embedded and over connect(). */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AnyEventInput, Database } from "../../src/index.ts";
@@ -7,7 +7,7 @@ import { serveDatabase } from "../support/grpc-database.ts";
 const event = { topic: "t", payload: "p" };
 const delayMs = 60_000;
 
-/** Publishes in every way, and one by one. */
+/** Publishes through each API in turn. */
 async function publishAll(db: Pick<Database, "events" | "clock">): Promise<void> {
   await db.events.publish({ ...event, id: "one", in: delayMs });
   await db.events.publish({ ...event, id: "one", in: delayMs }, { replace: true });
@@ -42,7 +42,7 @@ test("publish() with `in` counts from now, alone, in batches and in transactions
 
 test("publish() without a time, or with in: 0, is due now", async (t) => {
   const { database, remote } = await serveDatabase(t);
-  // Over the network it is the client's clock that counts.
+  // Over the network, the client's clock is used.
   const clocks = [database.clock, remote.clock];
   const from = Math.min(...clocks.map((clock) => clock.now()));
   const now = { ...event, in: 0 };
@@ -71,7 +71,7 @@ test("publish() without a time, or with in: 0, is due now", async (t) => {
   assert.equal(stored.length, 10);
 });
 
-test("publish() refuses a delay that is none, and one beside a time", async (t) => {
+test("publish() rejects an invalid delay, and a delay combined with a time", async (t) => {
   const { database, remote } = await serveDatabase(t);
   const wrong: readonly [fields: string, message: RegExp][] = [
     ['{"in": -1}', /^Event in must be a whole number of ms from 0 to \d+: got -1$/],

@@ -1,4 +1,4 @@
-/** Time series through the library: a program does the same in one process and over the network. */
+/** Checks that the time-series API behaves the same embedded and over the network. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../src/base/errors.ts";
@@ -7,7 +7,7 @@ import { serveDatabase } from "../support/grpc-database.ts";
 
 const at = 1_700_000_000_000;
 
-/** Everything db.series() can do; returns the results. */
+/** Calls every method of db.series() and returns the results. */
 async function program(db: CoreDatabase): Promise<readonly unknown[]> {
   const told: unknown[] = [];
   const tell = async (work: Promise<unknown>): Promise<void> => {
@@ -57,7 +57,7 @@ async function program(db: CoreDatabase): Promise<readonly unknown[]> {
   return told;
 }
 
-test("db.series() of connect() does and tells what that of open() does", async (t) => {
+test("db.series() has the same results with connect() and open()", async (t) => {
   const embedded = await serveDatabase(t);
   const served = await serveDatabase(t);
   const expected = await program(embedded.database);

@@ -1,4 +1,4 @@
-/** Spans of events and their context: the same in one process and through the remote client. */
+/** Checks that event spans and trace contexts are the same embedded and over the network. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -49,7 +49,7 @@ for (const [kind, start] of Object.entries(databases)) {
     assert.doesNotMatch(spans.text, /secret/);
   });
 
-  test(`${kind}: events get the context unless they have one, or no room`, async (t) => {
+  test(`${kind}: events get the trace context unless they have one or it does not fit`, async (t) => {
     const db = await start(t);
     await db.events.publish({ ...event, id: "before" });
     const spans = new RecordedSpans(t);
@@ -88,7 +88,7 @@ for (const [kind, start] of Object.entries(databases)) {
   });
 }
 
-test("the context is there after a kill", async (t) => {
+test("the trace context survives a kill", async (t) => {
   const spans = new RecordedSpans(t);
   const db = await EngineFixture.start(t);
   await db.publish("a", db.now + 1000);
@@ -101,7 +101,7 @@ test("the context is there after a kill", async (t) => {
 
 const publish = "cronos_db.EventService/Publish";
 
-test("a server that traces continues the remote client's trace, errors too", async (t) => {
+test("a tracing server continues the remote client's trace, including errors", async (t) => {
   const spans = new RecordedSpans(t);
   const server = await wholeServer(t);
   await using db = await connect(server.grpc);
@@ -111,7 +111,7 @@ test("a server that traces continues the remote client's trace, errors too", asy
   server.log.failNext(new CronosError("IO", "Disk is gone"));
   await assert.rejects(db.events.publish({ ...event, id: "b" }));
   const failed = spans.all.filter(({ name }) => name === publish || name === "send orders");
-  // Work in the background may have met the failure first.
+  // Background work may have hit the failure first.
   const expected = /^INTERNAL IO IO$|^UNAVAILABLE READ_ONLY READ_ONLY$/;
   assert.match(failed.slice(3).map(failureOf).join(" "), expected);
 });

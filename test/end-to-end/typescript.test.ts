@@ -1,4 +1,4 @@
-/** What a program in TypeScript may do with the types of the package. */
+/** Checks that TypeScript programs can use and re-export the package's types. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -16,7 +16,7 @@ const compilerOptions = {
   types: ["node"],
 };
 
-/** Each line's type has to be named in the declarations of the module. */
+/** The compiler must be able to name the type of each line in the declaration file. */
 const program = `
 import { connect, open } from "cronosdb";
 export const db = await open("./data");
@@ -67,7 +67,7 @@ export const closing = async () => {
 };
 `;
 
-test("a module in TypeScript exports what the package returns", (t) => {
+test("a TypeScript module can export the values that the package returns", (t) => {
   const directory = mkdtempSync(join(tmpdir(), "cronosdb-types-"));
   t.after(() => rmSync(directory, { recursive: true }));
   mkdirSync(join(directory, "node_modules"));

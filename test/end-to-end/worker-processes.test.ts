@@ -1,4 +1,4 @@
-/** Workers over the network as people run them: processes that do nothing else. */
+/** Tests remote workers in dedicated processes, as they run in production. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -51,7 +51,7 @@ async function publish(server: ServerProcess, count: number): Promise<void> {
   await db.close();
 }
 
-test("each event is handled once by handlers that let nothing else run", async (t) => {
+test("each event is handled once by handlers that block the event loop", async (t) => {
   const server = await start(t);
   const address = server.ready.grpc ?? "";
   const count = 20;
@@ -70,7 +70,7 @@ test("each event is handled once by handlers that let nothing else run", async (
   assert.equal(new Set(handled).size, count);
 });
 
-test("a worker waits for its server, though it has nothing else to do", async (t) => {
+test("an otherwise idle worker process stays alive while it waits for its server", async (t) => {
   const server = await start(t);
   const relay = await TcpRelay.to(t, server.ready.grpc ?? "");
   const lines = startWorker(t, relay.address, 0).lines[Symbol.asyncIterator]();

@@ -1,6 +1,6 @@
 /**
- * The HTTP interface on a real engine in memory, with simulated time. Every answer is held to the
- * OpenAPI document.
+ * Tests the HTTP API on an in-memory engine in simulated time. Every response is validated against
+ * the OpenAPI document.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -55,7 +55,7 @@ class Fixture {
     return answer.body;
   }
 
-  /** The text of an answer that is not JSON. */
+  /** Returns the body of a response that is not JSON. */
   async text(url: string): Promise<string> {
     const answer = await this.#server.inject(url);
     assert.equal(answer.statusCode, 200, answer.body);
@@ -115,7 +115,7 @@ test("publish, look up, list, reschedule and cancel", async (context) => {
   assert.equal((await api.do("GET", "/api/v1/topics/orders/pending")).items.length, 0);
 });
 
-test("a batch stores what is right and tells what is wrong", async (context) => {
+test("a batch stores the valid events and reports the invalid ones", async (context) => {
   const api = await serve(context);
   const events = [
     { id: "a", at: 1, payload: "x" },
@@ -143,7 +143,7 @@ test("a payload may be any JSON value, and is read back as its text", async (con
   }
 });
 
-test("each event of a batch is judged by itself", async (context) => {
+test("each event of a batch is validated separately", async (context) => {
   const api = await serve(context);
   const right = { id: "right", payload: "x" };
   const wrong: readonly (readonly [event: unknown, message: RegExp])[] = [
@@ -184,7 +184,7 @@ test("a payload over the limit is 413, alone and in a batch", async (context) =>
   assert.deepEqual([receipt.published, receipt.errors[0].code], [1, "TOO_LARGE"]);
 });
 
-test("what is missing is NOT_FOUND, what the engine refuses says why", async (context) => {
+test("missing resources are NOT_FOUND, and rejected requests get a reason", async (context) => {
   const api = await serve(context);
   for (const path of ["topics/none", "topics/none/events/a", "topics/none/groups/g"]) {
     const { status, body } = await api.ask("GET", `/api/v1/${path}`);
@@ -199,7 +199,7 @@ test("what is missing is NOT_FOUND, what the engine refuses says why", async (co
   assert.deepEqual([cron.status, cron.body.error.code], [400, "INVALID_ARGUMENT"]);
 });
 
-test("deliveries come on time; nacked ones again, then as dead letters", async (context) => {
+test("deliveries arrive on time, and nacked ones are retried until they are dead letters", async (context) => {
   const api = await serve(context);
   const listener = await listenHttp(api.options);
   context.after(() => listener.close());
@@ -232,7 +232,7 @@ test("deliveries come on time; nacked ones again, then as dead letters", async (
 test("recurring schedules publish, pause, resume and end", async (context) => {
   const api = await serve(context);
   const path = "/api/v1/topics/orders/schedules/minutely";
-  // Just behind a full minute, so that 125 s have two more.
+  // Start just after a full minute, so that the next 125 s contain exactly two more.
   await api.db.clock.advance(60_001 - (api.db.clock.now() % 60_000));
   const body = { cron: "* * * * *", payload: "tick", timeZone: "Europe/Berlin" };
   const created = await api.do("PUT", path, body);
@@ -253,7 +253,7 @@ test("recurring schedules publish, pause, resume and end", async (context) => {
   assert.deepEqual((await api.do("GET", "/api/v1/schedules")).schedules, []);
 });
 
-test("a schedule may be as large as the engine takes it", async (context) => {
+test("a schedule can be as large as the engine allows", async (context) => {
   const api = await serve(context);
   const path = "/api/v1/topics/orders/schedules/large";
   const cron = `${"0,".repeat(123)}0 * * * *`.padEnd(256);
@@ -296,7 +296,7 @@ test("topics, partitions and groups are managed", async (context) => {
   assert.equal((await api.ask("GET", topic)).status, 404);
 });
 
-test("replay gives events in order of schedule time, as JSON and NDJSON", async (context) => {
+test("replay returns events in order of schedule time, as JSON and NDJSON", async (context) => {
   const api = await serve(context);
   const now = api.db.clock.now();
   const times = { d: 40, b: 20, a: 10, c: 30 };
@@ -324,7 +324,7 @@ test("replay gives events in order of schedule time, as JSON and NDJSON", async 
   assert.equal(none.status, 404);
 });
 
-test("a client that leaves a replay with a pace ends it", async (context) => {
+test("a paced replay stops when its client disconnects", async (context) => {
   const api = await serve(context);
   const listener = await listenHttp(api.options);
   context.after(() => listener.close());

@@ -1,4 +1,4 @@
-/** The clients that people have, unchanged, on the real listener. */
+/** Runs unmodified InfluxDB clients against the real listener. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InfluxDB as ClientV2, Point } from "@influxdata/influxdb-client";
@@ -28,7 +28,7 @@ test("npm influx creates a database, writes points and reads them; errors reach 
   await server.close();
 });
 
-test("@influxdata/influxdb-client writes to a bucket, packed when it is large", async () => {
+test("@influxdata/influxdb-client writes to a bucket, compressing large bodies", async () => {
   const { server, post } = await influxServer();
   const url = await server.listen({ host: "127.0.0.1", port: 0 });
   const options = { gzipThreshold: 100, maxRetries: 0 };

@@ -1,4 +1,6 @@
-/** The routes for operators on a real engine. Every answer is held to the OpenAPI document. */
+/**
+ * Tests the monitoring routes on a real engine, validating responses against the OpenAPI document.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -41,7 +43,7 @@ async function serve(t: TestContext) {
   return { db, ask };
 }
 
-test("topics and groups say what waits, since when, and who works on it", async (t) => {
+test("topics and groups report their backlog, its age and their consumers", async (t) => {
   const { ask } = await serve(t);
   const {
     groups: [group],
@@ -56,7 +58,7 @@ test("topics and groups say what waits, since when, and who works on it", async 
   assert.ok(group.oldestDueAt < T0 + 100);
 });
 
-test("a search takes words for states and meta.name, and cuts between characters", async (t) => {
+test("a search filters by state and meta.name, and truncates at character boundaries", async (t) => {
   const { db, ask } = await serve(t);
   await db.publish("tagged", T0 + 9000, { payload: "aäö", meta: { "a.b": "c", d: "e" } });
   const ids = async (query: string) => {
@@ -76,7 +78,7 @@ test("a search takes words for states and meta.name, and cuts between characters
   assert.match((await ask("/events?from=1893456000")).error.message, /seconds/);
 });
 
-test("an event's life, also of one that is gone", async (t) => {
+test("an event's history is available, even after the event was removed", async (t) => {
   const { db, ask } = await serve(t);
   const dead = await ask("/topics/t/events/dead?history=true");
   assert.deepEqual([dead.state, dead.groups[0].failures, dead.history.length], ["dead", 3, 3]);
@@ -103,7 +105,7 @@ test("the timeline sums its topics; dead letters are listed, counted and retried
   assert.match((await ask("/jobs/x")).error.message, /path.id "x"/);
 });
 
-test("commands have their replies as JSON", async (t) => {
+test("command replies are returned as JSON", async (t) => {
   const { ask } = await serve(t);
   const run = async (...command: readonly unknown[]) => {
     const { reply, error } = await ask("/command", { command });
@@ -125,7 +127,7 @@ test("commands have their replies as JSON", async (t) => {
   assert.match((await run("BUCKET.QUERY", "b", "{}")).entries[0], /"a": ?1/);
 });
 
-test("a list of commands is one transaction, in the namespace that is named", async (t) => {
+test("a list of commands runs as one transaction in the given namespace", async (t) => {
   const { ask } = await serve(t);
   await ask("/command", { command: ["NAMESPACE", "CREATE", "shop"] });
   const inShop = (command: unknown) => ask("/command?namespace=shop", { command });

@@ -1,4 +1,4 @@
-/** Consumers over HTTP, on a real engine in memory: what becomes of the events that they have. */
+/** Tests what happens to the deliveries of HTTP consumers, on an in-memory engine. */
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ import { routes } from "../../src/protocols/http/routes.ts";
 import { EventStreamReader } from "../support/event-stream-reader.ts";
 import { until, untilEqual } from "../support/until.ts";
 
-/** What ACL SETUSER would know. */
+/** The names that ACL SETUSER would accept. */
 const names = { isCommand: () => true, isCategory: () => true };
 
 async function serve(t: TestContext) {
@@ -47,11 +47,11 @@ async function serve(t: TestContext) {
       body: JSON.stringify(body),
     });
   };
-  /** Says something about a delivery; the status of the answer. */
+  /** Posts an action for a delivery and returns the response status. */
   const answer = async (...args: Parameters<typeof post>): Promise<number> => {
     return (await post(...args)).status;
   };
-  /** Says what must succeed. */
+  /** Posts an action and asserts that it succeeds. */
   const ask = async (...args: Parameters<typeof post>): Promise<unknown> => {
     const response = await post(...args);
     assert.equal(response.status, 200);
@@ -67,7 +67,7 @@ async function publish(db: MemoryDatabase, ids: readonly string[], payload = "x"
 }
 
 for (const handlers of [1, 2]) {
-  test(`a client with ${handlers} handlers that is gone fails what they had`, async (t) => {
+  test(`when a client with ${handlers} handlers disconnects, its events in progress fail`, async (t) => {
     const { db, subscribe } = await serve(t);
     const first = await subscribe(`group=g&credits=4&handlers=${handlers}`);
     await publish(db, ["a", "b", "c", "d"]);
@@ -84,7 +84,7 @@ for (const handlers of [1, 2]) {
   });
 }
 
-test("a client is told when a delivery is taken back", async (t) => {
+test("a client is notified when a delivery is revoked", async (t) => {
   const { db, subscribe, answer } = await serve(t);
   const client = await subscribe("group=g");
   await publish(db, ["cancelled", "late", "moved"]);
@@ -101,7 +101,7 @@ test("a client is told when a delivery is taken back", async (t) => {
   assert.equal(await answer(cancelled ?? "", "ack"), 404);
 });
 
-test("a delivery is extended, postponed, and refused for a while", async (t) => {
+test("a delivery can be extended, postponed, and nacked with a delay", async (t) => {
   const { db, subscribe, answer, ask } = await serve(t);
   const client = await subscribe("group=g");
   await publish(db, ["a"]);
@@ -129,7 +129,7 @@ test("a delivery is extended, postponed, and refused for a while", async (t) => 
   assert.equal(await answer(third.deliveryId, "ack"), 200);
 });
 
-test("a subscription that cannot be opened is answered with an error", async (t) => {
+test("a subscription that cannot be opened gets an error response", async (t) => {
   const { db, url } = await serve(t);
   await db.events.configureTopic("t", {});
   await db.users.change("ann", ["on", ">s", "~mail", "+@all"], names);
@@ -160,7 +160,7 @@ test("a subscription works in the namespace of its request", async (t) => {
   assert.equal((await client.next(db)).id, "shop");
 });
 
-test("without a group, the last id that was received is where it goes on", async (t) => {
+test("a subscription without a group resumes from the last received id", async (t) => {
   const { db, subscribe } = await serve(t);
   await publish(db, ["a", "b", "c"]);
   const first = await subscribe("");
@@ -168,13 +168,13 @@ test("without a group, the last id that was received is where it goes on", async
   first.stop();
   const second = await subscribe("", { "last-event-id": id ?? "" });
   assert.equal((await second.next(db)).id, "b");
-  // With a group its position counts, whatever a client got last.
+  // With a group, the group's position is used and the last received id is ignored.
   const third = await subscribe("group=g", { "last-event-id": id ?? "" });
   const delivery = await third.nextOf("delivery", db);
   assert.equal(JSON.parse(delivery.data ?? "").deliveryId, delivery.id);
 });
 
-test("a client that does not read is handed no more than its socket holds", async (t) => {
+test("a client that does not read is sent no more than its socket can buffer", async (t) => {
   const { db, listener, url } = await serve(t);
   const ids = Array.from({ length: 400 }, (_, k) => `e${k}`);
   await publish(db, ids, "x".repeat(100_000));
@@ -184,7 +184,7 @@ test("a client that does not read is handed no more than its socket holds", asyn
   socket.write(request);
   const inFlight = async (): Promise<number> => (await db.stats()).eventsInFlight;
   await until(inFlight);
-  // The server has stopped when it hands out nothing during several requests of another client.
+  // Delivery has stalled once nothing is sent during several requests from another client.
   let eventsInFlight = 0;
   while (eventsInFlight !== (await inFlight())) {
     eventsInFlight = await inFlight();
@@ -194,7 +194,7 @@ test("a client that does not read is handed no more than its socket holds", asyn
   assert.ok(eventsInFlight < 200, `${eventsInFlight} events are out`);
 });
 
-test("a client that leaves while its subscription is opened leaves none behind", async (t) => {
+test("a client that disconnects while subscribing does not leak the subscription", async (t) => {
   const { db, listener, url } = await serve(t);
   const path = "/api/v1/topics/t/subscribe?group=g";
   for (let turns = 0; turns < 30; turns++) {
@@ -209,7 +209,7 @@ test("a client that leaves while its subscription is opened leaves none behind",
   await untilEqual(async () => (await db.stats()).subscriptions, 0);
 });
 
-test("a server that stops is no fault of its consumers", async (t) => {
+test("a server shutdown does not count as a failure of its consumers", async (t) => {
   const { db, subscribe, listener, answer } = await serve(t);
   const client = await subscribe("group=g");
   await publish(db, ["a", "b"]);
@@ -219,7 +219,7 @@ test("a server that stops is no fault of its consumers", async (t) => {
   await listener.close();
   await db.clock.advance(1000);
   const { encoded } = db;
-  // Its handler is done meanwhile.
+  // The client's handler has finished in the meantime.
   await encoded.settleEncoded(b.deliveryId, { ok: true });
   assert.equal(await db.events.eventState("t", "b"), "acknowledged");
 });

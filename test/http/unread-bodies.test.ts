@@ -1,6 +1,6 @@
 /**
- * A request whose body is refused gets its answer, whatever client sends it: none may see a broken
- * connection instead. Each request is repeated many times, because the fault would be a race.
+ * When a request body is rejected, every client must get the response rather than a broken
+ * connection. Each request is repeated many times, because a bug here would be a race.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -18,12 +18,12 @@ import { FakeEvents } from "../support/fake-events.ts";
 
 const times = 12;
 const json = { "content-type": "application/json" };
-/** More than publishing takes. */
+/** This exceeds the body limit for publishing. */
 const large = JSON.stringify({ id: "a", payload: "x".repeat(12 * 1024 * 1024) });
 
 type Ask = (url: string) => Promise<number>;
 
-/** Sends a request with node:http; nothing may go wrong after the answer either. */
+/** Sends a request with node:http and checks that no error follows the response. */
 function ask(headers: OutgoingHttpHeaders, send: (asked: ClientRequest) => void): Ask {
   return async (url) => {
     const asked = request(url, { method: "POST", headers: { ...json, ...headers } });
@@ -81,14 +81,14 @@ async function listen() {
 }
 
 for (const [name, client] of Object.entries(clients)) {
-  test(`a body that is too large is answered: ${name}`, async (t) => {
+  test(`an oversized body gets a response: ${name}`, async (t) => {
     const { listener, url } = await listen();
     t.after(() => listener.close());
     for (let k = 0; k < times; k++) assert.equal(await client(url), 413);
   });
 }
 
-test("a body that is too large, or of a wrong type, is answered: curl", async (t) => {
+test("an oversized body or a wrong content type gets a response: curl", async (t) => {
   const { listener, url } = await listen();
   t.after(() => listener.close());
   const curl = async (type: string, more: readonly string[] = []) => {
@@ -110,7 +110,7 @@ test("a body that is too large, or of a wrong type, is answered: curl", async (t
   }
 });
 
-test("a client that asks first is told to go on with a body that may come", async (t) => {
+test("a client that expects 100 Continue gets it for an acceptable body", async (t) => {
   const { listener, url, events } = await listen();
   t.after(() => listener.close());
   const body = JSON.stringify({ id: "a", payload: "x" });
@@ -135,7 +135,7 @@ const unreadable: readonly (readonly [head: string, status: number])[] = [
   [`POST / HTTP/1.1\r\nx: ${"y".repeat(20_000)}\r\ncontent-length: 20000000\r\n\r\n`, 431],
 ];
 
-test("who sends what is no request, and goes on, is answered", async (t) => {
+test("a client that keeps sending after a malformed request gets a response", async (t) => {
   const { listener } = await listen();
   t.after(() => listener.close());
   for (const [head, status] of unreadable) {

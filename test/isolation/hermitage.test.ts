@@ -1,6 +1,6 @@
 /**
- * The anomalies of the Hermitage list (github.com/ept/hermitage; Adya's names), as conversations
- * over RESP: none may occur. In each, rows 1 and 2 hold 10 and 20 at the start.
+ * Checks over RESP that none of the Hermitage anomalies occurs (github.com/ept/hermitage, with
+ * Adya's names). In each test, rows 1 and 2 start with the values 10 and 20.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

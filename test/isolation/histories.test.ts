@@ -1,6 +1,6 @@
 /**
- * Random concurrent histories of interactive transactions and MULTI over RESP, some of them with a
- * server that is killed in the middle, checked for (strict) serializability.
+ * Checks random concurrent histories of interactive transactions and MULTI over RESP for strict
+ * serializability. Some runs kill the server partway through.
  */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -60,7 +60,7 @@ for (const seed of seeds(3, 100)) {
 }
 
 for (const seed of seeds(1, 20)) {
-  test(`a history stays serializable over kills, seed ${seed}`, async (context) => {
+  test(`a history stays serializable across kills, seed ${seed}`, async (context) => {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-history-"));
     try {
       const history = await replayable(seed, () => killedHistory(directory, seed));

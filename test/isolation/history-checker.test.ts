@@ -33,7 +33,7 @@ test("findAnomaly() finds a lost update", () => {
   assert.match(findAnomaly(history) ?? "", /^cycle/);
 });
 
-test("findAnomaly() finds reads of what was not committed, and that contradict each other", () => {
+test("findAnomaly() finds uncommitted reads and contradictory reads", () => {
   assert.match(findAnomaly([{ name: "a", steps: [read("x", "9")] }]) ?? "", /never committed/);
   assert.equal(findAnomaly([{ name: "a", steps: [read("x", "9")] }], new Set(["9"])), undefined);
   const history = [
@@ -44,7 +44,7 @@ test("findAnomaly() finds reads of what was not committed, and that contradict e
   assert.match(findAnomaly(history) ?? "", /others as/);
 });
 
-test("findAnomaly() finds what was answered and then lost, if it knows when", () => {
+test("findAnomaly() finds a lost acknowledged write if the history has times", () => {
   const history = [
     { name: "a", steps: [append("x", "1")], began: 0, ended: 1 },
     { name: "b", steps: [read("x")], began: 2, ended: 3 },
@@ -53,7 +53,7 @@ test("findAnomaly() finds what was answered and then lost, if it knows when", ()
   assert.equal(findAnomaly(history.map(({ name, steps }) => ({ name, steps }))), undefined);
 });
 
-test("findAnomaly() finds a lost answer however much happened since", () => {
+test("findAnomaly() finds a lost acknowledged write after many later transactions", () => {
   const between = Array.from({ length: 20_000 }, (_, at) => {
     return { name: `t${at}`, steps: [append("y", `y${at}`)], began: 2 * at + 2, ended: 2 * at + 5 };
   });

@@ -1,20 +1,21 @@
 /**
- * Checks that a history of transactions over list-append is serializable, after Elle (Kingsbury and
+ * Checks that a history of list-append transactions is serializable, following Elle (Kingsbury and
  * Alvaro, "Elle: Inferring Isolation Anomalies from Experimental Observations", 2020).
  *
- * Every value is appended once, so that a read of a list shows the order of the writes before it:
+ * Every value is appended once, so reading a list reveals the order of the writes. This yields the
+ * following dependency edges:
  *
- *   ww  the writer of a value  → the writer of the next one
- *   wr  the writer of a value  → a reader of the list that ends with it
- *   rw  a reader of a list     → the writer of the next value, or of any that no read saw
- *   rt  one that had ended     → one that began later, in a history with times
+ *   ww  the writer of a value    → the writer of the next value
+ *   wr  the writer of a value    → a reader of the list that ends with it
+ *   rw  a reader of a list       → the writer of the next value, or of any value no read saw
+ *   rt  a finished transaction   → a transaction that began later, if the history has times
  *
- * A cycle of these among committed transactions is an anomaly; so is a read of a value that was
- * never committed, or of two lists that are no prefixes of each other.
+ * A cycle among committed transactions is an anomaly. So is a read of an uncommitted value, or two
+ * reads of a list of which neither is a prefix of the other.
  */
 import { must } from "../../src/base/assert.ts";
 
-/** What a transaction did, in order. */
+/** One operation of a transaction. */
 export type Step =
   | { readonly kind: "append"; readonly key: string; readonly value: string }
   | { readonly kind: "read"; readonly key: string; readonly list: readonly string[] };
@@ -22,15 +23,15 @@ export type Step =
 export interface CommittedTransaction {
   readonly name: string;
   readonly steps: readonly Step[];
-  /** Places in the order of all beginnings and answers; without them anything may come first. */
+  /** The logical start and end times. If they are omitted, real-time order is not checked. */
   readonly began?: number;
   readonly ended?: number;
 }
 
-/** The first anomaly found, in words; undefined when the history is serializable. */
+/** Describes the first anomaly found, or returns undefined if the history is serializable. */
 export function findAnomaly(
   history: readonly CommittedTransaction[],
-  /** Values whose transaction may or may not have committed: its answer was lost. */
+  /** The values of transactions whose reply was lost, and which may or may not have committed. */
   unknown: ReadonlySet<string> = new Set(),
 ): string | undefined {
   const writers = new Map<string, number>();
@@ -70,7 +71,7 @@ export function findAnomaly(
   }
 }
 
-/** Writers of what no read saw: they come behind the longest list read of the key. */
+/** Returns, per key, the writers of values that no read saw. They follow the longest read. */
 function unreadWriters(
   history: readonly CommittedTransaction[],
   orders: ReadonlyMap<string, readonly string[]>,
@@ -89,8 +90,8 @@ function unreadWriters(
 }
 
 /**
- * Each is before those that began after its end. Only to the next ones: an edge leads on from
- * whatever ended before the others began, so a long history has few.
+ * Adds an edge from each transaction to those that began after it ended. Edges that follow by
+ * transitivity are skipped, which keeps the graph of a long history small.
  */
 function addRealTimeEdges(
   history: readonly CommittedTransaction[],
@@ -112,7 +113,7 @@ function addRealTimeEdges(
   }
 }
 
-/** The place of the first one in order that began after a moment. */
+/** Returns the index of the first transaction that began after `moment`, by binary search. */
 function firstAfter(began: readonly { readonly at: number }[], moment: number): number {
   let low = 0;
   let high = began.length;
@@ -124,7 +125,7 @@ function firstAfter(began: readonly { readonly at: number }[], moment: number): 
   return low;
 }
 
-/** The longest list read of each key; words when two of them contradict each other. */
+/** Returns the longest list read for each key, or a message if two reads contradict each other. */
 function listOrders(
   history: readonly CommittedTransaction[],
 ): ReadonlyMap<string, readonly string[]> | string {
@@ -144,7 +145,7 @@ function listOrders(
   return longest;
 }
 
-/** A cycle, as names; by depth-first search, without recursion: a long history has long paths. */
+/** Finds and describes a cycle. The depth-first search is iterative, as paths can be long. */
 function cycleIn(
   history: readonly CommittedTransaction[],
   edges: readonly ReadonlySet<number>[],

@@ -1,7 +1,6 @@
 /**
- * Directories that released versions wrote open whole. Each archive is named after the commit of
- * the version that wrote it, "records" after what that version changed; make-directory.ts makes
- * them.
+ * Checks that data directories written by released versions open with all their data. Each archive
+ * is named after the commit that wrote it or the feature it covers. See make-directory.ts.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -28,7 +27,7 @@ import { checkOldTypes, checkTypes } from "./type-contents.ts";
 
 const firstReleased = "7016bed";
 
-/** The path of a directory as it was packed. */
+/** Unpacks an archive and returns the path of its data directory. */
 function unpack(t: TestContext, version: string): string {
   const parent = mkdtempSync(join(tmpdir(), "cronosdb-upgrade-"));
   t.after(() => rmSync(parent, { recursive: true }));
@@ -37,16 +36,16 @@ function unpack(t: TestContext, version: string): string {
   return join(parent, "data");
 }
 
-/** Just after the newest file of the archive; tar keeps their times. */
+/** Returns a time just after the archive's newest file was written. tar preserves file times. */
 function writtenAt(path: string): number {
   const names = readdirSync(path, { recursive: true, encoding: "utf8" });
   return Math.max(...names.map((name) => statSync(join(path, name)).mtimeMs)) + 2000;
 }
 
 for (const version of [firstReleased, "fd97d36", "records"]) {
-  test(`a directory of version ${version} opens whole`, async (t) => {
+  test(`a directory from version ${version} opens with all its data`, async (t) => {
     const path = unpack(t, version);
-    // The ids of its events are remembered for a week from when it was written.
+    // Event ids are only deduplicated for a week after the archive was written.
     const db = await openWith(new SimulatedClock(writtenAt(path)), path, {});
     await check(db);
     if (version !== firstReleased) await checkMore(db);
@@ -72,13 +71,13 @@ test("dead letters of earlier versions are found by their time and error", async
   await engine.close();
 });
 
-test("documents, their indexes, changes and bindings are there", async (t) => {
+test("documents and their indexes, changes and bindings survive an upgrade", async (t) => {
   const engine = await openEngine(unpack(t, "documents"));
   await checkDocuments(engine);
   await engine.close();
 });
 
-test("text and geo indexes without entries are built, and answer meanwhile", async (t) => {
+test("text and geo indexes without entries are built, and queries work during the build", async (t) => {
   const path = unpack(t, "searches");
   const engine = await openEngine(path);
   const states = (of: typeof engine): string => {
@@ -98,7 +97,7 @@ test("text and geo indexes without entries are built, and answer meanwhile", asy
   await again.close();
 });
 
-test("continuous queries, subscriptions and bindings without a user go on", async (t) => {
+test("continuous queries, subscriptions and bindings without a user keep running", async (t) => {
   const sent: string[] = [];
   const sendPoints: SendPoints = async (_destination, { lines }) => void sent.push(lines);
   const db = await open(unpack(t, "series-work"), { sendPoints });
@@ -106,7 +105,7 @@ test("continuous queries, subscriptions and bindings without a user go on", asyn
   await db.close();
 });
 
-test("fields have the types that they had", async (t) => {
+test("fields keep their types", async (t) => {
   const checks = [
     ["series-work", checkOldTypes],
     ["types", checkTypes],
@@ -118,7 +117,7 @@ test("fields have the types that they had", async (t) => {
   }
 });
 
-test("what operators have left is there, also from a backup of format 1", async (t) => {
+test("administrative state survives an upgrade, including from a format 1 backup", async (t) => {
   const path = unpack(t, "operator");
   const backup = `${path}.backup`;
   const restored = `${path}-restored`;

@@ -1,9 +1,9 @@
-/** The answers that InfluxDB 1.6.7 gave to the questions, one JSON object a line. */
+/** Loads the recorded responses of InfluxDB 1.6.7, which are stored as one JSON object per line. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Answer } from "./ask.ts";
 
-/** Compiled, this file is dist/test/conformance/influxql/answers.js. */
+/** The path is relative to the compiled file in dist/test/conformance/influxql/. */
 export const answersFile = fileURLToPath(
   new URL("../../../../test/conformance/influxql/answers.jsonl", import.meta.url),
 );

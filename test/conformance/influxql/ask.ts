@@ -1,6 +1,6 @@
 /**
- * Queries a server with the HTTP interface of InfluxDB 1.x: writes a data set into a database of
- * its own, runs queries, and compares answers as text, number by number.
+ * Loads data sets into a server over the InfluxDB 1.x HTTP API, runs queries, and compares
+ * responses as text with a tolerance for floating-point numbers.
  */
 import { request } from "node:http";
 import type { IncomingMessage } from "node:http";
@@ -8,7 +8,7 @@ import { text as readText } from "node:stream/consumers";
 import type { DatasetName } from "./datasets.ts";
 import { datasets } from "./datasets.ts";
 
-/** An answer as it is kept: the status and the body. */
+/** A query with the status and body of its response. */
 export interface Answer {
   readonly dataset: DatasetName;
   readonly question: string;
@@ -16,14 +16,14 @@ export interface Answer {
   readonly body: string;
 }
 
-/** Numbers that differ less than this, relatively, are equal: sums are taken in any order. */
+/** The relative tolerance for floats, which is needed because the order of summation varies. */
 const TOLERANCE = 1e-9;
-/** Sums of integers in the data sets stay below it, or overflow. */
+/** Integer sums in the data sets stay below this value unless they overflow. */
 const WHOLE_MAX = 1e18;
-/** Ends of a fit that is searched for, step by step. */
+/** The relative tolerance for holt_winters(), whose fit is found iteratively. */
 const FIT_TOLERANCE = 1e-3;
 
-/** Makes the data set's database anew. */
+/** Recreates the data set's database and writes its points. */
 export async function writeDataset(url: string, name: DatasetName): Promise<void> {
   await post(`${url}/query?${new URLSearchParams({ q: `DROP DATABASE ${name}` })}`, "");
   await post(`${url}/query?${new URLSearchParams({ q: `CREATE DATABASE ${name}` })}`, "");
@@ -31,7 +31,7 @@ export async function writeDataset(url: string, name: DatasetName): Promise<void
   if (answer.status !== 204) throw new Error(`Write of ${name}: ${answer.status} ${answer.body}`);
 }
 
-/** Runs a question on its data set, with the parameters that stand in a comment behind it. */
+/** Runs a query on a data set. A trailing ` -- ` comment supplies extra request parameters. */
 export async function ask(url: string, dataset: DatasetName, question: string): Promise<Answer> {
   const [q = "", comment = ""] = question.split(/ -- /);
   const given = new URLSearchParams(comment);
@@ -47,17 +47,17 @@ async function post(
   body: string,
   accept = "*/*",
 ): Promise<{ status: number; body: string }> {
-  // fetch() takes several times as much processor time, for thousands of questions.
+  // Use node:http, because fetch() needs several times the processor time per query.
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request(url, { method: "POST", headers: { accept } }, resolve).on("error", reject).end(body);
   });
   return { status: response.statusCode ?? 0, body: await readText(response) };
 }
 
-/** Strings and numbers of JSON; what is between them must be the same. */
+/** Matches JSON strings and numbers. The text between them must be identical. */
 const tokens = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 
-/** Why an answer is not the one expected; undefined: it is. */
+/** Describes how a response differs from the expected one, or returns undefined if it matches. */
 export function difference(expected: Answer, got: Answer): string | undefined {
   if (expected.status !== got.status) return `status ${got.status}, not ${expected.status}`;
   if (expected.body === got.body) return undefined;
@@ -70,7 +70,7 @@ export function difference(expected: Answer, got: Answer): string | undefined {
   return same && theirs?.every(isEqual) ? undefined : `answered ${got.body}`;
 }
 
-/** Whole numbers must be the same, unless only a float can be so large; others may differ a bit. */
+/** Compares numbers within a tolerance. Integers below WHOLE_MAX get no tolerance. */
 function isNear(a: string, b: string, tolerance: number): boolean {
   if (a.startsWith('"') || b.startsWith('"')) return false;
   const isWhole = !/[.e]/.test(a) && !/[.e]/.test(b);

@@ -1,8 +1,8 @@
 /**
- * Queries that run one after the other; many change what the later ones see: databases, policies,
- * users, subscriptions, continuous queries, deletes, INTO; and forms of answers. What stands in a
- * comment at the end are parameters of the request: `-- epoch=ms&chunked=true`; `accept` is a
- * header.
+ * Queries that must run in order, because many change the state that later ones see. They cover
+ * databases, policies, users, subscriptions, continuous queries, deletes, INTO and response
+ * formats. A trailing comment such as `-- epoch=ms&chunked=true` holds request parameters, except
+ * that `accept` is sent as a header.
  */
 
 const T0 = "'2020-01-01T00:00:00Z'";
@@ -387,7 +387,7 @@ function removals(): string[] {
   ];
 }
 
-/** In the order in which they run. */
+/** Returns the queries in execution order. */
 export function changes(): string[] {
   return [
     ...explained(),

@@ -9,7 +9,7 @@ function line(series: string, fields: string, second: number): string {
   return `${series} ${fields} ${start + second}000000000`;
 }
 
-/** Numbers that look random and are the same everywhere: a linear congruential generator. */
+/** Generates reproducible pseudo-random numbers with a linear congruential generator. */
 function* digits(seed: number): Generator<number> {
   let state = seed;
   for (;;) {
@@ -18,7 +18,7 @@ function* digits(seed: number): Generator<number> {
   }
 }
 
-/** Two machines, every minute for 20 minutes; floats, integers, strings and booleans. */
+/** Returns a point per minute from two machines for 20 minutes, with fields of all types. */
 function machines(): string[] {
   const random = digits(7);
   const next = (): number => random.next().value as number;
@@ -37,7 +37,7 @@ function machines(): string[] {
   return lines;
 }
 
-/** Points at uneven times, fields that are missing here and there, negative and equal values. */
+/** Returns points with irregular times, missing fields, and negative and repeated values. */
 function gaps(): string[] {
   return [
     line("temp,room=a", "value=1", 0),
@@ -56,7 +56,7 @@ function gaps(): string[] {
   ];
 }
 
-/** Names and values that need quoting, and a tag and a field of one name. */
+/** Returns names and values that need quoting, and a tag and a field with the same name. */
 function names(): string[] {
   return [
     line("odd\\ name,tag\\ key=a\\,b,plain=x", "field\\ key=1,other=2i", 0),
@@ -70,7 +70,7 @@ function names(): string[] {
   ];
 }
 
-/** Values at the ends of their types. */
+/** Returns the extreme values of each type. */
 function limits(): string[] {
   return [
     line("ends", "int=9223372036854775807i,float=1.7976931348623157e308", 0),
@@ -87,7 +87,7 @@ function limits(): string[] {
   ];
 }
 
-/** A counter that is reset, and a daily wave over the change to summer time in Paris. */
+/** Returns a counter that resets and a daily wave, across the start of summer time in Paris. */
 function waves(): string[] {
   const lines: string[] = [];
   for (let hour = 0; hour < 24 * 4; hour++) {
@@ -99,7 +99,7 @@ function waves(): string[] {
   return lines;
 }
 
-/** Few points, which statements copy and remove. */
+/** Returns a few points for the statements that copy and delete data. */
 function changes(): string[] {
   return [
     line("load,host=a,zone=x", 'value=1.5,whole=3i,text="one",flag=true', 0),
@@ -112,7 +112,7 @@ function changes(): string[] {
   ];
 }
 
-/** Four machines at the same times, with points and values that are missing here and there. */
+/** Returns points from four machines with equal timestamps, and some missing points and values. */
 function fleet(): string[] {
   const random = digits(11);
   const next = (): number => random.next().value as number;

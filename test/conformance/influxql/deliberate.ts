@@ -1,4 +1,4 @@
-/** Questions that CronosDB answers otherwise than InfluxDB 1.6.7 on purpose, by why. */
+/** The queries for which CronosDB deliberately differs from InfluxDB 1.6.7, grouped by reason. */
 import type { Answer } from "./ask.ts";
 
 const reasons: readonly { readonly why: string; readonly is: (answer: Answer) => boolean }[] = [
@@ -60,7 +60,7 @@ const helped = new Set([
   "SELECT * FROM copy",
 ]);
 
-/** Why an answer may be another one; undefined: it must be the same. */
+/** Returns the reason why a response may differ, or undefined if it must match. */
 export function whyDifferent(answer: Answer): string | undefined {
   return reasons.find(({ is }) => is(answer))?.why;
 }

@@ -1,7 +1,6 @@
 /**
- * Questions about many series with points of the same times: which of them a function takes, in
- * what order they come, what stands where a value is missing, and what casts and conditions make of
- * types.
+ * Queries over several series with equal timestamps. They cover how functions break ties, the order
+ * of rows, missing values, and how casts and conditions treat types.
  */
 
 const T0 = "'2020-01-01T00:00:00Z'";
@@ -106,7 +105,7 @@ function types(): string[] {
   ];
 }
 
-/** What a query makes of the rows of another. */
+/** Returns queries that read from subqueries. */
 function nested(): string[] {
   const windows = `FROM node WHERE ${range} GROUP BY time(5s)`;
   const perHost = `FROM node WHERE ${range} GROUP BY time(2m), host`;
@@ -133,7 +132,7 @@ function descending(): string[] {
   ]);
 }
 
-/** What is a time in a condition, and what is not. */
+/** Returns queries with valid and invalid time literals in their conditions. */
 function times(): string[] {
   const texts = [
     "2020-01-01",

@@ -1,6 +1,6 @@
 /**
- * What CronosDB answers to InfluxQL is what InfluxDB 1.x answers, as far as both mean the same. The
- * real InfluxDB, where it is installed, runs them too, so that the answers are known to be right.
+ * Compares InfluxQL responses with those recorded from InfluxDB 1.x. If InfluxDB is installed, it
+ * runs the queries too, which verifies the recording.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,7 +16,7 @@ import { questionsAbout } from "./questions.ts";
 
 const answers = recordedAnswers();
 
-test("every question has a recorded answer", () => {
+test("every query has a recorded response", () => {
   const asked = Object.keys(datasets).flatMap((name) => {
     return questionsAbout(name as DatasetName).map((question) => `${name}: ${question}`);
   });
@@ -24,12 +24,12 @@ test("every question has a recorded answer", () => {
   assert.deepEqual(answered, asked);
 });
 
-test("CronosDB answers as recorded, but for what differs on purpose", async () => {
+test("CronosDB returns the recorded responses, except for deliberate differences", async () => {
   const found = await withEngine("cronosdb", ({ url }) => differences(url, whyDifferent));
   assert.deepEqual(found, []);
 });
 
-test("the recorded answers are those of InfluxDB", async (t) => {
+test("InfluxDB returns the recorded responses", async (t) => {
   if (requireServer(t, "influxd") === undefined) return;
   const found = await withEngine("influxdb", ({ url }) => differences(url, () => undefined));
   assert.deepEqual(found, []);

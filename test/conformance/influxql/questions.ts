@@ -1,7 +1,7 @@
 /**
- * The questions: statements of InfluxQL per data set, most of them made of parts, so that every
- * function meets every kind of field, grouping, fill and order. What InfluxDB answers to each is in
- * answers.jsonl; record-answers.ts writes it.
+ * The InfluxQL statements to run on each data set. Most are generated, to combine every function
+ * with every field type, grouping, fill and order. InfluxDB's responses are in answers.jsonl, which
+ * record-answers.ts writes.
  */
 import { changes } from "./change-questions.ts";
 import { fleet } from "./fleet-questions.ts";
@@ -255,7 +255,7 @@ function gaps(): string[] {
   const from = `time >= ${T0} AND time < '2020-01-01T00:12:00Z'`;
   const made: string[] = [];
   for (const name of aggregates) {
-    // InfluxDB gives the groups of integral() in any order.
+    // InfluxDB returns the groups of integral() in an unspecified order.
     const group = name === "integral" ? "" : ", room";
     for (const fill of fills) {
       made.push(`SELECT ${name}(value) FROM temp WHERE ${from} GROUP BY time(2m)${group}${fill}`);
@@ -403,7 +403,7 @@ function waves(): string[] {
   ];
 }
 
-/** All questions of a data set, each once; those that change something as often as they come. */
+/** Returns the queries of a data set. Duplicates are removed unless the queries change state. */
 export function questionsAbout(dataset: DatasetName): readonly string[] {
   if (dataset === "changes") return changes();
   const more = dataset === "machines" || dataset === "gaps" ? selections(dataset) : [];

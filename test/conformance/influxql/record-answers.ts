@@ -1,6 +1,6 @@
 /**
- * Writes answers.jsonl anew: what a real InfluxDB 1.x (Debian: influxdb) answers to every question.
- * Run it after changing the questions:
+ * Regenerates answers.jsonl by sending every query to a real InfluxDB 1.x (Debian: influxdb). Run
+ * it after changing the queries:
  *
  *   npm run build && node dist/test/conformance/influxql/record-answers.js
  */
@@ -13,7 +13,7 @@ import type { DatasetName } from "./datasets.ts";
 import { datasets } from "./datasets.ts";
 import { questionsAbout } from "./questions.ts";
 
-/** Every answer of a server. */
+/** Runs all queries on a server and returns the responses. */
 export async function answersOf(url: string): Promise<Answer[]> {
   const answers: Answer[] = [];
   for (const dataset of Object.keys(datasets) as DatasetName[]) {

@@ -1,4 +1,4 @@
-/** Questions about SELECT: nested subqueries, bounds of time, math with fill, order and limits. */
+/** SELECT queries that cover nested subqueries, time bounds, math with fill, order and limits. */
 
 const T0 = "'2020-01-01T00:00:00Z'";
 const range = `time >= ${T0} AND time < '2020-01-01T00:20:00Z'`;
@@ -240,7 +240,7 @@ function gaps(): string[] {
   ];
 }
 
-/** More questions of a data set. */
+/** Returns the additional SELECT queries of a data set. */
 export function selections(dataset: "machines" | "gaps"): readonly string[] {
   return { machines, gaps }[dataset]();
 }

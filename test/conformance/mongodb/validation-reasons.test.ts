@@ -1,4 +1,4 @@
-/** The details that MongoDB 8.0 gave for documents that a validator refused, a case in a line. */
+/** Compares validation error details with those recorded from MongoDB 8.0, one case per line. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { parseExtendedDocument, printExtendedValue } from "../../../src/bson/ext
 import { encodeDocument } from "../../../src/bson/write.ts";
 import { explainMismatch } from "../../../src/mql/filter/reasons/explain-mismatch.ts";
 
-/** Compiled, this file is dist/test/conformance/mongodb/validation-reasons.test.js. */
+/** The path is relative to the compiled file in dist/test/conformance/mongodb/. */
 const file = fileURLToPath(
   new URL("../../../../test/conformance/mongodb/validation-reasons.jsonl", import.meta.url),
 );
