@@ -1,8 +1,7 @@
 /**
- * Random transactions of several connections over RESP, with BEGIN, with MULTI and alone, over
- * lists (APPEND to a string) and registers (SET … GET), written down for the checkers. Connections
- * may end in the middle: whether a transaction without an answer happened is unknown until a read
- * finds what it wrote.
+ * Runs random transactions over several RESP connections and records them for the checkers. They
+ * use BEGIN, MULTI or single commands on lists (APPEND to a string) and registers (SET … GET). If a
+ * connection is lost, its transaction's outcome is unknown until a read sees its writes.
  */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
@@ -17,19 +16,19 @@ const usualLists = ["list:x", "list:y", "list:z"];
 const registers = ["register:x", "register:y", "register:z"];
 const stepsMax = 4;
 
-/** As ioredis has it. */
+/** The subset of the ioredis client that the workload needs. */
 export interface Connection {
   call(name: string, ...args: string[]): Promise<unknown>;
 }
 
 export interface HistoryOptions {
-  /** Connections may end, and the answers of a MULTI with them. */
+  /** Whether connections can be lost, and with them the replies of a MULTI. */
   readonly mayEnd: boolean;
-  /** Their names begin with "list:". */
+  /** Additional list keys, whose names must start with "list:". */
   readonly moreLists?: readonly string[];
 }
 
-/** For a connection to throw: the transaction has ended, and certainly has no effect. */
+/** A connection throws this error if the transaction ended and is known to have had no effect. */
 export class NotDone extends Error {}
 
 /** An operation of a transaction; `value` is undefined for a read. */
@@ -50,7 +49,7 @@ type Done = Attempt & { readonly ended?: number };
 export class RandomHistory {
   readonly #committed: Done[] = [];
   #unknown: Attempt[] = [];
-  /** Counts beginnings and answers. */
+  /** A logical clock that advances whenever a transaction begins or is acknowledged. */
   #moment = 0;
   readonly #mayEnd: boolean;
   readonly #lists: readonly string[];
@@ -64,7 +63,7 @@ export class RandomHistory {
     return this.#committed.length;
   }
 
-  /** Up to `count` transactions; stops early when the connection ends. */
+  /** Runs up to `count` transactions, and stops early if the connection is lost. */
   async work(redis: Connection, random: SeededRandom, name: string, count: number): Promise<void> {
     for (let n = 0; n < count; n++) {
       const attempt: Attempt = {
@@ -74,7 +73,7 @@ export class RandomHistory {
         registers: [],
       };
       const isMulti = random.below(2) === 0;
-      // Without an answer it is unknown what was in a register before.
+      // If the reply is lost, a register's previous value is unknown, so use only lists.
       const listsOnly = isMulti && this.#mayEnd;
       const wishes = Array.from({ length: 1 + random.below(stepsMax) }, (_, k): Wish => {
         const value = random.below(2) === 0 ? undefined : `${attempt.name}.${k}`;
@@ -100,7 +99,7 @@ export class RandomHistory {
     }
   }
 
-  /** Reads everything: what comes after all others. */
+  /** Reads all keys in a final transaction, after all others have finished. */
   async readAll(redis: Connection): Promise<void> {
     const wishes = [...this.#lists, ...registers].map((key): Wish => ({ key, value: undefined }));
     const attempt: Attempt = { name: "last", began: this.#moment++, lists: [], registers: [] };
@@ -110,7 +109,7 @@ export class RandomHistory {
     this.#committed.push({ ...attempt, ended: this.#moment++ });
   }
 
-  /** What is wrong with the history; undefined: nothing. */
+  /** Describes an anomaly in the history, or returns undefined if there is none. */
   anomaly(): string | undefined {
     this.#settleUnknown();
     const unknown = new Set(this.#unknown.flatMap((attempt) => valuesOf(attempt)));
@@ -128,7 +127,7 @@ export class RandomHistory {
     return findAnomaly(both, unknown);
   }
 
-  /** A transaction whose write was read has committed, even if its answer was lost. */
+  /** Marks transactions with a lost reply as committed if any of their writes was read. */
   #settleUnknown(): void {
     for (;;) {
       const seen = new Set(this.#committed.flatMap((done) => seenBy(done)));
@@ -140,7 +139,7 @@ export class RandomHistory {
   }
 }
 
-/** An answer, and not one that failures of a cluster explain. */
+/** Reports whether the error is an error reply that a cluster failure does not explain. */
 function isRefusal(error: unknown): error is Error {
   return isReplyError(error) && !isExcusable(error);
 }
@@ -178,7 +177,7 @@ function requestOf({ key, value }: Wish): readonly [string, ...string[]] {
   return key.startsWith("list:") ? ["APPEND", key, `${value},`] : ["SET", key, value, "GET"];
 }
 
-/** Writes down requests and replies; of a MULTI without answers, what it would write. */
+/** Records a transaction's steps. If the replies were lost, only its writes are recorded. */
 function write(attempt: Attempt, wishes: readonly Wish[], replies: readonly unknown[]): void {
   for (const [at, { key, value }] of wishes.entries()) {
     const reply = replies[at];
@@ -199,7 +198,7 @@ function split(text: string | undefined): readonly string[] {
   return (text ?? "").split(",").filter((value) => value !== "");
 }
 
-/** The replies; undefined when it did not commit. */
+/** Runs a BEGIN transaction and returns its replies, or undefined if it did not commit. */
 async function interactive(
   redis: Connection,
   wishes: readonly Wish[],
@@ -238,7 +237,7 @@ async function multi(
   return failed(last?.reason);
 }
 
-/** One command, outside of a transaction. */
+/** Runs a single command outside a transaction. */
 function alone(
   redis: Connection,
   [wish]: readonly Wish[],

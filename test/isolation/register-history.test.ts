@@ -15,7 +15,7 @@ function check(...steps: readonly (readonly RegisterStep[])[]): string | undefin
   return typeof lists === "string" ? lists : findAnomaly(lists);
 }
 
-test("registersAsLists() makes a serial history one that findAnomaly() accepts", () => {
+test("registersAsLists() converts a serial history to one that findAnomaly() accepts", () => {
   const change = [get("x", "1"), set("x", "2", "1")];
   assert.equal(check([set("x", "1")], change, [get("x", "2")]), undefined);
 });

@@ -1,12 +1,12 @@
 /**
- * Histories over registers, turned into histories over list-append.
+ * Converts register histories to list-append histories, so that one checker can verify both.
  *
- * Every value is written once, and writing a register returns what was in it before. So the values
- * of a register form a chain, and to read a value is to read the list of those up to it.
+ * Every value is written once, and a write returns the previous value. The values of a register
+ * therefore form a chain, and reading a value is equivalent to reading the chain up to it.
  */
 import type { CommittedTransaction, Step } from "./history-checker.ts";
 
-/** undefined: the register was empty. */
+/** A read or write of a register. An undefined value means that the register was empty. */
 export type RegisterStep =
   | { readonly kind: "get"; readonly key: string; readonly value: string | undefined }
   | {
@@ -20,7 +20,7 @@ export interface RegisterTransaction extends Omit<CommittedTransaction, "steps">
   readonly steps: readonly RegisterStep[];
 }
 
-/** The same history over lists; words when two values replaced the same one. */
+/** Returns the equivalent list history, or a message if two writes replaced the same value. */
 export function registersAsLists(
   history: readonly RegisterTransaction[],
 ): readonly CommittedTransaction[] | string {

@@ -1,4 +1,4 @@
-/** Change streams, as the official driver opens and resumes them. */
+/** Tests opening and resuming change streams with the official driver. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ChangeStream, ChangeStreamDocument, Timestamp } from "mongodb";
@@ -18,7 +18,7 @@ async function opened<T extends ChangeStream<Item>>(stream: T): Promise<T> {
   return stream;
 }
 
-test("a stream tells what changes, with the documents", async () => {
+test("a stream reports changes with their documents", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   const stream = await opened(items.watch([], { fullDocument: "updateLookup" }));
   await items.insertOne({ _id: 1, a: 1 });
@@ -46,7 +46,7 @@ test("a stream tells what changes, with the documents", async () => {
   assert.deepEqual(update.updateDescription.updatedFields, { a: 3 });
 });
 
-test("a stream goes on behind the last event that was seen", async () => {
+test("a stream resumes after the last event seen", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   const first = await opened(items.watch());
   await items.insertMany([{ _id: 1 }, { _id: 2 }, { _id: 3 }]);
@@ -59,7 +59,7 @@ test("a stream goes on behind the last event that was seen", async () => {
   await second.close();
 });
 
-test("the stages behind the stream choose and change events", async () => {
+test("pipeline stages filter and transform change events", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   const pipeline = [{ $match: { "fullDocument.a": 2 } }];
   const stream = await opened(items.watch(pipeline));
@@ -91,7 +91,7 @@ test("a database is watched as a whole; a stream ends with its collection", asyn
   await one.close();
 });
 
-test("documents before and after a change are for collections that were made so", async () => {
+test("pre- and post-images are available for collections that enable them", async () => {
   const db = freshDatabase(client);
   const options = { changeStreamPreAndPostImages: { enabled: true } };
   const withImages = await db.createCollection<Item>("with", options);
@@ -120,7 +120,7 @@ test("a pipeline may not change the token of an event", async () => {
   await assert.rejects(items.watch([{ $nope: 1 }]).next(), { code: 40324 });
 });
 
-test("a stream can begin at the time of a write, and has that", async () => {
+test("a stream that starts at the time of a write includes that write", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   await client.withSession(async (session) => {
     await items.insertOne({ _id: 1 }, { session });
@@ -134,7 +134,7 @@ test("a stream can begin at the time of a write, and has that", async () => {
   });
 });
 
-test("a stream from the past has the changes that nobody watched, or fails", async () => {
+test("a stream that starts in the past returns the unwatched changes or fails", async () => {
   const db = freshDatabase(client);
   const startAtOperationTime = (await db.command({ ping: 1 }))["operationTime"] as Timestamp;
   const items = db.collection<Item>("items");
@@ -152,7 +152,7 @@ test("a stream from the past has the changes that nobody watched, or fails", asy
   }
 });
 
-test("a stream with stages loses no event when they are more than an answer holds", async () => {
+test("a stream with stages loses no events when they exceed one batch", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   const stages = [{ $set: { text: "x".repeat(1_000_000) } }];
   const stream = await opened(items.watch(stages));
@@ -164,7 +164,7 @@ test("a stream with stages loses no event when they are more than an answer hold
   for await (const event of stream) {
     if (event.operationType !== "insert") break;
     seen.push(event.documentKey._id);
-    // Behind the first answer it is the token that came with it.
+    // Once the first batch is consumed, the resume token is the one sent with that batch.
     if (stream.bufferedCount() === 0) resumeAfter ??= stream.resumeToken;
   }
   assert.deepEqual(seen, ids);

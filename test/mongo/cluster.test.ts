@@ -1,4 +1,4 @@
-/** The official driver with a cluster: it finds the node that leads, and the next one. */
+/** Tests that the official driver finds a cluster's leader, including after a failover. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Long, MongoClient } from "mongodb";
@@ -7,7 +7,7 @@ import { openNatsAccount } from "../support/nats-account.ts";
 import { freePort, requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
-test("clients go on with the next node that leads, and any node takes commands", async (t) => {
+test("clients fail over to the next leader, and any node accepts commands", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const addresses = new Map<string, string>();
@@ -23,7 +23,7 @@ test("clients go on with the next node that leads, and any node takes commands",
   const over = new AbortController();
   t.after(async () => {
     over.abort();
-    // A client that is closed after its servers looks for one until its timeout.
+    // Close the clients first, or they would search for a server until they time out.
     await Promise.all(clients.map((each) => each.close()));
     await cluster.close();
   });
@@ -56,7 +56,7 @@ test("clients go on with the next node that leads, and any node takes commands",
   };
   const session = client.startSession();
   assert.equal((await client.db("shop").command(increase, { session }))["n"], 1);
-  // The driver does not repeat an operation that it begins at an address which refuses it.
+  // The driver does not retry an operation whose connection is refused at the start.
   const isNoticed = new Promise<void>((resolve) => {
     client.on("serverDescriptionChanged", ({ address, newDescription }) => {
       if (address === addresses.get(first.name) && newDescription.type === "Unknown") resolve();
@@ -65,7 +65,7 @@ test("clients go on with the next node that leads, and any node takes commands",
   await first.stop("SIGKILL");
   await isNoticed;
   await items.insertOne({ _id: 2 });
-  // The next leader knows what was done.
+  // The new leader recognizes the retried write.
   assert.equal((await client.db("shop").command(increase, { session }))["n"], 1);
   assert.deepEqual(await items.find().toArray(), [{ _id: 1, count: 1 }, { _id: 2 }]);
 

@@ -1,4 +1,4 @@
-/** The planner beside mongod's, with the same random documents, indexes and queries. */
+/** Compares the query planner with mongod's on the same random documents, indexes and queries. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
@@ -29,7 +29,8 @@ async function compare(seed: number, ours: Collection, theirs: Collection): Prom
     const [own, other] = await Promise.all([costOf(ours, query), costOf(theirs, query)]);
     const shown = inspect({ own, other, query, indexes }, { depth: null, breakLength: Infinity });
     assert.equal(own.returned, other.returned, shown);
-    // No document counts as one: it takes a document that does not match to try other indexes.
+    // Treat zero as one, because the planner only tries other indexes after a non-matching
+    // document.
     assert.ok(own.examined <= 3 * Math.max(other.examined, 1), shown);
   }
 }

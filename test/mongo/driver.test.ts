@@ -1,4 +1,4 @@
-/** The official driver: reading, writing, cursors, bulk writes. */
+/** Tests reads, writes, cursors and bulk writes with the official driver. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Long, MongoBulkWriteError } from "mongodb";
@@ -36,7 +36,7 @@ test("distinct() returns thousands of values in their order", async () => {
   assert.deepEqual(await items.distinct("a"), numbers);
 });
 
-test("aggregate() says that a stage is no object in the words that drivers expect", async () => {
+test("aggregate() rejects a non-object stage with the message that drivers expect", async () => {
   const asked = freshDatabase(client).command({ aggregate: "c", pipeline: [42], cursor: {} });
   await assert.rejects(asked, /Each element of the 'pipeline' array must be an object/);
 });
@@ -52,7 +52,7 @@ test("a cursor is read in batches, with the documents in the order of the sort",
   assert.deepEqual((await items.distinct("a")).toSorted(), [0, 1, 2, 3, 4, 5, 6]);
 });
 
-test("a cursor that is closed is gone, and another user's cursor is not there", async () => {
+test("a closed cursor and another user's cursor are not found", async () => {
   const db = freshDatabase(client);
   await db.collection<Item>("c").insertMany([{ _id: 1 }, { _id: 2 }, { _id: 3 }]);
   const { cursor } = await db.command({ find: "c", batchSize: 2 });
@@ -74,7 +74,7 @@ test("a full batch leaves the cursor open: the next one is empty and ends it", a
   assert.equal(String(limited["cursor"].id), "0");
 });
 
-test("statements that fail are told with their place; ordered ones stop there", async () => {
+test("failed statements are reported with their index, and ordered writes stop there", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   const documents = [{ _id: 1 }, { _id: 1 }, { _id: 2 }];
   const ordered = await items.insertMany(documents).catch((error: unknown) => error);
@@ -87,7 +87,7 @@ test("statements that fail are told with their place; ordered ones stop there", 
   assert.deepEqual(all, [{ _id: 1 }, { _id: 2 }]);
 });
 
-test("bulk writes of both kinds do all statements", async () => {
+test("both kinds of bulk write execute all statements", async () => {
   const db = freshDatabase(client);
   const items = db.collection<Item>("items");
   const old = await items.bulkWrite([
@@ -108,7 +108,7 @@ test("bulk writes of both kinds do all statements", async () => {
   assert.deepEqual(await db.collection("others").find().toArray(), [{ _id: 7, a: 1 }]);
 });
 
-test("writes without an answer are done, and do not disturb the ones behind them", async () => {
+test("unacknowledged writes are executed and do not disturb later commands", async () => {
   const items = freshDatabase(client).collection<Item>("items", { writeConcern: { w: 0 } });
   await items.insertOne({ _id: 1 });
   await items.insertOne({ _id: 2 });
@@ -134,7 +134,7 @@ test("a large document and many small ones go through", async () => {
   assert.equal((await items.insertMany(many)).insertedCount, many.length);
 });
 
-test("collections and databases are made by writing, listed, renamed and dropped", async () => {
+test("collections and databases are created implicitly, listed, renamed and dropped", async () => {
   const db = freshDatabase(client);
   assert.deepEqual(await db.collection("none").find().toArray(), []);
   assert.deepEqual(await db.listCollections().toArray(), []);
@@ -153,7 +153,7 @@ test("collections and databases are made by writing, listed, renamed and dropped
   assert.deepEqual(await names(), []);
 });
 
-test("indexes are made, listed and dropped, and keep their promises", async () => {
+test("indexes are created, listed and dropped, and enforce their constraints", async () => {
   const items = freshDatabase(client).collection("items");
   await items.createIndex({ a: 1 }, { unique: true });
   await items.insertOne({ a: 1 });
@@ -170,7 +170,7 @@ test("indexes are made, listed and dropped, and keep their promises", async () =
   await assert.rejects(items.dropIndex("a_1"), { code: 27 });
 });
 
-test("a capped collection keeps the newest documents, and can be followed", async () => {
+test("a capped collection keeps the newest documents and can be tailed", async () => {
   const db = freshDatabase(client);
   const log = await db.createCollection<Item>("log", { capped: true, size: 100_000, max: 3 });
   for (let _id = 1; _id <= 5; _id++) await log.insertOne({ _id });
@@ -189,7 +189,7 @@ test("a capped collection keeps the newest documents, and can be followed", asyn
   await assert.rejects(db.collection("plain").find({}, { tailable: true }).next(), { code: 2 });
 });
 
-test("a capped collection is followed in insertion order, and its limits can change", async () => {
+test("a capped collection is tailed in insertion order, and its limits can change", async () => {
   const db = freshDatabase(client);
   const log = await db.createCollection<Item>("log", { capped: true, size: 100_000, max: 3 });
   for (const _id of [9, 7, 8, 1]) await log.insertOne({ _id });
@@ -212,7 +212,7 @@ test("the newest document of a capped collection stays, however large", async ()
   assert.deepEqual(await log.find().toArray(), [{ _id: 3 }]);
 });
 
-test("a hint takes an index also if it lacks documents", async () => {
+test("a hint forces an index even if it does not contain all documents", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   await items.insertMany([{ _id: 1 }, { _id: 2, a: 1 }]);
   await items.createIndex({ a: 1 }, { sparse: true });
@@ -224,7 +224,7 @@ test("a hint takes an index also if it lacks documents", async () => {
   await assert.rejects(items.createIndex({ b: 1 }, partial), { code: 67 });
 });
 
-test("a clustered collection is like all others", async () => {
+test("a clustered collection behaves like a regular one", async () => {
   const db = freshDatabase(client);
   const clusteredIndex = { key: { _id: 1 }, unique: true };
   const items = await db.createCollection("items", { clusteredIndex });
@@ -235,7 +235,7 @@ test("a clustered collection is like all others", async () => {
   await assert.rejects(db.createCollection("other", wrong), { code: 197 });
 });
 
-test("$out passes a validator by if it is told to", async () => {
+test("$out can bypass document validation", async () => {
   const db = freshDatabase(client);
   await db.createCollection("target", { validator: { a: { $exists: true } } });
   const items = db.collection<Item>("items");
@@ -259,7 +259,7 @@ test("filemd5 reads the chunks of a file in GridFS", async () => {
   await assert.rejects(db.command({ filemd5: files_id }), /Chunk 0 of the file is missing/);
 });
 
-test("time series and clustered collections tell when their documents expire", async () => {
+test("time-series and clustered collections report their expiry setting", async () => {
   const db = freshDatabase(client);
   const expireAfterSeconds = 3600;
   const timeseries = { timeField: "at", metaField: "sensor" };
@@ -303,7 +303,7 @@ test("a view is read as a collection and refuses writes", async () => {
   assert.equal(await people.countDocuments(), 2);
 });
 
-test("a write concern that no replica set can have is refused before the write", async () => {
+test("an unsatisfiable write concern is rejected before the write", async () => {
   const items = freshDatabase(client).collection("items");
   await assert.rejects(items.insertOne({}, { writeConcern: { w: 51 } }), { code: 9 });
   assert.equal(await items.countDocuments(), 0);

@@ -103,7 +103,7 @@ test("after a duplicate key, a read finds the document that has the key", async 
   }
 });
 
-test("snapshot: a write that waits when the server stops is done and answered", async (t) => {
+test("snapshot: a write that is waiting at shutdown is executed and acknowledged", async (t) => {
   const database = await MongoDatabase.start(["--mongo-isolation", "snapshot"], t);
   const client = await database.connect({ retryWrites: false });
   const db = freshDatabase(client);

@@ -1,4 +1,4 @@
-/** Logins of MongoDB's clients, for the users that all protocols share. */
+/** Tests MongoDB authentication with the users that all protocols share. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MongoDatabase } from "../support/mongo-database.ts";
@@ -15,15 +15,15 @@ async function tell(...commands: readonly string[]): Promise<void> {
   connection.close();
 }
 
-test("until the user default has a password everybody may do everything", async () => {
+test("all clients have full access until the default user has a password", async () => {
   const client = await database.connect();
   await client.db("shop").collection("items").insertOne({ a: 1 });
   const { authInfo } = await client.db("admin").command({ connectionStatus: 1 });
   assert.deepEqual(authInfo.authenticatedUsers, []);
 });
 
-test("a user of the ACL logs in with the password, and has the rights of the rules", async () => {
-  // RESP's texts are bytes.
+test("an ACL user logs in with its password and has the permissions of its rules", async () => {
+  // The RESP test client sends strings as latin1 bytes.
   const password = Buffer.from("secret,=ß").toString("latin1");
   await tell(
     `ACL SETUSER ann on >${password} +@read ~items resetnamespaces ns:shop`,
@@ -41,7 +41,7 @@ test("a user of the ACL logs in with the password, and has the rights of the rul
   assert.deepEqual(authInfo.authenticatedUsers, [{ user: "ann", db: "admin" }]);
 });
 
-test("a view shows nothing that its maker may not read", async () => {
+test("a view exposes nothing that its creator may not read", async () => {
   const shop = (await database.connect({}, "max:own@")).db("shop");
   const $lookup = { from: "items", pipeline: [], as: "items" };
   for (const [viewOn, pipeline] of [
@@ -66,7 +66,7 @@ test("wrong passwords, unknown users and clients without a login are refused", a
   await assert.rejects(stranger.db("shop").collection("items").findOne(), { code: 13, message });
 });
 
-test("users can be made, changed and removed by MongoDB's commands", async () => {
+test("users can be created, changed and removed with MongoDB commands", async () => {
   const root = await database.connect({}, "default:root@");
   const admin = root.db("admin");
   const roles = [{ role: "readWrite", db: "shop" }];
@@ -84,7 +84,7 @@ test("users can be made, changed and removed by MongoDB's commands", async () =>
   await assert.rejects(database.connect({}, "bob:two@"), { code: 18 });
 });
 
-test("a client is listed with its user, and ends with it", async () => {
+test("a client is listed with its user, and is disconnected when the user is removed", async () => {
   const root = await database.connect({}, "default:root@");
   const roles = [{ role: "read", db: "shop" }];
   await root.db("admin").command({ createUser: "eve", pwd: "one", roles });

@@ -1,4 +1,4 @@
-/** mongoose, as applications use it; and files in GridFS. */
+/** Tests typical uses of mongoose, and file storage in GridFS. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GridFSBucket } from "mongodb";

@@ -1,4 +1,4 @@
-/** Writes whose answer is lost with the server: the driver sends them to the next process. */
+/** Tests writes whose reply is lost in a crash, which the driver retries after the restart. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -20,12 +20,9 @@ interface Item {
 interface Fixture {
   readonly client: MongoClient;
   readonly items: Collection<Item>;
-  /**
-   * Kills the server when it sends the next answer to a command, which is lost, and starts it again
-   * on the same directory.
-   */
+  /** Drops the next reply to `command`, kills the server, and restarts it on the same directory. */
   killAtAnswerTo(command: string): void;
-  /** How often that has happened. */
+  /** The number of times that the server has been killed. */
   readonly kills: () => number;
 }
 
@@ -68,7 +65,7 @@ async function fixture(t: TestContext): Promise<Fixture> {
   return { client, items, killAtAnswerTo, kills: () => kills };
 }
 
-test("a write whose answer was lost with the server is done once", async (t) => {
+test("a write whose reply was lost in a crash is executed once", async (t) => {
   const { items, killAtAnswerTo, kills } = await fixture(t);
   await items.insertOne({ _id: 1, count: 0 });
   killAtAnswerTo("updates");
@@ -85,7 +82,7 @@ test("a write whose answer was lost with the server is done once", async (t) => 
   assert.equal(kills(), 4);
 });
 
-test("a transaction whose commit had no answer is committed once", async (t) => {
+test("a transaction whose commit reply was lost is committed once", async (t) => {
   const { client, items, killAtAnswerTo, kills } = await fixture(t);
   await items.insertOne({ _id: 1, count: 0 });
   let runs = 0;

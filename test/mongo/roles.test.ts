@@ -1,4 +1,4 @@
-/** What each built-in role allows, over MongoDB's protocol. */
+/** Tests which MongoDB commands each built-in role allows. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Document, MongoClient } from "mongodb";
@@ -56,7 +56,7 @@ const cases: readonly (readonly [roles: string, allowed: string])[] = [
   ["clusterAdmin", "stats status replicas kill"],
   ["backup", "find findB list stats join status replicas"],
   ["restore", "insert insertB index list"],
-  // The last test shows which users it sees.
+  // The last test covers which users this role can see.
   ["userAdmin@a", "users"],
   ["userAdminAnyDatabase", "users"],
 ];

@@ -1,4 +1,4 @@
-/** Sessions: writes that come again, and transactions. */
+/** Tests MongoDB sessions, including retryable writes and transactions. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
@@ -24,12 +24,12 @@ const failure = async (promise: Promise<unknown>): Promise<MongoServerError> => 
   return error;
 };
 
-/** A command with a session of its own, as a driver would send it. */
+/** Returns a new session id, as a driver would generate it. */
 function lsid() {
   return { id: new UUID(randomUUID()) };
 }
 
-test("a write that comes again has the same answer, and is done once", async () => {
+test("a retried write is executed once and gets the same reply", async () => {
   const db = freshDatabase(client);
   const insert = {
     insert: "items",
@@ -48,7 +48,7 @@ test("a write that comes again has the same answer, and is done once", async () 
   assert.equal(old.code, 225);
 });
 
-test("each statement of a command that comes again is done once", async () => {
+test("each statement of a retried command is executed once", async () => {
   const db = freshDatabase(client);
   const plain = await database.connect();
   const run = (command: object, number: number) => {
@@ -98,7 +98,7 @@ test("the driver repeats a write whose connection broke", async () => {
   assert.equal(await items.countDocuments(), 1);
 });
 
-test("what a transaction writes is seen by others when it is committed", async () => {
+test("a transaction's writes become visible when it commits", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   await items.insertOne({ _id: 1 });
   await client.withSession(async (session) => {
@@ -109,12 +109,12 @@ test("what a transaction writes is seen by others when it is committed", async (
     assert.deepEqual(await items.find().toArray(), [{ _id: 1 }]);
     await session.commitTransaction();
     assert.deepEqual(await items.find().toArray(), [{ _id: 2 }]);
-    // The answer may have been lost: the same again is fine.
+    // Committing again must succeed, because the first reply could have been lost.
     await session.commitTransaction();
   });
 });
 
-test("a transaction that is aborted, or whose client has gone, leaves nothing", async () => {
+test("an aborted or abandoned transaction leaves no changes", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   await client.withSession(async (session) => {
     session.startTransaction();
@@ -126,7 +126,7 @@ test("a transaction that is aborted, or whose client has gone, leaves nothing", 
   assert.equal(await items.countDocuments(), 0);
 });
 
-test("of two transactions with the same document one is done again", async () => {
+test("one of two transactions on the same document is retried", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   await items.insertOne({ _id: 1, a: 0 });
   const increase = (each: MongoClient): Promise<void> =>
@@ -141,7 +141,7 @@ test("of two transactions with the same document one is done again", async () =>
   assert.deepEqual(await items.findOne(), { _id: 1, a: 8 });
 });
 
-test("a conflict has the label with which drivers try again", async () => {
+test("a conflict has the error label that makes drivers retry", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   await items.insertOne({ _id: 1, a: 0 });
   await client.withSession(async (session: ClientSession) => {

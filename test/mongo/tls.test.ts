@@ -1,4 +1,4 @@
-/** TLS: the certificate is for a name, and clients are told to stay with it. */
+/** With TLS, the server must advertise the host name that its certificate is valid for. */
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
@@ -6,7 +6,7 @@ import { MongoClient } from "mongodb";
 import { Authority, writeFiles } from "../support/certificates.ts";
 import { ServerProcess } from "../support/server-process.ts";
 
-test("a client that uses a name goes on with it; plain text is refused", async (t) => {
+test("a client keeps using the host name it connected with, and plain text is refused", async (t) => {
   const authority = new Authority();
   const files = writeFiles(t, { ...authority.issue({ hosts: ["localhost"] }), ca: authority.cert });
   const tls = ["--tls-cert", files.cert, "--tls-key", files.key];

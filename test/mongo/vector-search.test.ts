@@ -1,4 +1,4 @@
-/** Atlas' vector search, as the official driver uses it. */
+/** Tests Atlas-compatible vector search with the official driver. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Binary } from "mongodb";
@@ -31,7 +31,7 @@ async function notes(count = 0) {
   return collection;
 }
 
-test("$vectorSearch returns scores, filters, and skips values that are no vectors", async () => {
+test("$vectorSearch returns scores, filters, and skips values that are not vectors", async () => {
   const collection = await notes(600);
   const found = (more?: Document) => {
     return collection.aggregate([search(more), { $project: { score } }]).toArray();
@@ -53,7 +53,7 @@ test("$vectorSearch returns scores, filters, and skips values that are no vector
   assert.match(JSON.stringify(plan["queryPlanner"]), /VECTOR_SEARCH.*IXSCAN/);
 });
 
-test("the score is there after $lookup and $sort, and inside $unionWith", async () => {
+test("the score is available after $lookup and $sort, and inside $unionWith", async () => {
   const collection = await notes();
   const $lookup = { from: "notes", localField: "kind", foreignField: "kind", as: "same" };
   const inner = [search({ limit: 1, queryVector: [0, 1] }), { $project: { score } }];

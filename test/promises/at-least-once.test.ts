@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../support/engine-fixture.ts";
 
-test("a member that left gets nothing more, what it held goes to the others", async (t) => {
+test("a member that left receives nothing more, and its events go to the others", async (t) => {
   const db = await EngineFixture.start(t);
   const gone = await db.subscribe();
   await db.publishRange(0, 3);
@@ -16,7 +16,7 @@ test("a member that left gets nothing more, what it held goes to the others", as
   assert.deepEqual(other.ids, ["e0", "e1", "e2", "late"]);
 });
 
-test("a kill with thousands of events handed out loses none of them", async (t) => {
+test("a kill with thousands of events in flight loses none of them", async (t) => {
   const db = await EngineFixture.start(t, { settings: { maxCredits: 10_000 } });
   for (let from = 0; from < 7000; from += 500) await db.publishRange(from, from + 500);
   const first = await db.subscribe({ credits: 10_000, batchSize: 1000 });
@@ -44,13 +44,13 @@ test("large events that fail together are all tried again", async (t) => {
   assert.deepEqual(inbox.ids, ids);
   assert.deepEqual(new Set(inbox.attempts), new Set([2]));
   assert.equal(inbox.received[7]?.payload.length, payload.length);
-  // Time-outs are settled in one turn, too.
+  // Timeouts are also settled together, in one tick.
   inbox.take();
   await db.advance(32_000);
   assert.deepEqual([...inbox.ids].sort(), [...ids].sort());
 });
 
-test("a delivery is settled once, by whoever comes first", async (t) => {
+test("a delivery is settled once, and the first outcome wins", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("a");
   const inbox = await db.subscribe();

@@ -7,7 +7,7 @@ async function topicsOf(db: EngineFixture): Promise<string[]> {
   return (await db.events.listTopics()).map(({ topic }) => topic).sort();
 }
 
-test("a topic that only consumers ask for is there with its first event", async (t) => {
+test("a topic that only has subscribers is created by its first event", async (t) => {
   const db = await EngineFixture.start(t);
   const seen: string[] = [];
   const work = () => db.events.work({ topic: "later" }, ({ id }) => void seen.push(id));
@@ -28,7 +28,7 @@ test("a topic that only consumers ask for is there with its first event", async 
   assert.deepEqual(await topicsOf(db), ["later", "t"]);
 });
 
-test("a killed consumer leaves nothing either, unless it began at the end", async (t) => {
+test("a killed consumer leaves no topic behind, unless it started from latest", async (t) => {
   const db = await EngineFixture.start(t);
   db.events.work({ topic: "earliest" }, () => {});
   db.events.work({ topic: "latest", from: "latest" }, () => {});
@@ -40,7 +40,7 @@ test("a killed consumer leaves nothing either, unless it began at the end", asyn
     ["latest"],
   );
   assert.deepEqual(await topicsOf(db), ["t"]);
-  // It gets what was published while it was away.
+  // The consumer receives the events published while it was down.
   await db.events.publish({ topic: "latest", id: "a", at: db.now, payload: "x" });
   const seen: string[] = [];
   const options = { topic: "latest", from: "latest" } as const;
@@ -50,7 +50,7 @@ test("a killed consumer leaves nothing either, unless it began at the end", asyn
   await worker.close();
 });
 
-test("a name that looks mistyped is told", async (t) => {
+test("a topic name that looks mistyped causes a warning", async (t) => {
   const db = await EngineFixture.start(t);
   for (const topic of ["orders", "mails"]) await db.events.configureTopic(topic, {});
   for (const [topic, warning] of [

@@ -1,4 +1,4 @@
-/** A backup has all that was answered before it began, whatever is written meanwhile. */
+/** A backup contains every write acknowledged before it began, despite concurrent writes. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -18,10 +18,10 @@ const parts = {
   random: new RealRandom(),
   copyTree: copyLmdbTree,
 };
-/** Small, so that all is flushed, merged and trimmed while it is copied. */
+/** Small sizes force flushes, merges and log trims during the backup. */
 const settings = { memtableBytes: 1_000_000, segmentBytes: 2_000_000, seriesHeadBytes: 300_000 };
 
-test("backupData() copies all that was answered from a database that is written to", async (t) => {
+test("backupData() copies all acknowledged writes from a database under load", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-backup-"));
   t.after(() => rm(parent, { recursive: true }));
   const db = await open(`${parent}/data`, { settings });

@@ -1,11 +1,11 @@
-/** Promise 10: what waits, waits in the store; memory holds a bounded part of it. */
+/** Promise 10: waiting events stay in the store, and only a bounded number is held in memory. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EventDelivery } from "../../src/engine/events/events-api.ts";
 import { EngineFixture } from "../support/engine-fixture.ts";
 import { GroupFixture } from "../support/group-fixture.ts";
 
-test("a consumer that is behind is read for in small parts, not sent everything", async (t) => {
+test("the backlog of a lagging consumer is read in small batches", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe({ credits: 100, batchSize: 10 });
   for (let from = 0; from < 30_000; from += 5000) await db.publishRange(from, from + 5000);
@@ -15,7 +15,7 @@ test("a consumer that is behind is read for in small parts, not sent everything"
   assert.equal(db.events.counts().eventsReady, 29_900);
 });
 
-test("a group's place holds at most a few thousand events, whatever fires", () => {
+test("a group holds at most a few thousand events of a partition in memory", () => {
   const group = new GroupFixture({ offsetMin: 0, dueMin: 0 });
   for (let row = 0; row < 100; row++) group.fire([{ count: 1000, due: 1 }]);
   group.fill();
@@ -24,7 +24,7 @@ test("a group's place holds at most a few thousand events, whatever fires", () =
   assert.ok(held > 0 && held <= 8000, `${held} events`);
 });
 
-test("credits are cut to what the database allows", async (t) => {
+test("credits are capped at the database's limit", async (t) => {
   const db = await EngineFixture.start(t, { settings: { maxCredits: 10 } });
   const inbox = await db.subscribe({ credits: 100 });
   await db.publishRange(0, 50);

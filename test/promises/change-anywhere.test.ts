@@ -1,9 +1,9 @@
-/** Events are cancelled and moved wherever they are on their way. */
+/** Events can be cancelled and rescheduled at every stage of their delivery. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ids, oneOfEach, openTopic, states, topic } from "../support/events-in-states.ts";
 
-test("eventState() tells where an event is on its way", async (t) => {
+test("eventState() returns the state of an event", async (t) => {
   const { db } = await oneOfEach(t);
   for (const id of ids) assert.equal(await db.events.eventState(topic, id), states[id], id);
 });
@@ -22,7 +22,7 @@ for (const selector of [
   { topic, prefix: "" },
 ]) {
   const name = "ids" in selector ? "ids" : "prefix";
-  test(`cancelEvents() by ${name} takes events away wherever they are`, async (t) => {
+  test(`cancelEvents() by ${name} removes events in any state`, async (t) => {
     const { db, running, publish, next } = await oneOfEach(t);
     const cancelled = await db.events.cancelEvents(selector);
     const { changed, pending, ready, retrying } = cancelled;
@@ -31,7 +31,7 @@ for (const selector of [
     assert.equal(running.signal.aborted, true);
     await assert.rejects(running.ack(), { code: "NOT_FOUND" });
     assert.equal(db.events.counts().eventsReady, 0);
-    // Nothing of them comes again, and what is published now does.
+    // Cancelled events are never delivered again, but new events still are.
     await publish("fresh", db.clock.now());
     assert.equal((await next()).id, "fresh");
     await db.advance(1_000_000);
@@ -40,7 +40,7 @@ for (const selector of [
   });
 }
 
-test("rescheduleEvents() moves events wherever they are, from attempt 1", async (t) => {
+test("rescheduleEvents() moves events in any state and resets their attempt to 1", async (t) => {
   const { db, running, next } = await oneOfEach(t);
   const at = db.clock.now() + 10_000;
   const moved = await db.events.rescheduleEvents({ topic, ids }, at);
@@ -62,7 +62,7 @@ test("rescheduleEvents() moves events wherever they are, from attempt 1", async 
   assert.equal(db.events.counts().eventsReady, 0);
 });
 
-test("an event that moves does not come again to a group that is done with it", async (t) => {
+test("a rescheduled event is not redelivered to a group that has finished it", async (t) => {
   const { db, publish } = await openTopic(t);
   const seen: string[] = [];
   for (const name of ["quick", "slow"]) {

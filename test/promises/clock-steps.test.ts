@@ -1,4 +1,4 @@
-/** Clock steps: what waits for a time of day follows the clock, what takes its time does not. */
+/** When the wall clock jumps, due times follow it, but timeouts and backoffs do not. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../support/engine-fixture.ts";
@@ -6,7 +6,7 @@ import { SimulatedNode } from "../support/simulated-node.ts";
 
 const hour = 3_600_000;
 
-test("a clock step forward does not end the time to acknowledge", async (t) => {
+test("a forward clock step does not expire the ack timeout", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("a");
   const inbox = await db.subscribe();
@@ -17,7 +17,7 @@ test("a clock step forward does not end the time to acknowledge", async (t) => {
   assert.deepEqual(inbox.attempts, [1]);
 });
 
-test("a clock step back extends neither the time to acknowledge nor the backoff", async (t) => {
+test("a backward clock step extends neither the ack timeout nor the backoff", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("a");
   const inbox = await db.subscribe();
@@ -28,12 +28,12 @@ test("a clock step back extends neither the time to acknowledge nor the backoff"
   await inbox.nack(inbox.received[1]);
   db.clock.step(-hour);
   await db.advance(30_000);
-  // Written before the step: this one waits for the time it was given.
+  // This retry was stored before the step, so it waits for its original time.
   await db.advance(hour);
   assert.deepEqual(inbox.attempts.slice(0, 3), [1, 2, 3]);
 });
 
-test("an event due while the clock is set back fires at its time of that clock", async (t) => {
+test("an event published after the clock is set back fires by the new clock", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   inbox.isAcking = true;
@@ -51,7 +51,7 @@ test("an event due while the clock is set back fires at its time of that clock",
   assert.deepEqual(inbox.ids, ["now", "a"]);
 });
 
-test("an event is fired once when it is due when the clock is set back", async (t) => {
+test("an event that is due when the clock is set back fires once", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   inbox.isAcking = true;
@@ -65,7 +65,7 @@ test("an event is fired once when it is due when the clock is set back", async (
   assert.deepEqual(inbox.ids, ["now", "later"]);
 });
 
-test("a write under a clock that is a year ahead spoils nothing when it is right", async () => {
+test("a write made with a clock a year ahead does no harm once the clock is corrected", async () => {
   const year = 365 * 24 * hour;
   const node = new SimulatedNode(1);
   const start = node.clock.now();

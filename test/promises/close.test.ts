@@ -1,4 +1,4 @@
-/** What was begun before close() is done whole: never in part, with an error. */
+/** An operation that began before close() runs to completion instead of failing halfway. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -14,7 +14,7 @@ const far = Date.UTC(2090, 0, 1);
 interface Case {
   readonly prepare?: (db: Database) => Promise<unknown>;
   readonly write: (db: Database) => Promise<unknown>;
-  /** How much was done. */
+  /** Returns how much of the operation was applied. */
   readonly done: (db: Database) => Promise<unknown>;
 }
 
@@ -68,7 +68,7 @@ const cases: Record<string, Case> = {
 };
 
 for (const [name, { prepare, write, done }] of Object.entries(cases)) {
-  test(`close() waits for what was begun: ${name}`, async (t) => {
+  test(`close() waits for an operation in progress: ${name}`, async (t) => {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-close-"));
     t.after(() => rm(directory, { recursive: true }));
     const db = await open(directory);

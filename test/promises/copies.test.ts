@@ -1,6 +1,6 @@
 /**
- * Copies of a data directory that git, Docker or a backup made: they are whole, or they are refused
- * with a message that says so. Never does one open without a part of what was in it.
+ * A copy of a data directory made by git, Docker or a backup tool must either be complete or be
+ * rejected with a clear message. It must never open with part of its data missing.
  */
 import assert from "node:assert/strict";
 import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
@@ -10,7 +10,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { open } from "../../src/engine/open/open.ts";
 
-/** Of the templates for Node, Python, Java, Go, Rails, Visual Studio and of editors and systems. */
+/** Patterns from the usual ignore files for languages, frameworks, editors and systems. */
 const ignored =
   "logs log *.log npm-debug.log* pids *.pid *.seed *.pid.lock *.lock lock lib-cov coverage " +
   "*.lcov build dist out bin obj target lib lib64 parts var env venv wheels eggs downloads " +
@@ -23,7 +23,7 @@ const isIgnored = new RegExp(
   `^(?:${ignored.replaceAll(".", "\\.").replaceAll("*", ".*").replaceAll(" ", "|")})$`,
 );
 
-/** Keys and points: of the large one most are in the store, and no longer in the log. */
+/** Creates keys and points. In the large database, most have been trimmed from the log. */
 async function database(context: TestContext, size: "small" | "large"): Promise<string> {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-copies-"));
   context.after(() => rm(parent, { recursive: true }));
@@ -46,7 +46,7 @@ async function write(db: Awaited<ReturnType<typeof open>>, from: number, to: num
   }
 }
 
-/** What of the 50 is there; an error's message if it does not open. */
+/** Reports how many of the 50 items exist, or the error if the database does not open. */
 async function contents(directory: string): Promise<string> {
   try {
     const db = await open(directory);
@@ -68,7 +68,7 @@ async function copyWithout(from: string, isLeftOut: (path: string) => boolean): 
 }
 
 for (const size of ["small", "large"] as const) {
-  test(`a copy without what usual ignore files name is whole: ${size}`, async (context) => {
+  test(`a copy that honours common ignore files is complete: ${size}`, async (context) => {
     const directory = await database(context, size);
     const whole = await contents(await copyWithout(directory, () => false));
     const isLeftOut = (path: string) => isIgnored.test(path.split("/").at(-1) ?? "");
@@ -79,7 +79,7 @@ for (const size of ["small", "large"] as const) {
   });
 
   for (const part of ["records", "store/base.mdb", "store/runs", "store/runs/.*run", "store"]) {
-    test(`a copy without ${part} is whole or refused: ${size}`, async (context) => {
+    test(`a copy without ${part} is complete or rejected: ${size}`, async (context) => {
       const directory = await database(context, size);
       const whole = await contents(await copyWithout(directory, () => false));
       const isPart = new RegExp(`^${part}$`);

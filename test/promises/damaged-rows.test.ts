@@ -1,6 +1,6 @@
 /**
- * A damaged row of the store: reads of it fail with its name and file, which are also in the log
- * and the metrics, and all else can be used. Commands that need no old value write over it.
+ * Reading a corrupt row fails with an error that names the row and file, and is reported in the log
+ * and metrics. Other rows stay usable, and commands that ignore the old value can overwrite it.
  */
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -18,7 +18,7 @@ interface Damaged {
   readonly counted: string[];
 }
 
-/** A database with keys whose values are "value of …", of which those in `names` are damaged. */
+/** Creates keys with the values "value of …" and corrupts the keys in `names`. */
 async function damaged(context: TestContext, ...names: string[]): Promise<Damaged> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-damage-"));
   const first = await open(directory);
@@ -53,7 +53,7 @@ async function keysOf(db: Engine): Promise<string> {
   return keys.join(" ");
 }
 
-test("a damaged row is named to its reader, the log and the metrics", async (context) => {
+test("a corrupt row is reported to its reader, the log and the metrics", async (context) => {
   const { db, directory, warnings, counted } = await damaged(context, "b", "c", "z");
   const expected = (name: string) => ({
     code: "CORRUPTION",
@@ -69,7 +69,7 @@ test("a damaged row is named to its reader, the log and the metrics", async (con
   assert.equal(counted.filter((counter) => counter === "damagedReads").length, 4);
 });
 
-test("a damaged key is written over, or deleted, without its old value", async (context) => {
+test("a corrupt key can be overwritten or deleted without reading its old value", async (context) => {
   const { db } = await damaged(context, "a", "b", "c", "timed", "f", "g", "z");
   await db.keys.set("a", "new");
   assert.equal(String(await db.keys.get("a")), "new");
@@ -85,7 +85,7 @@ test("a damaged key is written over, or deleted, without its old value", async (
   assert.equal(await keysOf(db), "a c d hash timed");
 });
 
-test("a damaged key stays as it is when the old value is needed", async (context) => {
+test("a corrupt key is left unchanged by commands that need its old value", async (context) => {
   const { db } = await damaged(context, "a");
   const needing = [
     () => db.keys.increment("a"),
@@ -97,7 +97,7 @@ test("a damaged key stays as it is when the old value is needed", async (context
   await assert.rejects(db.keys.get("a"), { code: "CORRUPTION" });
 });
 
-test("a damaged key is written over in a transaction of several commands", async (context) => {
+test("a corrupt key can be overwritten in a multi-command transaction", async (context) => {
   const { db } = await damaged(context, "a", "b");
   const conversation = db.converse();
   await conversation.begin();

@@ -1,4 +1,4 @@
-/** A dead letter shows where its handler failed, and the worker logs that it is one. */
+/** A dead letter records its handler's stack trace, and the worker logs that the event died. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";

@@ -1,6 +1,5 @@
 /**
- * Promise 4: what fails too often is kept, with all that is known of it, and can be tried again.
- *
+ * Promise 4: an event that fails too often is kept with its failure details and can be redriven.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +9,7 @@ import { EngineFixture } from "../support/engine-fixture.ts";
 
 const topic = { maxAttempts: 2, retryBackoffMs: 1000, ackTimeoutMs: 10_000 };
 
-/** A database in which these ids died in group "g", the last failure being "broken". */
+/** Starts a database in which these ids are dead letters of group "g", with error "broken". */
 async function withDead(
   t: TestContext,
   ids: readonly string[],
@@ -64,7 +63,7 @@ test("nacks wait for the backoff, which doubles, and end in a dead letter", asyn
   assert.deepEqual(letter, { ...same, group: "g", attempts: 4, lastError: "too bad", deadAt });
 });
 
-test("time-outs count as failures, with words of their own", async (t) => {
+test("timeouts count as failures and have their own error message", async (t) => {
   const db = await EngineFixture.start(t, { topic });
   const inbox = await db.subscribe();
   await db.publish("a");
@@ -101,7 +100,7 @@ test("dead letters survive a kill, and are re-driven from attempt 1", async (t) 
   assert.deepEqual(await deadIds(db), ["a", "c"]);
 });
 
-test("a purge forgets dead letters and nothing else", async (t) => {
+test("a purge removes dead letters and nothing else", async (t) => {
   const db = await withDead(t, ["a", "b", "c"]);
   await db.publish("alive");
   assert.equal(await db.events.purgeDeadLetters({ topic: "t", ids: ["c"] }), 1);
@@ -150,7 +149,7 @@ test("large dead letters are listed and re-driven in parts", async (t) => {
   assert.equal(inbox.ids.length, 5);
 });
 
-test("dead letters are those of their group, and go with it", async (t) => {
+test("dead letters belong to their group and are deleted with it", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ...topic, maxAttempts: 1 } });
   const one = await db.subscribe({ group: "one" });
   const two = await db.subscribe({ group: "two" });
@@ -182,7 +181,7 @@ test("an event that dies again after its group was moved back is one dead letter
   assert.deepEqual(await deadIds(db), ["a"]);
 });
 
-test("requests for dead letters that make no sense are told", async (t) => {
+test("invalid dead-letter requests are rejected", async (t) => {
   const db = await withDead(t, ["a"]);
   const bad = { code: "INVALID_ARGUMENT" };
   await assert.rejects(db.events.listDeadLetters({ topic: "t", limit: 0 }), bad);

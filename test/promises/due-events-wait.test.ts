@@ -6,7 +6,7 @@ import { EngineFixture } from "../support/engine-fixture.ts";
 const ids = (from: number, to: number): readonly string[] =>
   Array.from({ length: to - from }, (_, k) => `e${from + k}`);
 
-test("events wait while nobody subscribed, in a group or to anything", async (t) => {
+test("events wait while their group or topic has no subscriber", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 5, db.now + 1000);
   await db.advance(3_600_000);
@@ -74,7 +74,7 @@ test("a full socket of one member leaves everything to the others", async (t) =>
   assert.equal(free.ids.length, 9);
 });
 
-test("events wait over a stop and a kill", async (t) => {
+test("waiting events survive a stop and a kill", async (t) => {
   const db = await EngineFixture.start(t);
   await db.events.createGroup("g", "t");
   await db.publishRange(0, 3);

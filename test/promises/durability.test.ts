@@ -1,10 +1,10 @@
-/** Promise 8: answers and deliveries have only what is durable. */
+/** Promise 8: replies and deliveries only expose durable data. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError } from "../../src/base/errors.ts";
 import { EngineFixture } from "../support/engine-fixture.ts";
 
-/** What became of a promise so far. */
+/** Tracks whether a promise has settled, and how. */
 function watch(promise: Promise<unknown>): { state: string } {
   const watched = { state: "waiting" };
   promise.then(
@@ -14,7 +14,7 @@ function watch(promise: Promise<unknown>): { state: string } {
   return watched;
 }
 
-test("no publish is answered and no event handed out before the record is durable", async (t) => {
+test("no publish is acknowledged and no event is delivered before its record is durable", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   db.log.hold();
@@ -33,7 +33,7 @@ test("no publish is answered and no event handed out before the record is durabl
   assert.deepEqual(inbox.ids, ["now", "batch", "transacted", "soon"]);
 });
 
-test("a duplicate of what is not durable yet waits for it, and fails with it", async (t) => {
+test("a duplicate waits for the original to become durable, and fails with it", async (t) => {
   const db = await EngineFixture.start(t);
   db.log.hold();
   const first = watch(db.publish("a"));
@@ -47,7 +47,7 @@ test("a duplicate of what is not durable yet waits for it, and fails with it", a
   assert.deepEqual([first.state, second.state], ["IO", "IO"]);
 });
 
-test("a failed append is an error for each of its writes; none is handed out", async (t) => {
+test("a failed append fails all of its writes, and none of its events is delivered", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   const other = await db.subscribe({ group: "other" });
@@ -69,7 +69,7 @@ test("a failed append is an error for each of its writes; none is handed out", a
   assert.deepEqual(new Set([...inbox.ids, ...other.ids]), new Set(["before", "after"]));
 });
 
-test("what fires while nothing can be stored waits, and is handed out once", async (t) => {
+test("events that fall due while the log is failing wait and are delivered once", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   inbox.isAcking = true;
@@ -84,7 +84,7 @@ test("what fires while nothing can be stored waits, and is handed out once", asy
   assert.deepEqual(inbox.ids, ["e0", "e1", "e2", "e3", "e4"]);
 });
 
-test("an acknowledgement is answered when it is durable, and is not lost then", async (t) => {
+test("an acknowledgement is confirmed once it is durable, and is never lost afterwards", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 2);
   const inbox = await db.subscribe();
@@ -98,7 +98,7 @@ test("an acknowledgement is answered when it is durable, and is not lost then", 
   assert.deepEqual((await db.subscribe()).ids, ["e1"]);
 });
 
-test("offsets that were lost are given again, and mean the new events", async (t) => {
+test("the offsets of lost writes are reused for new events", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   await db.publish("a");
@@ -132,7 +132,7 @@ test("in fsync-mode every_event each write is a record of its own", async (t) =>
   assert.deepEqual((await db.subscribe()).ids, ["a", "b", "c"]);
 });
 
-test("a topic made by an event that is lost is gone with it", async (t) => {
+test("a topic created by a lost publish is rolled back with it", async (t) => {
   const db = await EngineFixture.start(t);
   db.failAppend();
   const subscribing = db.subscribe({ topic: "new" });

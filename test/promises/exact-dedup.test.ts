@@ -1,4 +1,4 @@
-/** Promise 7: an id is stored once, whatever happens, until its time is over. */
+/** Promise 7: an event id is stored only once within the deduplication window, despite failures. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -6,7 +6,7 @@ import { EngineFixture } from "../support/engine-fixture.ts";
 import { rounds } from "../support/torture.ts";
 
 const hour = 3_600_000;
-/** How much longer an id is known with a dedup time of an hour. */
+/** The extra time for which an id is remembered when the deduplication window is one hour. */
 const grace = hour / 100;
 
 test("an id is a duplicate in the same batch, the next one, and at the same time", async (t) => {
@@ -23,12 +23,12 @@ test("an id is a duplicate in the same batch, the next one, and at the same time
   assert.deepEqual([...inbox.ids].sort(), ["a", "b", "c", "d", "e"]);
 });
 
-test("a duplicate is told the first one's place, pending, fired and restarted", async (t) => {
+test("a duplicate returns the original's position while pending, after firing and after a restart", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 4 } });
   const first = await db.publish("a", db.now + hour);
   const place = { partition: first.partition, offset: first.offset };
   const check = async (): Promise<void> => {
-    // Another time, payload and partition key change nothing.
+    // A different time, payload or partition key does not affect deduplication.
     const more = { payload: "other", meta: { partition_key: `${db.now}` } };
     const { duplicate, partition, offset } = await db.publish("a", db.now + 5, more);
     assert.deepEqual({ duplicate, partition, offset }, { duplicate: true, ...place });
@@ -42,7 +42,7 @@ test("a duplicate is told the first one's place, pending, fired and restarted", 
   await check();
 });
 
-test("ids are of their topic, and compared byte by byte", async (t) => {
+test("ids are scoped to their topic and compared byte by byte", async (t) => {
   const db = await EngineFixture.start(t);
   assert.equal((await db.publish("a")).duplicate, false);
   assert.equal((await db.publish("a", db.now, { topic: "other" })).duplicate, false);
@@ -60,7 +60,7 @@ test("an id may be used again when the topic's dedup time is over, not before", 
   assert.equal((await db.publish("a")).duplicate, true);
   await db.advance(1);
   assert.equal((await db.publish("a")).duplicate, false);
-  // The second one is what counts from now on.
+  // The deduplication window now starts at the second publish.
   await db.advance(hour + grace - 1);
   assert.equal((await db.publish("a")).duplicate, true);
   await db.kill();
@@ -99,7 +99,7 @@ test("a publish that is lost does not poison the id", async (t) => {
   const lost = await Promise.allSettled([db.publish("a"), db.publish("a"), db.publish("kept")]);
   assert.deepEqual(
     lost.map(({ status }) => status),
-    // "kept" was durable, but what its answer saw was not.
+    // "kept" was durable, but its reply depended on state that was not.
     ["rejected", "rejected", "rejected"],
   );
   await db.advance(300);
@@ -125,7 +125,7 @@ test("a batch or a transaction that is refused does not poison its ids", async (
   assert.deepEqual([batch.published, batch.duplicates, batch.errors.length], [1, 1, 1]);
 });
 
-test("allowDuplicate stores the event again; the first one stays the first", async (t) => {
+test("allowDuplicate stores the event again, and the first event remains the original", async (t) => {
   const db = await EngineFixture.start(t);
   const first = await db.publish("a");
   const second = await db.events.publish(db.event("a"), { allowDuplicate: true });
@@ -139,7 +139,7 @@ test("allowDuplicate stores the event again; the first one stays the first", asy
   assert.deepEqual((await db.subscribe()).ids, ["a", "a", "a", "a"]);
 });
 
-test("all events with an id are found and cancelled, over restarts, too", async (t) => {
+test("all events with an id are found and cancelled, including after restarts", async (t) => {
   const db = await EngineFixture.start(t);
   const later = db.now + 1000;
   const again = { allowDuplicate: true };
@@ -168,7 +168,7 @@ test("all events with an id are found and cancelled, over restarts, too", async 
   assert.equal(count, 2);
 });
 
-test("an id that very many events have means all of them", async (t) => {
+test("an id shared by very many events selects all of them", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 3 } });
   const selector = { topic: "t", ids: ["a", "b"] };
   for (const between of [async () => {}, () => db.kill()]) {
@@ -187,7 +187,7 @@ test("an id that very many events have means all of them", async (t) => {
   }
 });
 
-test("of several events with an id, one that is not done is told of", async (t) => {
+test("when several events share an id, an unfinished one is reported", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   const { offset } = await db.publish("a", db.now + 1000);
@@ -214,7 +214,7 @@ test("an event that replaced a finished one is found after a restart", async (t)
   assert.equal(await db.events.cancel({ topic: "t", ids: ["a"] }), 1);
 });
 
-test("dedup is exact over any course of publishes, failures, kills and time", async (t) => {
+test("deduplication is exact for any sequence of publishes, failures, kills and delays", async (t) => {
   const anyId = fc.integer({ min: 0, max: 12 }).map((n) => `id-${n}`);
   const step = fc.oneof(
     {
@@ -247,7 +247,7 @@ test("dedup is exact over any course of publishes, failures, kills and time", as
         else if (each.kind === "flush") await db.engine.admin.compact();
         else if (each.isLost) {
           db.failAppend();
-          // Of duplicates alone there would be nothing to write.
+          // Add a new id, because a batch of only duplicates would write nothing.
           const events = [...each.ids, `lost-${lost++}`].map((id) => db.event(id, db.now + 1e6));
           await assert.rejects(db.events.publishBatch(events));
           await db.advance(300);

@@ -1,4 +1,4 @@
-/** A long statement meets a document that it cannot update, after it has changed others. */
+/** Tests a long update that fails on one document after it has changed others. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";

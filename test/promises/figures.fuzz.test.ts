@@ -1,6 +1,4 @@
-/**
- * The figures that the database has of its events, against a plain list of them, after any course.
- */
+/** Compares the database's event statistics with a simple model after random operations. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -40,22 +38,22 @@ interface Known {
   state: State;
   due: number;
   failures: number;
-  /** When it is out: when its time is over. When it is ready: not before. */
+  /** The ack deadline of an event in flight, or the earliest delivery time of a ready event. */
   until: number;
-  /** When its consumer took it up; later than it was handed out if that was silent before. */
+  /** When the event counts as started, which is after delivery if the consumer was unresponsive. */
   since: number;
 }
 
 /**
- * A consumer that let an event time out may hang. What it is handed for the first time is taken to
- * wait until it is heard of, or was silent for longer and longer.
+ * Models a consumer that may be hung because it let an event time out. Its first-attempt deliveries
+ * count as buffered until it responds or a growing grace period ends.
  */
 class Silence {
   #until = 0;
   #times = 0;
   #heardAt = 0;
 
-  /** When what is handed out at `now` is taken up. */
+  /** Returns the time at which an event delivered at `now` counts as started. */
   takenUp(now: number, failures: number): number {
     return failures === 0 ? Math.max(now, this.#until) : now;
   }
@@ -147,7 +145,7 @@ class Course {
     this.#received();
   }
 
-  /** Goes from one time at which something happens to the next. */
+  /** Advances the clock, stopping at each time at which something happens. */
   async #advance(ms: number): Promise<void> {
     const end = this.db.now + ms;
     for (;;) {
@@ -164,7 +162,7 @@ class Course {
     }
   }
 
-  /** Takes in what was handed out. */
+  /** Applies the new deliveries to the model. */
   #received(): void {
     for (const received of this.#inbox?.take() ?? []) {
       const event = this.events.get(received.id) ?? assert.fail("Unknown event");
@@ -218,12 +216,12 @@ class Course {
   async #leave(): Promise<void> {
     await this.#inbox?.close();
     this.#inbox = undefined;
-    // All of it was in work.
+    // All delivered events were in progress, so they all fail.
     this.#out = [];
     for (const event of this.#in("out")) this.#failed(event);
   }
 
-  /** The process is gone: what was handed out waits again, and this counts as no failed attempt. */
+  /** Requeues the events in flight after a restart, without counting a failed attempt. */
   #backToReady(): void {
     this.#out = [];
     for (const event of this.#in("out")) {
@@ -239,11 +237,11 @@ class Course {
     await this.#advance(1);
   }
 
-  /** A publish that is lost: a consumer that has an event keeps it. */
+  /** Makes one publish fail. Consumers keep the events that they already have. */
   async #failWrite(): Promise<void> {
     const soon = this.db.now + 300;
     const isNear = (time: number) => time > this.db.now && time <= soon;
-    // Firing is held up until the log is tried again, which is for other tests to look at.
+    // A failed log delays firing until it recovers. Other tests cover that case.
     if ([...this.events.values()].some(({ due, until }) => isNear(due) || isNear(until))) return;
     this.db.failAppend();
     await assert.rejects(this.db.publish("lost"));
@@ -267,7 +265,7 @@ async function play(t: TestContext, steps: readonly Step[]): Promise<void> {
   await db.stop();
 }
 
-test("counts() is exact after any course of events", async (t) => {
+test("counts() is exact after any sequence of operations", async (t) => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 30, size: "max" }), (steps) => play(t, steps)),
     { numRuns: rounds(15, 2000) },

@@ -1,4 +1,4 @@
-/** Groups are held to their limits, with handlers that take time. */
+/** Tests the concurrency and rate limits of groups, with handlers that take time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -17,7 +17,7 @@ interface Run {
   readonly to: number;
 }
 
-/** Workers whose handlers take `ms`, and when each began and ended. */
+/** Opens a limited group whose workers record when each handler starts and ends. */
 async function opened(t: TestContext, limits: GroupLimits) {
   const db = await EngineFixture.start(t, { topic: { partitions: 3 } });
   const start = db.clock.monotonic();
@@ -37,7 +37,7 @@ async function opened(t: TestContext, limits: GroupLimits) {
     );
   };
   await db.events.limitGroup(group, topic, limits);
-  /** Ends workers while their handlers go on. */
+  /** Closes workers while letting their handlers finish. */
   const close = async (...workers: readonly EventWorker[]): Promise<void> => {
     const closed = workers.map((worker) => worker.close());
     await db.advance(2000);
@@ -62,7 +62,7 @@ function mostWithin(runs: readonly Run[], ms: number): number {
   );
 }
 
-test("no more than `concurrency` events are in work, whoever has them", async (t) => {
+test("at most `concurrency` events are in progress across all workers", async (t) => {
   const { db, runs, work, publish, close } = await opened(t, { concurrency: 5 });
   await publish(60);
   const workers = [work(100, { concurrency: 4 }), work(100, { concurrency: 4 })];
@@ -72,7 +72,7 @@ test("no more than `concurrency` events are in work, whoever has them", async (t
   await close(...workers);
 });
 
-test("no more events begin within `rate.perMs` than the rate says, and soon as many", async (t) => {
+test("the number of events started per `rate.perMs` reaches the limit but never exceeds it", async (t) => {
   const { db, runs, work, publish, close } = await opened(t, { rate: { events: 10, perMs: 1000 } });
   await publish(100);
   const worker = work(1, { concurrency: 50 });
@@ -100,7 +100,7 @@ test("a key at its limit does not hold up the others", async (t) => {
   await close(worker);
 });
 
-test("events of a key with one at a time are done in their order", async (t) => {
+test("events of a key with concurrency 1 are handled in order", async (t) => {
   const { db, runs, work, close } = await opened(t, onePerKey);
   const events = Array.from({ length: 300 }, (_, k) => {
     return db.event(`e${k}`, db.now, { meta: { k: `key${k % 7}`, partition_key: `${k % 7}` } });
@@ -133,7 +133,7 @@ test("each key has a rate of its own", async (t) => {
   await close(worker);
 });
 
-test("limits, what is parked and what began lately outlive a kill", async (t) => {
+test("limits, parked events and recent rate usage survive a kill", async (t) => {
   const minute = 60_000;
   const limits = { perKey: { tag: "k", rate: { events: 3, perMs: minute } } };
   const { db, runs, work, publish, close } = await opened(t, limits);
@@ -177,7 +177,7 @@ test("a parked event can be cancelled, moved, and found", async (t) => {
   await close(worker);
 });
 
-test("a group or a topic that is paused gets nothing, and goes on where it was", async (t) => {
+test("a paused group or topic delivers nothing and resumes where it stopped", async (t) => {
   const { db, runs, work, publish, close } = await opened(t, {});
   const worker = work(100, { concurrency: 2 });
   await publish(10);

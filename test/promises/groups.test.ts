@@ -1,4 +1,4 @@
-/** Consumer groups: which member gets what, also when members leave or the group is moved. */
+/** Tests how a group's events are shared among its members, including departures and seeks. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../support/engine-fixture.ts";
@@ -36,7 +36,7 @@ test("a member that is slow gets no more than its credits, the others the rest",
   assert.equal(fast.ids.length, 48);
 });
 
-test("who disconnects has failed at what it worked on, and at nothing else", async (t) => {
+test("a disconnect fails only the events that the member had in progress", async (t) => {
   const db = await EngineFixture.start(t);
   const leaving = await db.subscribe({ handlers: 1 });
   await db.publishRange(0, 10);
@@ -50,14 +50,14 @@ test("who disconnects has failed at what it worked on, and at nothing else", asy
   await staying.ackAll();
   await db.advance(1000);
   assert.deepEqual([staying.ids, staying.attempts], [["e2"], [2]]);
-  // It had done the work.
+  // The member had finished the work, so its late acknowledgement counts.
   await leaving.ack(leaving.received[2]);
   await assert.rejects(staying.ack(staying.received[0]), { code: "NOT_FOUND" });
   await db.advance(60_000);
   assert.deepEqual(staying.ids, ["e2"]);
 });
 
-test("an acknowledgement in the same turn as the disconnect counts", async (t) => {
+test("an acknowledgement in the same tick as the disconnect counts", async (t) => {
   const db = await EngineFixture.start(t);
   const leaving = await db.subscribe();
   await db.publishRange(0, 2);
@@ -68,7 +68,7 @@ test("an acknowledgement in the same turn as the disconnect counts", async (t) =
   assert.deepEqual((await db.subscribe()).ids, ["e1"]);
 });
 
-test("members of one partition get that one, members of all get what is left", async (t) => {
+test("members bound to a partition get its events, and the other members get the rest", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
   const first = await db.subscribe({ partition: 0 });
   await db.publishRange(0, 40);
@@ -79,7 +79,7 @@ test("members of one partition get that one, members of all get what is left", a
   assert.equal(first.ids.length + all.ids.length, 40);
 });
 
-test("a delivery from before a seek settles nothing, and its events come again", async (t) => {
+test("a delivery from before a seek settles nothing, and its events are redelivered", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe({ batchSize: 5, credits: 10 });
   await db.publishRange(0, 10);
@@ -96,7 +96,7 @@ test("a delivery from before a seek settles nothing, and its events come again",
   assert.deepEqual((await db.subscribe()).ids, ids(0, 10));
 });
 
-test("an acknowledgement in the same turn as a seek does not undo it", async (t) => {
+test("an acknowledgement in the same tick as a seek does not undo the seek", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   await db.publishRange(0, 3);
@@ -160,7 +160,7 @@ test("seekGroup() goes to a time, an offset and the ends, and drops retries", as
   }
 });
 
-test("no position passes over events that are published later", async (t) => {
+test("no position skips events that are published later", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
   const publish = (id: string, partition: number) => {
     const meta = { partition_key: partition === 0 ? "a" : "b" };
@@ -201,7 +201,7 @@ test("no position passes over events that are published later", async (t) => {
   await assert.rejects(db.subscribe({ from: 50, replay: true }), { code: "OUT_OF_RANGE" });
 });
 
-test("a seek to a time to come is about the events that there are", async (t) => {
+test("a seek to a future time only skips existing events", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("before", db.now + 1000);
   await db.publish("then", db.now + 5000);
@@ -232,7 +232,7 @@ test("deleting a topic ends its subscriptions and leaves nothing of it", async (
   const counts = db.events.counts();
   const figures = [counts.eventsPending, counts.eventsReady, counts.eventsInFlight];
   assert.deepEqual(figures, [0, 0, 0]);
-  // A topic of the same name is another one.
+  // A new topic with the same name starts empty.
   assert.deepEqual((await db.publish("e0")).offset, 0);
   assert.deepEqual((await db.subscribe()).ids, ["e0"]);
   await db.kill();
@@ -255,7 +255,7 @@ test("deleting a group ends its subscriptions; one of the same name is new", asy
   assert.equal(again.ids.length, 3);
 });
 
-test("a lost write takes nothing away from who works on it", async (t) => {
+test("a lost write does not revoke events in progress", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   await db.publishRange(0, 5);
@@ -265,7 +265,7 @@ test("a lost write takes nothing away from who works on it", async (t) => {
   const [first, second, ...rest] = inbox.take().slice(1);
   await assert.rejects(inbox.subscription.ack(first?.deliveryId ?? ""));
   await db.quiet();
-  // The event whose acknowledgement is not stored is there again.
+  // The event whose acknowledgement was lost is redelivered.
   assert.deepEqual(inbox.ids, ["e1"]);
   await db.advance(300);
   await inbox.subscription.ack(second?.deliveryId ?? "");
@@ -277,7 +277,7 @@ test("a lost write takes nothing away from who works on it", async (t) => {
   assert.deepEqual((await db.subscribe()).ids, []);
 });
 
-test("acknowledgements while nothing can be stored fail, and can be said again", async (t) => {
+test("acknowledgements fail while the log is failing, and can be retried", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("a");
   db.failAppend();
@@ -318,7 +318,7 @@ test("10,000 subscribers of one group share a topic quickly", async (t) => {
   assert.ok(seconds < 20, `${seconds} s of processor time`);
 });
 
-test("2000 subscriptions of their own each get everything", async (t) => {
+test("2000 private subscriptions each receive every event", async (t) => {
   const db = await EngineFixture.start(t);
   const counted = { received: 0 };
   const deliver = (delivery: { readonly events: readonly unknown[] }) => {

@@ -1,6 +1,6 @@
 /**
- * A row of any kind is damaged beyond what can be known: repair goes on without it, and then the
- * database opens, events are delivered to old and new groups, and no id is given twice.
+ * Corrupts a row of each kind beyond recovery. After repair drops the row, the database must open,
+ * deliver events to old and new groups, and never reuse an id.
  */
 import assert from "node:assert/strict";
 import { cp, mkdtemp, rm } from "node:fs/promises";
@@ -33,7 +33,7 @@ const parts = {
   openStore: (directory: string) => openFileTree(disk, directory, { warn: assert.fail }),
 };
 
-/** Resolves when a worker of the group has had the event. */
+/** Resolves when a worker of the group has handled the event. */
 function worked(db: Engine, group: string, id: string): Promise<void> {
   return new Promise((resolve) => {
     void db.events.work({ topic: "t", group }, async (event) => {
@@ -42,7 +42,7 @@ function worked(db: Engine, group: string, id: string): Promise<void> {
   });
 }
 
-/** A database in which all models have rows, which the log has no more. */
+/** Creates a database with rows of every model, all of them trimmed from the log. */
 async function makeOriginal(): Promise<string> {
   const directory = join(folder, "original");
   const db = await open(directory, { settings: { segmentBytes: 4096, partitionCount: 1 } });
@@ -73,7 +73,7 @@ await tree.close();
 
 for (const { row, name } of rows.values()) {
   const kind = Buffer.from(row.slice(0, 3), "latin1").toString("hex");
-  test(`a database goes on without ${name} (${kind})`, async () => {
+  test(`a database keeps working without ${name} (${kind})`, async () => {
     const directory = join(folder, kind);
     await cp(original, directory, { recursive: true });
     const environment = openEnvironment(`${directory}/store`);

@@ -1,6 +1,6 @@
 /**
- * A byte of a row's key changed on disk, so that the row is out of the order of its neighbours, and
- * lookups miss it or them: repair puts the rows in order, and the database is sound again.
+ * A corrupt byte in a row's key puts the row out of order, so that lookups miss it or its
+ * neighbours. Repair must restore the order and leave a consistent database.
  */
 import assert from "node:assert/strict";
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
@@ -56,7 +56,7 @@ async function makeOriginal(isLogged: boolean): Promise<string> {
   return directory;
 }
 
-/** Changes a byte of the text wherever it is in the file, and maybe more behind it. */
+/** Calls `change` to corrupt the bytes at every occurrence of `text` in the file. */
 async function damage(file: string, text: string, change: (row: Buffer) => void): Promise<void> {
   const bytes = await readFile(file);
   let at = bytes.indexOf(text, 0, "latin1");
@@ -121,16 +121,16 @@ for (const isLogged of [true, false]) {
 
 const plain = join(folder, "original-false");
 const allRows = await rowsOf(plain);
-/** One row of each kind, from among its neighbours if it has some. */
+/** Pick one row of each kind, preferably one with neighbours on both sides. */
 for (const kind of new Set(Array.from(allRows.keys(), (key) => key.slice(0, 2)))) {
   const rows = [...allRows].filter(([key]) => key.startsWith(kind));
   const [key, value] = rows[rows.length >>> 1] ?? ["", ""];
   const name = Buffer.from(kind, "latin1").toString("hex");
-  test(`a wrong byte anywhere in the key of a row of kind ${name} is made right`, async () => {
+  test(`a corrupt byte anywhere in the key of a row of kind ${name} is repaired`, async () => {
     for (const at of new Set([0, 1, key.length >>> 1, key.length - 1])) {
       const directory = join(folder, `${name}-${at}`);
       await cp(plain, directory, { recursive: true });
-      // LMDB has the value behind the key.
+      // LMDB stores the value directly after the key.
       await damage(`${directory}/store/base.mdb`, key + value, flip(at, 0x10));
       const { repaired, lost } = await repairData(directory, parts);
       assert.deepEqual([repaired.length > 0, lost], [true, []], `byte ${at}`);

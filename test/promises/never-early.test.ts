@@ -1,4 +1,4 @@
-/** Promise 1: an event is handed out at its time, never before, whatever the delay. */
+/** Promise 1: an event is delivered at its due time and never earlier, however long the delay. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -9,7 +9,7 @@ const second = 1000;
 const day = 86_400_000;
 const year = 365 * day;
 
-/** Longer than the wheel, than 2^31 ms (what setTimeout can do), than any log is kept. */
+/** Some delays exceed the timing wheel, setTimeout's limit of 2^31 ms, and log retention. */
 const delays = [
   1,
   2,
@@ -28,7 +28,7 @@ const delays = [
   100 * year,
 ];
 
-test("an event is handed out in the millisecond in which it is due", async (t) => {
+test("an event is delivered in the millisecond in which it is due", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   inbox.isAcking = true;
@@ -43,7 +43,7 @@ test("an event is handed out in the millisecond in which it is due", async (t) =
   assert.equal(inbox.ids.length, delays.length);
 });
 
-test("an event that is due already is handed out at once", async (t) => {
+test("an overdue event is delivered immediately", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   for (const [id, at] of Object.entries({ now: db.now, "a minute ago": db.now - 60_000, old: 1 })) {
@@ -55,7 +55,7 @@ test("an event that is due already is handed out at once", async (t) => {
   }
 });
 
-test("events come in the order of their times, equal ones in that of their offsets", async (t) => {
+test("events are delivered in order of due time, then of offset", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   const { now } = db;
@@ -80,7 +80,7 @@ test("a coarse tick makes events late by at most a tick, never early", async (t)
   assert.equal(db.events.counts().eventsPending, 0);
 });
 
-test("events due together beyond what one operation fires all come", async (t) => {
+test("all events are delivered when more are due than one operation can fire", async (t) => {
   const db = await EngineFixture.start(t, { settings: { maxCredits: 30_000 } });
   const inbox = await db.subscribe({ credits: 10_000, batchSize: 1000 });
   for (let from = 0; from < 20_000; from += 5000) {
@@ -95,7 +95,7 @@ test("events due together beyond what one operation fires all come", async (t) =
   assert.equal(seen.size, 20_000);
 });
 
-test("whatever the clock does, nothing is early by it and nothing is lost", async (t) => {
+test("no clock change makes an event early or loses it", async (t) => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant("publish" as const), delay: fc.integer({ min: -5, max: 5000 }) }),
     fc.record({ kind: fc.constant("advance" as const), ms: fc.integer({ min: 1, max: 2000 }) }),
@@ -121,7 +121,7 @@ test("whatever the clock does, nothing is early by it and nothing is lost", asyn
           published.set(`e${k}`, db.now + each.delay);
           await db.publish(`e${k}`, db.now + each.delay);
         } else if (each.kind === "advance") {
-          // Looked at often, so that "by now" is not long after it came.
+          // Advance in small steps, so that each check runs soon after the delivery.
           for (let left = each.ms; left > 0; left -= 100) {
             await db.clock.advance(Math.min(left, 100));
             look();

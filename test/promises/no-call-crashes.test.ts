@@ -1,4 +1,4 @@
-/** No order of calls and no thrown value ends the application, embedded or over the network. */
+/** No sequence of calls and no thrown value may crash an application, embedded or remote. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -19,7 +19,7 @@ async function remote(t: TestContext) {
 }
 
 for (const opened of [embedded, remote]) {
-  test(`whatever a handler or onFailure throws is a dead letter: ${opened.name}`, async (t) => {
+  test(`any value thrown by a handler or onFailure results in a dead letter: ${opened.name}`, async (t) => {
     const { events } = await opened(t);
     await events.configureTopic("t", { partitions: 1, maxAttempts: 1 });
     const all = oddThrows.map((_, n) => ({ topic: "t", id: String(n), at: 1, payload: "x" }));
@@ -40,7 +40,7 @@ for (const opened of [embedded, remote]) {
   });
 }
 
-test("a transaction that nobody awaits fails the one around it, embedded", async (t) => {
+test("an unawaited nested transaction fails the outer one, embedded", async (t) => {
   const db = await embedded(t);
   const outer = db.transact((tx) => {
     tx.keys().set("a", "1");
@@ -50,7 +50,7 @@ test("a transaction that nobody awaits fails the one around it, embedded", async
   assert.deepEqual([await db.keys.get("a"), await db.keys.get("b")], [undefined, undefined]);
 });
 
-test("a transaction that nobody awaits fails the one around it, over the network", async (t) => {
+test("an unawaited nested transaction fails the outer one, over the network", async (t) => {
   const db = await remote(t);
   const outer = db.transact(async (tx) => {
     await tx.keys().set("a", "1");

@@ -1,4 +1,6 @@
-/** Promise 9: whatever comes in is stored or refused with words; nothing ends the process. */
+/**
+ * Promise 9: any input is either stored or rejected with a message, and never crashes the process.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -79,7 +81,7 @@ test("a time in seconds is refused with a hint, but not over gRPC", async (t) =>
   assert.equal((await events.publishEncoded(bytes)).at, at);
 });
 
-test("payloads up to 4 MB are handed out as they came, larger ones refused", async (t) => {
+test("payloads up to 4 MB are delivered unchanged, and larger ones are rejected", async (t) => {
   const db = await EngineFixture.start(t);
   const payload = Buffer.alloc(4 * 1024 * 1024, "0123456789");
   for (let k = 0; k < 3; k++) await db.publish(`large ${k}`, db.now, { payload });
@@ -92,7 +94,7 @@ test("payloads up to 4 MB are handed out as they came, larger ones refused", asy
   await db.kill();
   const inbox = await db.subscribe({ batchSize: 100 });
   assert.deepEqual(inbox.ids, ["large 0", "large 1", "large 2"]);
-  // One event of this size is a delivery of its own, so that clients can take it.
+  // Each event of this size is delivered separately, to stay within client message limits.
   assert.deepEqual(
     inbox.deliveries.map(({ events }) => events.length),
     [1, 1, 1],
@@ -100,7 +102,7 @@ test("payloads up to 4 MB are handed out as they came, larger ones refused", asy
   assert.ok(inbox.received.every((received) => payload.equals(received.payload)));
 });
 
-test("half a surrogate pair is refused: as UTF-8 two names would be one", async (t) => {
+test("a lone surrogate is rejected, because two names could collide in UTF-8", async (t) => {
   const db = await EngineFixture.start(t);
   const { events } = db;
   const half = "name-\ud800";
@@ -155,7 +157,7 @@ test("text of any kind comes back as it was", async (t) => {
   }
 });
 
-test("anything in place of an event is refused with an error of ours", async (t) => {
+test("any non-event value is rejected with a CronosError", async (t) => {
   const db = await EngineFixture.start(t);
   await fc.assert(
     fc.asyncProperty(fc.anything({ maxDepth: 2 }), async (thing) => {
@@ -173,7 +175,7 @@ test("anything in place of an event is refused with an error of ours", async (t)
   );
 });
 
-test("any bytes as an event or a batch leave the database as it should be", async (t) => {
+test("arbitrary bytes sent as an event or a batch leave the database consistent", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   inbox.isAcking = true;

@@ -1,4 +1,4 @@
-/** Promise 2: what was answered survives a stop and a kill, however far ahead it is due. */
+/** Promise 2: an acknowledged publish survives a stop and a kill, however far ahead it is due. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../support/engine-fixture.ts";
@@ -22,7 +22,7 @@ for (const end of ["restart", "kill"] as const) {
     assert.equal(db.events.counts().eventsPending, 0);
   });
 
-  test(`what fell due while nobody ran comes after a ${end}`, async (t) => {
+  test(`events that fell due during the downtime are delivered after a ${end}`, async (t) => {
     const db = await EngineFixture.start(t);
     const { now } = db;
     await db.events.publishBatch([1, 3, 2].map((delay) => db.event(`${delay}`, now + delay * day)));
@@ -35,7 +35,7 @@ for (const end of ["restart", "kill"] as const) {
   });
 }
 
-test("a kill between a publish and its answer leaves all of it or nothing", async (t) => {
+test("a kill between a publish and its reply leaves all of the events or none", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("answered", db.now + 1000);
   db.log.hold();
@@ -49,7 +49,7 @@ test("a kill between a publish and its answer leaves all of it or nothing", asyn
   assert.equal((await db.publish("lost 1")).duplicate, false);
 });
 
-test("figures, positions and settings are the same after many restarts", async (t) => {
+test("statistics, positions and settings are unchanged after many restarts", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 3, maxAttempts: 9 } });
   await db.publishRange(0, 50, db.now + 5000);
   await db.publishRange(50, 100);
@@ -69,7 +69,7 @@ test("figures, positions and settings are the same after many restarts", async (
   }
 });
 
-test("what is in the base tree and what is in the log alone are read alike", async (t) => {
+test("events in the base tree and events only in the log are read alike", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 10, db.now + 3000);
   await db.publishRange(10, 20);
@@ -78,7 +78,7 @@ test("what is in the base tree and what is in the log alone are read alike", asy
   await inbox.close();
   await db.engine.admin.compact();
   await db.publishRange(20, 30, db.now + 4000);
-  // What was in work when its consumer left comes again after the backoff.
+  // Events that were in progress when their consumer left are retried after the backoff.
   await db.kill(1000);
   const again = await db.subscribe({ group: "g" });
   assert.deepEqual(again.ids, ["e10", "e11", "e12", "e13", "e14", "e16", "e17", "e18", "e19"]);

@@ -1,4 +1,4 @@
-/** Of the events that are due, those with a higher priority come first. */
+/** Among due events, those with a higher priority are delivered first. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EventsApi } from "../../src/engine/events/events-api.ts";
@@ -6,7 +6,7 @@ import { EngineFixture } from "../support/engine-fixture.ts";
 
 const topic = "t";
 
-/** Ids in the order in which they are handed out. */
+/** Consumes `count` events and returns their ids in delivery order. */
 async function handed(db: EngineFixture, count: number, group = "g"): Promise<string[]> {
   const ids: string[] = [];
   const worker = db.events.work({ topic, group }, ({ id }) => void ids.push(id));
@@ -24,7 +24,7 @@ function publish(
   return db.events.publish(db.event(id, db.now, priority === undefined ? {} : { priority }));
 }
 
-test("events come in the order of their priorities, then as they fell due", async (t) => {
+test("events are delivered in order of priority, then of due time", async (t) => {
   const db = await EngineFixture.start(t);
   for (const [id, priority] of [
     ["low", -3],
@@ -79,7 +79,7 @@ test("a consumer of one partition gets its keys whatever the priority", async (t
   const wanted = new Set(keys.filter((key) => placed.get(key) === 1));
   assert.deepEqual(seen, wanted);
   seen.clear();
-  // The partitions for this priority are made while it is subscribed.
+  // The partitions for this priority are created while the consumer is subscribed.
   for (const partition_key of keys) {
     await db.publish(`${partition_key}!`, db.now, { priority: 2, meta: { partition_key } });
   }
@@ -88,7 +88,7 @@ test("a consumer of one partition gets its keys whatever the priority", async (t
   await worker.close();
 });
 
-test("an event that is moved keeps its priority, and a schedule gives its runs one", async (t) => {
+test("a rescheduled event keeps its priority, and runs inherit their schedule's priority", async (t) => {
   const db = await EngineFixture.start(t);
   await publish(db, "due", 4);
   await db.publish("later", db.now + 5000, { priority: 4 });

@@ -1,4 +1,4 @@
-/** Queries over very many series hold a little of each; what needs too much is refused. */
+/** Queries over very many series use little memory per series, and fail cleanly at the limit. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -8,10 +8,10 @@ import type { TestContext } from "node:test";
 import { ServerProcess } from "../support/server-process.ts";
 
 const SERIES = 20_000;
-/** Open at once, with their batches and tags, so many series take 100 MB. */
+/** The heap limit. Opening all series at once, with their batches and tags, would need 100 MB. */
 const HEAP_MB = 80;
 
-/** A server whose heap ends there, with so many series of a point each. */
+/** Starts a server with a limited heap and many series of one point each. */
 async function startServer(
   t: TestContext,
   series: number,
@@ -39,7 +39,7 @@ async function ask(server: ServerProcess, q: string): Promise<string> {
   return (await fetch(server.url("/query"), { method: "POST", body })).text();
 }
 
-/** Queries and what their answers have in them. */
+/** Queries, each with a string that its response must contain. */
 const answers: readonly (readonly [string, string])[] = [
   ["SELECT * FROM m LIMIT 2", '[[1000,"d0","h0",0],[1000,"d0","h10017",10017]]'],
   ["SELECT v FROM m ORDER BY time DESC LIMIT 1", "[[1002,"],
@@ -49,7 +49,7 @@ const answers: readonly (readonly [string, string])[] = [
   ["SELECT count(n) FROM (SELECT count(v) AS n FROM m GROUP BY host)", `[[0,${SERIES}]]`],
 ];
 
-test("a SELECT over very many series does with little memory", async (t) => {
+test("a SELECT over very many series needs little memory", async (t) => {
   const server = await startServer(t, SERIES);
   for (const [query, part] of answers) {
     const answer = await ask(server, query);
@@ -57,7 +57,7 @@ test("a SELECT over very many series does with little memory", async (t) => {
   }
 });
 
-test("a query that needs more memory than there is fails, and the server goes on", async (t) => {
+test("a query that exceeds the memory limit fails without crashing the server", async (t) => {
   const server = await startServer(t, 1000, ["--query-max-memory", "4MB"]);
   const refused = await ask(server, "SELECT * FROM m LIMIT 2");
   assert.match(refused, /"error":"query-max-memory limit exceeded .* raise --query-max-memory"/);

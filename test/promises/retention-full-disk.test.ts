@@ -8,7 +8,7 @@ import { SimulatedNode } from "../support/simulated-node.ts";
 const topic = "t";
 const ids = Array.from({ length: 300 }, (_, n) => `e${n}`);
 
-/** A full disk, with 300 due events that were published as one batch. */
+/** Publishes 300 due events as one batch and fills the disk. */
 async function filled(t: TestContext, payload: string) {
   const node = new SimulatedNode(1);
   const opened = { node, db: await node.open() };

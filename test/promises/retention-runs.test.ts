@@ -5,7 +5,7 @@ import { EngineFixture } from "../support/engine-fixture.ts";
 const minute = 60_000;
 const hour = 60 * minute;
 
-/** How often the log was written to while `ms` passed. */
+/** Advances the clock by `ms` and returns the number of records appended meanwhile. */
 async function writesWhile(db: EngineFixture, ms: number): Promise<number> {
   const before = db.log.head;
   await db.advance(ms);
@@ -33,7 +33,7 @@ test("retention sleeps until the next event is old enough", async (t) => {
   assert.equal(await bytes(db), 0);
 });
 
-test("retention wakes when something is settled that waited for it", async (t) => {
+test("retention wakes when an event that held it back is settled", async (t) => {
   const db = await EngineFixture.start(t, {
     topic: { retentionMs: minute, dedupTtlMs: 0, ackTimeoutMs: 100 * hour },
   });
@@ -46,7 +46,7 @@ test("retention wakes when something is settled that waited for it", async (t) =
   assert.equal(await bytes(db), 0);
 });
 
-test("retention heeds changed settings, and deleted groups", async (t) => {
+test("retention reacts to changed settings and deleted groups", async (t) => {
   const db = await EngineFixture.start(t, { topic: { retentionMs: 0, dedupTtlMs: 0 } });
   const inbox = await db.subscribe();
   inbox.isAcking = true;
@@ -73,7 +73,7 @@ test("retention tries again when nothing could be written", async (t) => {
   assert.equal(await bytes(db), 0);
 });
 
-test("runRetention() removes by what it is asked, and tells how much", async (t) => {
+test("runRetention() applies the requested limits and reports how much it removed", async (t) => {
   const db = await EngineFixture.start(t, { topic: { retentionMs: 0, dedupTtlMs: 0 } });
   const inbox = await db.subscribe();
   inbox.isAcking = true;

@@ -58,7 +58,7 @@ test("an event nobody subscribed to yet stays", async (t) => {
   assert.equal((await db.subscribe()).ids.length, 5);
 });
 
-test("what waits for a retry and dead letters outlive the event in its block", async (t) => {
+test("pending retries and dead letters survive the removal of their event's block", async (t) => {
   const topic = { retentionMs: 1, dedupTtlMs: 0, maxAttempts: 2, retryBackoffMs: 5 * minute };
   const db = await EngineFixture.start(t, { topic });
   const inbox = await db.subscribe();
@@ -99,7 +99,7 @@ test("ids of removed events are known until the dedup time is over", async (t) =
   assert.equal((await db.publish("a")).duplicate, false);
 });
 
-test("figures and positions are the same after a restart, whatever was removed", async (t) => {
+test("statistics and positions are unchanged by a restart after retention", async (t) => {
   const step = fc.oneof(
     fc.record({
       kind: fc.constant("publish" as const),

@@ -1,4 +1,4 @@
-/** A schedule may leave out its runs while the last one is not done. */
+/** A schedule can skip runs while its previous run is unfinished. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../support/engine-fixture.ts";
@@ -6,7 +6,7 @@ import { EngineFixture } from "../support/engine-fixture.ts";
 const topic = "t";
 const minute = 60_000;
 
-test("runs are skipped while the last one waits, is in work, failed, or was moved", async (t) => {
+test("runs are skipped while the previous one is waiting, running, retrying or rescheduled", async (t) => {
   const settings = { maxAttempts: 2, retryBackoffMs: 3 * minute };
   const db = await EngineFixture.start(t, { topic: settings });
   const cron = "@every 1m";
@@ -20,7 +20,7 @@ test("runs are skipped while the last one waits, is in work, failed, or was move
     await new Promise<void>((resolve) => db.clock.after(2.5 * minute, resolve));
     if (attempt === 1) throw new Error("Not yet");
   });
-  // 2.5 minutes of work, 3 of waiting, 2.5 of work.
+  // The run works for 2.5 minutes, waits for 3, and works for another 2.5.
   await db.advance(7.9 * minute);
   assert.deepEqual([await runs(), works], [1, 2]);
   await db.advance(1.2 * minute);

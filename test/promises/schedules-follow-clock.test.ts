@@ -1,6 +1,6 @@
 /**
- * Recurring schedules and a wall clock that is wrong for a while: they run by the clock as it is
- * now, each instant once, and miss none because of what the clock had said before.
+ * Tests recurring schedules under a temporarily wrong wall clock. They must follow the current
+ * clock, run each occurrence once, and miss none because of an earlier clock reading.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,7 +15,7 @@ const day = 24 * hour;
 const hourly: ScheduleInput = { topic: "t", name: "n", cron: "0 * * * *", payload: "x" };
 const policies: readonly MissedPolicy[] = ["skip", "fire-once", "fire-all"];
 
-/** A database at 12:30 whose topic forgets ids at once: nothing here may depend on them. */
+/** Starts a database at 12:30. Ids expire immediately, so deduplication cannot hide a bug. */
 async function startAtNoon(t: TestContext): Promise<EngineFixture> {
   const db = await EngineFixture.start(t, { topic: { dedupTtlMs: 1 } });
   await db.advance(12.5 * hour);
@@ -29,7 +29,7 @@ async function listen(db: EngineFixture): Promise<Inbox> {
   return inbox;
 }
 
-/** Hours since the fixture's start that the runs stand for, in the order of delivery. */
+/** Returns each delivered run's occurrence time, in hours since the fixture's start. */
 function hoursOf(inbox: Inbox): number[] {
   return inbox.ids.map((id) => (Number(id.slice(id.indexOf("@") + 1)) - T0) / hour);
 }
@@ -75,10 +75,10 @@ for (const missed of policies) {
 }
 
 for (const end of ["restart", "kill"] as const) {
-  test(`a ${end} by a clock that is right again lets schedules go on`, async (t) => {
+  test(`schedules continue after a ${end} with a corrected clock`, async (t) => {
     const db = await startAtNoon(t);
     db.clock.step(8 * hour);
-    // Declared, and ended, by the wrong clock only.
+    // This schedule is declared and reaches its end while the clock is wrong.
     await db.events.schedule({ ...hourly, endAt: T0 + 22 * hour });
     await db.advance(2 * hour);
     assert.deepEqual(await nextHour(db), Number.NaN);
@@ -93,7 +93,7 @@ for (const end of ["restart", "kill"] as const) {
     assert.deepEqual(await nextHour(db), Number.NaN);
   });
 
-  test(`a ${end} by a clock that is behind repeats and makes up for nothing`, async (t) => {
+  test(`a ${end} with a clock that is behind neither repeats runs nor catches up`, async (t) => {
     const db = await startAtNoon(t);
     await db.events.schedule({ ...hourly, missed: "fire-all" });
     await db.events.schedule({ ...hourly, name: "daily", cron: "30 6 * * *" });
@@ -101,7 +101,7 @@ for (const end of ["restart", "kill"] as const) {
     await db[end](-2 * hour);
     const inbox = await listen(db);
     assert.deepEqual(hoursOf(inbox), [13, 14]);
-    // Comes through 13:00 a second time, then the clock is set.
+    // The clock passes 13:00 a second time and is then corrected.
     await db.advance(hour);
     db.clock.step(4 * hour);
     await db.advance(minute);
@@ -113,7 +113,7 @@ for (const end of ["restart", "kill"] as const) {
   });
 }
 
-test("declaring a schedule again puts it where the clock is", async (t) => {
+test("redeclaring a schedule aligns it with the current clock", async (t) => {
   const db = await startAtNoon(t);
   db.clock.step(8 * hour);
   assert.equal((await db.events.schedule(hourly)).nextAt, T0 + 21 * hour);
@@ -121,7 +121,7 @@ test("declaring a schedule again puts it where the clock is", async (t) => {
   assert.equal((await db.events.schedule({ ...hourly, payload: "y" })).nextAt, T0 + 13 * hour);
 });
 
-test("runs missed after the clock was set right are made up for", async (t) => {
+test("runs missed after the clock was corrected are caught up", async (t) => {
   const db = await startAtNoon(t);
   db.clock.step(8 * hour);
   for (const missed of policies) await db.events.schedule({ ...hourly, name: missed, missed });

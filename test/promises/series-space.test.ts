@@ -1,4 +1,4 @@
-/** Points that are deleted leave the disk. */
+/** Deleting points must free their disk space. */
 import assert from "node:assert/strict";
 import { mkdtemp, readdir, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -10,13 +10,13 @@ import type { Engine } from "../../src/engine/engine.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { until } from "../support/until.ts";
 
-/** Bytes of the files of runs, where blocks are. */
+/** Returns the total size of the run files, which hold the blocks. */
 async function blockBytes(directory: string): Promise<number> {
   const runs = join(directory, "store", "runs");
   let bytes = 0;
   for (const entry of await readdir(runs, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile()) continue;
-    // A merge may have replaced it since it was listed.
+    // A merge may have replaced the file since it was listed.
     bytes += await stat(join(entry.parentPath, entry.name)).then(
       ({ size }) => size,
       () => 0,
@@ -33,7 +33,7 @@ async function run(database: Engine, text: string): Promise<void> {
   }
 }
 
-/** 20,000 points of random numbers, a second apart from 1970 on, in blocks. */
+/** Writes 20,000 random points, one per second from 1970 on, and seals them into blocks. */
 async function fill(database: Engine): Promise<void> {
   const random = new SeededRandom(1);
   const lines = Array.from({ length: 20_000 }, (_, i) => {

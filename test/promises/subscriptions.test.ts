@@ -1,4 +1,7 @@
-/** Promise 5: own topic only, the whole topic, from the requested place, and on from there. */
+/**
+ * Promise 5: a subscription gets all events of its topic from the requested position, and no
+ * others.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../support/engine-fixture.ts";
@@ -22,7 +25,7 @@ test("a subscription gets the events of its topic and of no other", async (t) =>
   }
 });
 
-test("without a partition it is the whole topic, with one it is that one", async (t) => {
+test("a subscription covers the whole topic unless it names a partition", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 8 } });
   await db.publishRange(0, 200);
   const whole = await db.subscribe({ group: "whole" });
@@ -60,7 +63,7 @@ test("from: earliest, latest and an offset, for a group that is new", async (t) 
   assert.deepEqual(inboxes.unsaid.ids, inboxes.earliest.ids);
 });
 
-test("a group that has a position goes on from there, whatever `from` says", async (t) => {
+test("a group with a stored position resumes from it and ignores `from`", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 6);
   const first = await db.subscribe();
@@ -107,7 +110,7 @@ test("events acknowledged out of order stay acknowledged over restarts", async (
   }
 });
 
-test("the committed offset is behind the last event up to which all are settled", async (t) => {
+test("the committed offset follows the longest prefix of settled events", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 3);
   const inbox = await db.subscribe();
@@ -121,7 +124,7 @@ test("the committed offset is behind the last event up to which all are settled"
   assert.deepEqual((await db.events.getGroup("g"))[0]?.committedOffsets, new Map([[0, 3]]));
 });
 
-test("a subscription id that connects again takes the place of the earlier one", async (t) => {
+test("reconnecting with the same subscription id replaces the earlier subscription", async (t) => {
   const db = await EngineFixture.start(t);
   const first = await db.subscribe({ subscriptionId: "me" });
   await db.publishRange(0, 3);
@@ -141,7 +144,7 @@ test("a subscription id that connects again takes the place of the earlier one",
   assert.equal(second.endReason, undefined);
 });
 
-test("an empty subscription id is one of its own, each time", async (t) => {
+test("an empty subscription id always creates a separate subscription", async (t) => {
   const db = await EngineFixture.start(t);
   const one = await db.subscribe({ subscriptionId: "" });
   const two = await db.subscribe({ subscriptionId: "" });
@@ -151,7 +154,7 @@ test("an empty subscription id is one of its own, each time", async (t) => {
   assert.deepEqual([...one.ids, ...two.ids].sort(), ids(0, 10));
 });
 
-test("an empty group is a private one that ends with its subscription", async (t) => {
+test("an empty group name creates a private group that ends with its subscription", async (t) => {
   const db = await EngineFixture.start(t);
   const one = await db.subscribe({ group: "" });
   const two = await db.subscribe({ group: "", from: "latest" });
@@ -163,7 +166,7 @@ test("an empty group is a private one that ends with its subscription", async (t
   await db.kill();
   assert.deepEqual(await db.events.listGroups(), []);
   assert.equal(db.events.counts().subscriptions, 0);
-  // Nothing waits for a group that is gone.
+  // A private group leaves no state behind.
   assert.equal((await db.subscribe({ group: "" })).ids.length, 3);
 });
 
@@ -179,7 +182,7 @@ test("members of the same group share events, groups do not", async (t) => {
   assert.ok(a1.ids.length >= 25 && a2.ids.length >= 25);
 });
 
-test("options that make no sense are told", async (t) => {
+test("invalid options are rejected", async (t) => {
   const db = await EngineFixture.start(t);
   const bad = [
     { topic: "" },

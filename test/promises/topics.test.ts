@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../support/engine-fixture.ts";
 
-test("configureTopic() makes a topic, or changes some of its settings", async (t) => {
+test("configureTopic() creates a topic or changes some of its settings", async (t) => {
   const db = await EngineFixture.start(t, { settings: { partitionCount: 3, ackTimeoutMs: 77 } });
   const made = await db.events.configureTopic("new", { maxAttempts: 2 });
   const { topic, partitions, ackTimeoutMs, maxAttempts, createdAt, pending } = made;
@@ -22,7 +22,7 @@ test("configureTopic() makes a topic, or changes some of its settings", async (t
   );
 });
 
-test("configureTopic() that is lost changes nothing", async (t) => {
+test("configureTopic() changes nothing if its write is lost", async (t) => {
   const db = await EngineFixture.start(t);
   const before = await db.events.listTopics();
   db.failAppend();
@@ -30,7 +30,7 @@ test("configureTopic() that is lost changes nothing", async (t) => {
   assert.deepEqual(await db.events.listTopics(), before);
 });
 
-test("a new ack timeout holds for the deliveries after it", async (t) => {
+test("a new ack timeout applies to later deliveries", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   await db.publish("before");
@@ -46,7 +46,7 @@ test("a new ack timeout holds for the deliveries after it", async (t) => {
   assert.deepEqual(inbox.ids, ["before", "after", "after"]);
 });
 
-test("listPartitions() tells of what is durable", async (t) => {
+test("listPartitions() reports only durable state", async (t) => {
   const db = await EngineFixture.start(t);
   const look = async () => {
     const [info] = await db.events.listPartitions("t");
@@ -72,7 +72,7 @@ test("listPartitions() tells of what is durable", async (t) => {
   await assert.rejects(db.events.listPartitions("unknown"), { code: "NOT_FOUND" });
 });
 
-test("schedulerStatus() counts by partition, and tells lateness", async (t) => {
+test("schedulerStatus() counts by partition and reports lateness", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
   const byPartition = async () => {
     const zero = await db.events.schedulerStatus(0);

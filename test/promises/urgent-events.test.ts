@@ -1,4 +1,4 @@
-/** Urgent events overtake what workers have prefetched. */
+/** High-priority events overtake the events that workers have prefetched. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -13,11 +13,11 @@ import { Worker } from "../../src/engine/events/worker.ts";
 const ackTimeoutMs = 3000;
 const nothing = (): void => {};
 
-/** Handlers that are quick for the first events, so that many are prefetched, and then wait. */
+/** Sets up handlers that are fast at first, so that many events are prefetched, and then block. */
 async function prefetching(t: TestContext) {
   const network = new LoopbackNetwork();
   const releases: (() => void)[] = [];
-  // Before the database closes, which waits for its handlers.
+  // This hook must run before the database closes, because close() waits for handlers.
   t.after(() => {
     network.down();
     for (const release of releases) release();
@@ -101,7 +101,7 @@ for (const where of ["local", "remote"] as const) {
   });
 }
 
-test("a worker that dies in an urgent event costs only that one an attempt", async (t) => {
+test("a worker that dies while handling an urgent event costs only that event an attempt", async (t) => {
   const { db, addWorker, publish } = await prefetching(t);
   const worker = addWorker("remote");
   await worker.isBusy();

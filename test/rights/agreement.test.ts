@@ -1,6 +1,6 @@
 /**
- * Every operation of the table, over every protocol that offers it: refusal, pause, limits and the
- * audit entry must be what its row says. The requests are those of *-operations.ts.
+ * Checks that every protocol applies permissions, pauses, limits and auditing as the operation
+ * table specifies. The requests come from the *-operations.ts files.
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -52,7 +52,7 @@ async function userWith(rules: string): Promise<TestUser> {
   return { label: name, credentials: { kind: "password", name } };
 }
 
-/** The requests whose outcome for this user is another one. */
+/** Sends the requests as `user` and returns those whose outcome differs from `wanted`. */
 async function otherThan(wanted: string, user: TestUser, requests: readonly Request[]) {
   const others: string[] = [];
   for (const request of requests) {
@@ -62,7 +62,7 @@ async function otherThan(wanted: string, user: TestUser, requests: readonly Requ
   return others;
 }
 
-/** The same pipeline over every protocol. */
+/** Builds a request with the same pipeline for every protocol. */
 function aggregations(...pipeline: readonly object[]): readonly Request[] {
   const values = ["{bucket}", encoded({ pipeline })];
   const command = ["BUCKET.AGGREGATE", "{bucket}", JSON.stringify(pipeline)];
@@ -108,7 +108,7 @@ test("a rule that denies an operation denies it over every protocol", async () =
   assert.deepEqual(faults, []);
 });
 
-test("a pipeline needs the permissions for what it reaches, over every protocol", async () => {
+test("a pipeline needs permission for every bucket it accesses, over every protocol", async () => {
   const cases = [
     ["+bucket.aggregate +@connection +@transaction", { $out: "other" }],
     ["+@all -bucket.update", { $merge: "other" }],
@@ -149,9 +149,9 @@ test("+@observe allows the same operations over every protocol", async () => {
   assert.deepEqual(await otherThan("refused", user, requestsWith(false)), []);
 });
 
-test("limits reject every operation but those that end the use of something", async () => {
+test("limits reject every operation except those that release a resource", async () => {
   const user = await userWith("+@all ~* allnamespaces");
-  // Logins are not rejected later, and one large request uses up the bytes of many minutes.
+  // Log in before the limit applies. One large request then uses up many minutes' allowance.
   await otherThan("allowed", user, requestsOf({ mongo: [{ ping: 1 }] }));
   const limit = [`PUT /api/v1/limits/users/${user.label}`, { bytesPerSecond: 1 }] as const;
   await server.manage({ http: [limit] }, place);
@@ -167,7 +167,7 @@ test("limits reject every operation but those that end the use of something", as
   assert.deepEqual(faults, []);
 });
 
-/** Sends the request during a pause of writes. */
+/** Sends the request while writes are paused, and reports whether it was blocked. */
 async function isHeld(request: Request): Promise<boolean> {
   await manage("CLIENT PAUSE 600000 WRITE");
   let isAnswered = false;
@@ -219,14 +219,14 @@ const auditFixture = [
   ["PUT /api/v1/topics/{topic}/schedules/{name}", { cron: "@yearly", payload: "x" }],
 ] as const;
 
-test("CLIENT PAUSE WRITE holds exactly the operations that write", async () => {
+test("CLIENT PAUSE WRITE blocks exactly the operations that write", async () => {
   const writing = aggregations({ $out: "other" }).map((request) => [request, true] as const);
   const rows = offered.map(({ request, row }) => [request, row.writes([])] as const);
   const reading = aggregations({ $match: {} }).map((request) => [request, false] as const);
   assert.deepEqual(await wronglyHeld([...writing, ...reading, ...rows]), []);
 });
 
-test("CLIENT PAUSE WRITE holds exactly the statements that write", async () => {
+test("CLIENT PAUSE WRITE blocks exactly the statements that write", async () => {
   const statements = seriesOperations.flatMap(requestsOf).flatMap((request) => {
     if (request.kind !== "InfluxQL statement") return [];
     return [[request, queryWrites(request.text)] as const];

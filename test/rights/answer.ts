@@ -1,17 +1,17 @@
-/** What a server said to a request, as far as rights are concerned. */
+/** A protocol-independent form of a response, classified by its authorization outcome. */
 
 export interface Answer {
-  /** "malformed": it did not come to a decision, because the request makes no sense. */
+  /** "malformed" means that the request was invalid, so no authorization decision was made. */
   readonly outcome: "allowed" | "refused" | "unknown user" | "malformed";
   readonly text: string;
 }
 
 export interface Asked extends Answer {
-  /** As it was sent. */
+  /** The text of the request, for failure messages. */
   readonly request: string;
 }
 
-/** What came, on one line. */
+/** Replaces line breaks and other unprintable characters with spaces. */
 export function onOneLine(text: string): string {
   return text.replaceAll(/[^\x20-\x7e]+/g, " ").trimEnd();
 }

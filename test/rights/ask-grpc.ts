@@ -1,4 +1,6 @@
-/** Sends requests over gRPC. The answer of a stream is its first message. */
+/**
+ * Sends permission test requests over gRPC. The first message of a stream counts as its response.
+ */
 import { Client, Metadata, credentials, status } from "@grpc/grpc-js";
 import type { ClientReadableStream, ServiceError } from "@grpc/grpc-js";
 import { serviceOf } from "../../src/protocols/grpc/messages/proto-file.ts";
@@ -6,19 +8,19 @@ import type { Method } from "../../src/protocols/grpc/messages/proto-file.ts";
 import type { Answer, Asked } from "./answer.ts";
 
 export interface GrpcRequest {
-  /** "EventService.Publish"; with its package if it is none of ours. */
+  /** The rpc, such as "EventService.Publish". Third-party services include their package. */
   readonly name: string;
   readonly message: object;
   readonly metadata: Readonly<Record<string, string>>;
 }
 
-/** Streams that stand once their headers are there: nothing else need come. */
+/** Streams that count as accepted once their headers arrive, as they may send no message. */
 const standing: ReadonlySet<string> = new Set([
   "EventService.Subscribe",
   "DataService.StreamSeries",
 ]);
 
-/** Answers when another client changes a value. */
+/** This rpc only responds when another client changes a value. */
 const waiting = "DataService.WatchMap";
 
 export class GrpcAsker {
@@ -51,7 +53,7 @@ export class GrpcAsker {
       };
       const call = this.#client.makeUnaryRequest(path, encode, decode, message, sent, answered);
       if (!isWaiting) return;
-      // Had it been refused, that would be known before the answer to a later request.
+      // A rejection would arrive before the response to a later request, so cancel after that.
       const later = methodOf("DataService.Call");
       void this.#call(later, { operation: "keys.scan" }, sent).then(() => call.cancel());
     });
@@ -62,7 +64,7 @@ export class GrpcAsker {
     message: object,
     { sent, isStanding }: { readonly sent: Metadata; readonly isStanding: boolean },
   ): Promise<Answer> {
-    // What is done in a transaction is answered after its beginning.
+    // A transaction step must follow a "begin", whose response is skipped.
     const isStep = "operation" in message && message.operation !== "begin";
     const before = isStep ? [{ operation: "begin" }] : [];
     let toSkip = before.length;
@@ -103,7 +105,7 @@ function methodOf(name: string): Method {
   return method;
 }
 
-/** Some answers have the error within. */
+/** Classifies a response with status OK, which can still contain an error code. */
 function answerOf(answer: object): Answer {
   const text = shown(answer);
   const [, code = ""] = /"(?:error_)?code":(?:\{"text":)?"([A-Z_]+)"/.exec(text) ?? [];

@@ -1,4 +1,4 @@
-/** Sends requests over HTTP: our own routes, those of InfluxDB, and its statements. */
+/** Sends permission test requests over HTTP, to the native routes and the InfluxDB routes. */
 import { Agent, request } from "node:http";
 import type { IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
@@ -9,15 +9,15 @@ import { password } from "./users.ts";
 
 export interface HttpRequest {
   readonly credentials: Credentials;
-  /** API keys by their names. */
+  /** The API keys, by name. */
   readonly apiKeys: ReadonlyMap<string, string>;
-  /** "GET /api/v1/topics?limit=1" */
+  /** The method and path, such as "GET /api/v1/topics?limit=1". */
   readonly line: string;
-  /** An object is sent as JSON. */
+  /** The request body. An object is sent as JSON. */
   readonly body?: object | string | Uint8Array | undefined;
 }
 
-/** What the header `authorization` says, for HTTP and gRPC. */
+/** Returns the `authorization` header for HTTP and gRPC requests. */
 export function authorization(
   credentials: Credentials,
   apiKeys: HttpRequest["apiKeys"],
@@ -48,7 +48,7 @@ export class HttpAsker {
     if (isEndless) response.destroy();
     const answer = isEndless ? "(a stream)" : await text(response);
     const status = response.statusCode ?? 0;
-    // A request about several things has a result for each.
+    // A batch request reports permission errors per item, inside a successful response.
     const isRefusedWithin = /"errors":\[\{[^}]*"message":"User \S+ may not/.test(answer);
     const outcome = isRefusedWithin ? "refused" : outcomeOf(status);
     return { outcome, text: `${status} ${onOneLine(answer)}`, request: line };

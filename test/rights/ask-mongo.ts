@@ -1,4 +1,4 @@
-/** Sends commands of MongoDB's protocol, with the official driver. */
+/** Sends permission test requests over the MongoDB protocol, using the official driver. */
 import { MongoClient, MongoServerError } from "mongodb";
 import { onOneLine } from "./answer.ts";
 import type { Answer, Asked } from "./answer.ts";
@@ -11,14 +11,14 @@ export interface MongoRequest {
   readonly command: object;
 }
 
-/** Not authorized, and what a command says that makes no sense. */
+/** MongoDB's error codes for denied, unauthenticated and malformed commands. */
 const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
 const malformed: ReadonlySet<unknown> = new Set([9, 59, 40414, 40415]);
 
 export class MongoAsker {
   readonly #address: string;
-  /** By the name of the user. */
+  /** The cached clients, by user name. */
   readonly #clients = new Map<string, Promise<MongoClient>>();
   readonly #opened: Promise<MongoClient>[] = [];
 
@@ -29,7 +29,7 @@ export class MongoAsker {
   async ask({ credentials, database, command }: MongoRequest): Promise<Asked> {
     const client = await this.#clientFor(credentials);
     const request = JSON.stringify(command);
-    // What is logged out cannot be used by others.
+    // A client that has logged out cannot be reused.
     if ("logout" in command) this.#clients.clear();
     try {
       const answer = await client.db(database).command(structuredClone(command));
@@ -45,7 +45,7 @@ export class MongoAsker {
     await Promise.all(clients.map((client) => client.close()));
   }
 
-  /** Who cannot log in is connected all the same. */
+  /** Returns the user's client, or an unauthenticated client if the login fails. */
   #clientFor(credentials: Credentials): Promise<MongoClient> {
     const name = credentials.kind === "password" ? credentials.name : "";
     let client = this.#clients.get(name);

@@ -1,4 +1,4 @@
-/** Sends requests over RESP. */
+/** Sends permission test requests over RESP. */
 import { once } from "node:events";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
@@ -13,14 +13,14 @@ export interface RespRequest {
   readonly credentials: Credentials;
   readonly namespace: string;
   readonly words: readonly string[];
-  /** The command changes nothing about its connection. */
+  /** Whether the command leaves the connection's state unchanged, so that it can be reused. */
   readonly isPlain: boolean;
 }
 
 /** A user's connection in a namespace. */
 interface Line {
   readonly socket: Socket;
-  /** The user may not use the namespace, and does nothing in it. */
+  /** Whether the user was denied the namespace. All requests then count as refused. */
   readonly isKeptOut: boolean;
 }
 
@@ -64,7 +64,7 @@ export class RespAsker {
   }
 }
 
-/** The replies to some commands; fewer if the server closes the connection. */
+/** Sends commands and returns their replies, or fewer if the server closes the connection. */
 function converse(
   socket: Socket,
   commands: readonly (readonly string[])[],
@@ -87,7 +87,7 @@ function converse(
   });
 }
 
-/** Undefined while the last one is not there in full. */
+/** Splits the received data into replies, or returns undefined if the last one is incomplete. */
 function wholeReplies(received: string): readonly string[] | undefined {
   try {
     return splitReplies(received);

@@ -1,11 +1,11 @@
-/** What the server has: something of every kind at every place, and how it is looked at. */
+/** Fills the test server with data of every kind, and dumps its state to detect changes. */
 import assert from "node:assert/strict";
 import { places } from "./places.ts";
 import type { Place } from "./places.ts";
 import type { Requests } from "./requests.ts";
 import type { RightsServer } from "./rights-server.ts";
 
-/** Puts something at every place. */
+/** The requests that create the test data of one scope. */
 const filling: Requests = {
   resp: [
     "NAMESPACE CREATE {namespace}.old",
@@ -74,18 +74,18 @@ const lookingAtAll: Requests = {
   ],
 };
 
-/** One in each namespace. */
+/** One scope from each of the two namespaces. */
 const first = places.at(0) ?? assert.fail();
 const last = places.at(-1) ?? assert.fail();
 
-/** Puts something of every kind at every place; returns them with a delivery each. */
+/** Creates the test data in every scope, and returns the scopes with an open delivery each. */
 export async function fill(server: RightsServer): Promise<readonly Place[]> {
   for (const place of places) await server.manage(filling, place);
   await server.manage(fillingSeries, last);
   return Promise.all(places.map((place) => server.deliver(place, "due")));
 }
 
-/** All that a request could have changed, as text. */
+/** Returns a text dump of all state that a request could have changed. */
 export async function contentsOf(server: RightsServer): Promise<readonly string[]> {
   const texts = await Promise.all([
     ...places.map((place) => server.manage(lookingAtPlace, place)),

@@ -1,10 +1,10 @@
-/** Documents. A bucket counts as a key. */
+/** The permission table for documents. Key patterns also apply to bucket names. */
 import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
 import { encoded } from "../support/documents-fixture.ts";
 import { inTransaction } from "./operation.ts";
 import type { DataArgument, Operation } from "./operation.ts";
 
-/** A call of the library with its arguments. */
+/** Builds a DataService call of a bucket method. */
 function call(
   name: string,
   args: Readonly<Record<string, unknown>> = {},
@@ -145,7 +145,7 @@ export const documentOperations: readonly Operation[] = [
     http: [["PUT /api/v1/bindings/{name}", { topic: "{prefix}quiet", bucket: "{bucket}" }]],
   },
   {
-    // A cursor is checked as the command that made it.
+    // A cursor needs the same permissions as the command that opened it.
     does: "go on with cursors of the connection",
     needs: "@read",
     resp: ["BUCKET.CURSORS", "BUCKET.ADVANCE QUERY 1", "BUCKET.CLOSE QUERY 1"],

@@ -1,4 +1,6 @@
-/** Events, topics, groups and schedules. A topic counts as a key. */
+/**
+ * The permission table for events, groups and schedules. Key patterns also apply to topic names.
+ */
 import { encodePublish } from "../../src/client/encode-publish.ts";
 import { inCall, inTransaction } from "./operation.ts";
 import type { Operation } from "./operation.ts";
@@ -291,7 +293,7 @@ const topics: readonly Operation[] = [
   },
 ];
 
-/** An argument of startBatch. Its topic is inside the bytes, so it is encoded for each place. */
+/** Builds an argument of startBatch. It contains the topic, so it is encoded for each scope. */
 const encodedEvent = (id: string) => ({
   bytes: ({ topic = "" }: Names) => {
     return Buffer.from(encodePublish([{ topic, id, at: 4e12, payload: "x" }], { now: 0 }));

@@ -1,4 +1,4 @@
-/** Keys, ordered maps, namespaces and transactions. */
+/** The permission table for keys, ordered maps, namespaces and transactions. */
 import { inTransaction } from "./operation.ts";
 import type { Operation } from "./operation.ts";
 import { setOperations } from "./set-operations.ts";
@@ -66,7 +66,7 @@ const strings: readonly Operation[] = [
   },
 ];
 
-/** Of the script "return". */
+/** The SHA-1 hash of the script "return". */
 const sha = "63143b6f8007b98c53ca2149822777b3566f9241";
 
 const scripts: readonly Operation[] = [

@@ -1,4 +1,6 @@
-/** Commands of MongoDB's protocol. A collection counts as a key, a database as a namespace. */
+/**
+ * The permission table for MongoDB commands. Collections count as keys, databases as namespaces.
+ */
 import type { Operation } from "./operation.ts";
 
 const lsid = { id: "{id}" };

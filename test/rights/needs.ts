@@ -1,30 +1,30 @@
 /**
- * What an operation may need, in the words of rules for users (docs/reference/permissions.md). Each
- * row of the table says one of these.
+ * The permissions that an operation can require, in terms of ACL rules (see
+ * docs/reference/permissions.md). Each row of the permission table names one requirement.
  *
- * A command is allowed or forbidden by the last rule that names it or one of its categories. Only
- * categories that occur in the rules of users.ts are listed here.
+ * The last rule that names a command or one of its categories decides whether it is allowed. Only
+ * the categories that occur in the rules of users.ts are listed here.
  */
 
 export interface Need {
-  /** It needs no credentials. */
+  /** The operation needs no credentials. */
   readonly isOpen?: true;
-  /** It is refused to all users. */
+  /** The operation is denied to all users. */
   readonly isOff?: true;
   readonly categories?: readonly string[];
-  /** It works on a namespace, the one of the connection or one that it names, or on one below. */
+  /** Whether the operation needs access to its namespace only, or also to those below it. */
   readonly namespace?: "itself" | "below";
-  /** What is done with the key that the request names. Topics are keys. */
+  /** The access needed to the key or topic that the request names. */
   readonly key?: "read" | "write" | "read and write" | "read or write";
-  /** What the server puts before the name in the request to form that key. */
+  /** The prefix that the server adds to the name in the request to form the key. */
   readonly keyPrefix?: string;
-  /** The request names a channel, or all of a pattern. */
+  /** Whether the request names a single channel or a channel pattern. */
   readonly channel?: "one" | "pattern";
-  /** The answer is about those topics alone that the user may read. */
+  /** The response must only include topics that the user may read. */
   readonly isOfReadableTopics?: true;
   /**
-   * What must be granted for time series. "account": only valid credentials; "points": to write
-   * those of one measurement, which API keys may be for.
+   * The time-series privilege needed. "account" means any valid credentials. "points" means writing
+   * to one measurement, to which an API key can be restricted.
    */
   readonly series?:
     | "account"
@@ -34,7 +34,7 @@ export interface Need {
     | "WRITE"
     | "READ and WRITE"
     | "administrator";
-  /** A command of RESP, which knows no API keys. */
+  /** The operation does not accept API keys, as with all RESP commands. */
   readonly isCommand?: true;
 }
 
@@ -66,7 +66,7 @@ const allNeeds = {
   "@admin": { categories: ["admin", "dangerous"] },
   "@admin @connection": { categories: ["admin", "dangerous", "connection"] },
 
-  // Keys and ordered maps. Without a key a command goes over all of the namespace.
+  // Keys and ordered maps. A command without a key applies to the whole namespace.
   "@read": reading,
   "@read, reads the key": { ...reading, key: "read" },
   "@read, reads or writes the key": { ...reading, key: "read or write" },
@@ -80,7 +80,7 @@ const allNeeds = {
   "@write @dangerous": { ...inside, categories: ["write", "dangerous"] },
   "@write @dangerous, all namespaces": { categories: ["write", "dangerous"], namespace: "below" },
 
-  // Scripts. The commands that they call have their own needs.
+  // Scripts. The commands that a script calls are checked separately.
   "+@all, reads the key": { ...inside, categories: [], key: "read" },
   "+@all, reads and writes the key": { ...inside, categories: [], key: "read and write" },
 
@@ -128,7 +128,7 @@ const allNeeds = {
     keyPrefix: "workflow.",
   },
 
-  // Time series: what CREATE USER and GRANT give, and API keys.
+  // Time series. These privileges come from CREATE USER, GRANT and API keys.
   "an account": { series: "account" },
   READ: { series: "READ" },
   WRITE: { series: "WRITE" },

@@ -1,9 +1,9 @@
 /**
- * A row of the table of rights: an operation of the product, what it needs, and how each protocol
- * does it. The rows are in the files *-operations.ts.
+ * Defines a row of the permission table: an operation, the permissions that it requires, and its
+ * requests in each protocol. The rows are in the *-operations.ts files.
  *
- * In requests, words in braces stand for what is there at a place (places.ts): {key}, {topic},
- * {deliveryId} and so on, {new} for a name that is free. {word=name} brings a name of its own.
+ * Placeholders such as {key}, {topic} and {deliveryId} are replaced with the names of a scope
+ * (places.ts). {new} is an unused name, and {word=name} always stands for `name`.
  */
 import type { EventsService } from "../../src/engine/events/events-service.ts";
 import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
@@ -11,27 +11,27 @@ import type { NeedName } from "./needs.ts";
 
 export type EventsMember = keyof EventsService;
 
-/** A name, and what is sent with it. */
+/** The name of a request, optionally followed by its body or arguments. */
 export type Named<Content> = string | readonly [name: string, ...content: readonly Content[]];
 
 export interface Operation {
-  /** What a user would call it. */
+  /** A short description of the operation. */
   readonly does: string;
-  /** The rights that it needs: needs.ts. */
+  /** The required permissions, as defined in needs.ts. */
   readonly needs: NeedName;
-  /** Commands: "GET {key}". */
+  /** RESP commands, such as "GET {key}". */
   readonly resp?: readonly string[];
-  /** Method, path and parameters of our own routes and of InfluxDB's, and the body. */
+  /** HTTP requests, each with its method, path and query, and an optional body. */
   readonly http?: readonly Named<object | string>[];
-  /** Service and rpc, "EventService.Publish", and the request. */
+  /** gRPC calls such as "EventService.Publish", each with an optional request message. */
   readonly grpc?: readonly Named<object>[];
-  /** Operations of DataService, "keys.get", and their arguments. */
+  /** DataService operations such as "keys.get", with their arguments. */
   readonly data?: readonly Named<DataArgument>[];
-  /** Statements, which both HTTP and gRPC run. */
+  /** InfluxQL statements, which are sent over both HTTP and gRPC. */
   readonly influxql?: readonly string[];
-  /** Commands of MongoDB's protocol; with the name of another database if one is given. */
+  /** MongoDB commands, each optionally paired with the database to run it in. */
   readonly mongo?: readonly (object | readonly [database: string, command: object])[];
-  /** Members of the library's API of events that do it: guarded-events.ts has their rules. */
+  /** The matching methods of the events API. Their rules are in guarded-events.ts. */
   readonly events?: readonly EventsMember[];
 }
 
@@ -44,7 +44,7 @@ export type DataArgument =
   | Uint8Array
   | Readonly<Record<string, string | number | boolean>>;
 
-/** The rpc that runs an operation on events that has no rpc of its own. */
+/** Builds a DataService.Call request, for an event operation without a dedicated rpc. */
 export function inCall(
   operation: string,
   ...values: readonly DataArgument[]
@@ -53,7 +53,7 @@ export function inCall(
   return ["DataService.Call", request];
 }
 
-/** The rpc that does an operation of DataService, or one on events, within a transaction. */
+/** Builds a DataService.Transact request that runs the operation inside a transaction. */
 export function inTransaction(
   operation: string,
   ...values: readonly DataArgument[]

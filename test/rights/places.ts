@@ -1,10 +1,13 @@
-/** Where operations on data are tried: a user may have rights at one place and none at another. */
+/**
+ * The scopes in which operations are tried. A scope is a namespace and a name prefix, and a user
+ * can have permissions in one scope but not in another.
+ */
 
 export interface Place {
   readonly namespace: string;
-  /** What the names of keys, topics and channels start with. */
+  /** The prefix of all key, topic and channel names. */
   readonly prefix: string;
-  /** What the words in braces stand for. */
+  /** The values of the {placeholders} in requests. */
   readonly names: Readonly<Record<string, string>>;
 }
 

@@ -1,4 +1,4 @@
-/** All operations of the product, from its own tables. */
+/** Lists every operation in the product's own tables, to check that the tests cover all of them. */
 import { EventsService } from "../../src/engine/events/events-service.ts";
 import type { StatementKind } from "../../src/influxql/ast.ts";
 import { dataOperations } from "../../src/protocols/grpc/services/data-operations.ts";
@@ -12,7 +12,7 @@ import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import type { Request } from "./requests.ts";
 
-/** Members that no caller has: they are there for the engine and for guarded-events.ts. */
+/** Internal methods that only the engine and guarded-events.ts call. */
 const engineMembers: ReadonlySet<string> = new Set([
   "constructor",
   "inNamespace",
@@ -26,7 +26,7 @@ const engineMembers: ReadonlySet<string> = new Set([
 
 type Kind = Request["kind"] | "member of the API of events";
 
-/** By the kind of thing, their names. */
+/** The names of all operations, by kind. */
 export const registries: Readonly<Record<Kind, readonly string[]>> = {
   "RESP command": withSecondWords(commandTable)
     .filter(standsAlone)
@@ -34,7 +34,7 @@ export const registries: Readonly<Record<Kind, readonly string[]>> = {
   "HTTP route": [
     ...routes.map(({ method, path }) => `${method} ${path}`),
     ...[...influxWriteRoutes, ...influxQueryRoutes].flatMap(({ methods, path }) => {
-      // HEAD is a part of GET.
+      // HEAD is covered by GET.
       return methods.filter((method) => method !== "HEAD").map((method) => `${method} ${path}`);
     }),
   ],
@@ -47,12 +47,12 @@ export const registries: Readonly<Record<Kind, readonly string[]>> = {
   "member of the API of events": membersOf(EventsService.prototype),
 };
 
-/** Those on events are the members of the API of events, which have rows by themselves. */
+/** Excludes event operations, which are already listed as methods of the events API. */
 function isNotOfEvents(name: string): boolean {
   return !name.startsWith("events.");
 }
 
-/** Whether it is a command without a second word. */
+/** Reports whether the command can be called without a subcommand. */
 function standsAlone({ subcommands, arity }: CommandSpec): boolean {
   return subcommands === undefined || arity === -1;
 }
@@ -72,7 +72,7 @@ function membersOf(prototype: object): readonly string[] {
   return Object.getOwnPropertyNames(prototype).filter((name) => !engineMembers.has(name));
 }
 
-/** The parser has no list of them. The compiler sees to it that this one is whole. */
+/** Lists all statement kinds. The parser has no such list, so the type keeps this one complete. */
 function statementKinds(): readonly string[] {
   const kinds: Readonly<Record<StatementKind, true>> = {
     "alter database": true,

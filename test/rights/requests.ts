@@ -1,4 +1,4 @@
-/** The requests of a row, each with the name that the product's own tables have for it. */
+/** Expands a row of the permission table into requests, named as in the product's own tables. */
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import type { DataArgument, Named, Operation } from "./operation.ts";
@@ -9,13 +9,13 @@ export type Request =
       readonly kind: "RESP command";
       readonly name: string;
       readonly line: string;
-      /** It changes nothing about its connection. */
+      /** Whether the command leaves the connection's state unchanged. */
       readonly isPlain: boolean;
     }
   | {
       readonly kind: "HTTP route";
       readonly name: string;
-      /** Method, path and parameters. */
+      /** The method, path and query string. */
       readonly line: string;
       readonly body?: object | string | undefined;
     }
@@ -35,11 +35,11 @@ export type Request =
       readonly kind: "MongoDB command";
       readonly name: string;
       readonly command: object;
-      /** Absent: that of the place. */
+      /** The database to use, or undefined for the scope's namespace. */
       readonly database: string | undefined;
     };
 
-/** What of a row is sent. */
+/** The fields of a row that contain requests. */
 export type Requests = Pick<Operation, "resp" | "http" | "grpc" | "data" | "influxql" | "mongo">;
 
 export function requestsOf(row: Requests): readonly Request[] {
@@ -81,7 +81,7 @@ function parts<Content>(each: Named<Content>): readonly [string, ...Content[]] {
   return typeof each === "string" ? [each] : each;
 }
 
-/** In capitals, with its second word if the command has such. */
+/** Returns the command's name in upper case, including its subcommand if it has one. */
 function commandOf(line: string): string {
   const [first = "", second] = wordsOf(line);
   const hasSecond = commandTable.find(Buffer.from(first))?.subcommands !== undefined;
@@ -95,7 +95,7 @@ function isPlain(command: string): boolean {
   return plainGroups.has(commandTable.find(Buffer.from(first))?.group ?? "");
 }
 
-/** Without the query, and without names of its own: {db=spare} is {db}. */
+/** Returns the route pattern by removing the query and fixed names: {db=spare} becomes {db}. */
 function routeOf(line: string): string {
   return line.replace(/\?.*/, "").replaceAll(/=\w+\}/g, "}");
 }

@@ -1,4 +1,4 @@
-/** A server process with the users (users.ts), and with something at every place (places.ts). */
+/** A server process with the users of users.ts, and a client for each protocol. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -30,7 +30,7 @@ export class RightsServer {
   readonly #http: HttpAsker;
   readonly #resp: RespAsker;
   readonly #mongo: MongoAsker;
-  /** Takes what subscriptions of time series send. */
+  /** An HTTP server that accepts the posts of time-series subscriptions and webhooks. */
   readonly #sink: Server;
   readonly #sinkUrl: string;
   readonly #apiKeys = new Map<string, string>();
@@ -76,7 +76,7 @@ export class RightsServer {
     await rm(this.#directory, { recursive: true });
   }
 
-  /** Sends a request as a user does, about what is at the place. */
+  /** Sends a request as the given user, with its placeholders filled in from the scope. */
   ask(request: Request, { credentials }: TestUser, place: Place): Promise<Asked> {
     const names: Place["names"] = { ...place.names, password, sink: this.#sinkUrl };
     const { namespace } = place;
@@ -120,7 +120,7 @@ export class RightsServer {
     }
   }
 
-  /** Sends requests as the administrator, one after the other. Gives the answers as text. */
+  /** Sends the requests in order as the administrator, and returns the responses as text. */
   async manage(requests: Requests, place: Place): Promise<readonly string[]> {
     const [administrator = assert.fail()] = users;
     const texts: string[] = [];
@@ -133,7 +133,7 @@ export class RightsServer {
     return texts;
   }
 
-  /** Hands out a new event of the topic at a place: its {deliveryId} from then on. */
+  /** Publishes and takes an event. Returns the scope with {deliveryId} set to that delivery. */
   async deliver(place: Place, event: string): Promise<Place> {
     const resp = [
       `EVENT.PUBLISH {topic} ${event} IN 1 x`,
@@ -174,7 +174,7 @@ export class RightsServer {
   }
 }
 
-/** Our own routes take the namespace as a parameter. */
+/** Adds the namespace parameter to a native route. */
 function inNamespace(line: string, namespace: string): string {
   const isOurs = / \/api\/v1\/(?!series|queries|prom)/.test(line);
   if (!isOurs || namespace === "global") return line;
@@ -186,7 +186,7 @@ function encoded(names: Readonly<Record<string, string>>): Readonly<Record<strin
   return Object.fromEntries(entries.map(([word, name]) => [word, encodeURIComponent(name)]));
 }
 
-/** Fields of rpcs that are bytes. */
+/** Converts strings to buffers in the fields that have the protobuf type bytes. */
 function withBytes(message: object): object {
   const entries = Object.entries(message).map(([field, value]: [string, unknown]) => {
     const isBytes = typeof value === "string" && /^(?:payload|key|lines)$/.test(field);

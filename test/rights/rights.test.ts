@@ -1,6 +1,6 @@
 /**
- * Rights of users: every operation of the product, over every protocol, for users whose rules
- * differ. The table is in *-operations.ts, what it says is explained in needs.ts.
+ * Tests the permissions of every operation, over every protocol, for users with different rules.
+ * The table is in the *-operations.ts files, and needs.ts defines its requirements.
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -42,9 +42,9 @@ after(() => server.stop());
 
 test("every operation of the product has a row, and every row an operation", () => {
   const asked = new Set([
-    // It carries all operations of DataService.
+    // This rpc only carries the DataService operations, which have their own rows.
     "rpc DataService.Call",
-    // It carries the other rpcs, each with its own login: envelopes/served-call.test.ts.
+    // This rpc carries other rpcs, each authenticated separately (envelopes/served-call.test.ts).
     "rpc EnvelopeService.Exchange",
     ...rows.flatMap(requestsOf).map(({ kind, name }) => `${kind} ${name}`),
     ...rows.flatMap(({ events = [] }) => {
@@ -69,12 +69,12 @@ test("every operation of the product has a row, and every row an operation", () 
   assert.deepEqual([...missing, ...unknown], []);
 });
 
-test("GET /session says of each user what the tests below find", async () => {
+test("GET /session reports the permissions that each user really has", async () => {
   assert.deepEqual(await sessionFaults(server, rows, places), []);
 });
 
 for (const [file, table] of files) {
-  test(`${file}: who may not is refused, and nothing changes`, async () => {
+  test(`${file}: unauthorized requests are refused and change nothing`, async () => {
     const faults: string[] = [];
     let contents = await contentsOf(server);
     for (const row of table) {
@@ -94,7 +94,7 @@ for (const [file, table] of files) {
 }
 
 for (const [file, table] of files) {
-  test(`${file}: who may can`, async () => {
+  test(`${file}: authorized requests are allowed`, async () => {
     const faults: string[] = [];
     for (const row of table) {
       const allowed = trialsOf(row, places).filter(({ wanted }) => wanted === "allowed");

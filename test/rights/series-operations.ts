@@ -1,6 +1,6 @@
 /**
- * Time series. What they need is granted for a database, in place of rules about commands. Each
- * statement is run over HTTP and gRPC.
+ * The permission table for time series, which use per-database grants instead of ACL command rules.
+ * Each statement runs over both HTTP and gRPC.
  */
 import { readRequest, writeRequest } from "../../src/protocols/http/influx/prometheus/messages.ts";
 import { packSnappy } from "../../src/base/snappy.ts";

@@ -1,4 +1,4 @@
-/** The connection itself, Redis' channels, and the server. */
+/** The permission table for connection, pub/sub and server commands. */
 import type { Operation } from "./operation.ts";
 
 const connection: readonly Operation[] = [

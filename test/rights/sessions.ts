@@ -1,4 +1,4 @@
-/** Holds `may` and `commands` of GET /session against the table, which has the real answers. */
+/** Checks the `may` and `commands` fields of GET /session against the permission table. */
 import { routes } from "../../src/protocols/http/routes.ts";
 import type { Operation } from "./operation.ts";
 import type { Place } from "./places.ts";
@@ -7,9 +7,9 @@ import type { Request } from "./requests.ts";
 import type { RightsServer } from "./rights-server.ts";
 import { expected, users } from "./users.ts";
 
-/** Their rows are about what does not exist, which takes less than a job or a binding does. */
+/** These operations need more permissions on a real job or binding than on their rows' fake ids. */
 const takeMore = /^(?:(?:pause|resume|stop)Job|deleteBinding)$/;
-/** With other arguments than those of their rows, they take less. */
+/** These operations need fewer permissions with other arguments than their rows use. */
 const takeLess = /^(?:runCommand|command (?:bitfield|s?publish|namespace\|\w+))$/;
 
 const operationIds = new Map(routes.map(({ method, path, name }) => [`${method} ${path}`, name]));
@@ -33,7 +33,7 @@ export async function sessionFaults(
   const named = rows.map((row) => ({ ...row, names: requestsOf(row).flatMap(nameOf) }));
   for (const place of new Map(places.map((each) => [each.namespace, each])).values()) {
     const here = places.filter(({ namespace }) => namespace === place.namespace);
-    // The others need a connection.
+    // Only commands that work without a connection are listed. The administrator sees them all.
     const lone = new Set((await ask(users[0] as (typeof users)[number], place)).commands);
     for (const user of users.filter(({ credentials }) => credentials.kind !== "key")) {
       const { may, commands } = await ask(user, place);

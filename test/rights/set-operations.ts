@@ -1,4 +1,4 @@
-/** Operations on sets and sorted sets. */
+/** The permission table for sets and sorted sets. */
 import type { Operation } from "./operation.ts";
 
 export const setOperations: readonly Operation[] = [

@@ -1,4 +1,4 @@
-/** The row in the table of operations that each protocol takes a request for. */
+/** Maps a request in any protocol to its row in the engine's operation table. */
 import { eventOperations } from "../../src/engine/operations/event-operations.ts";
 import type { Operation } from "../../src/engine/operations/operation.ts";
 import { operations } from "../../src/engine/operations/table.ts";
@@ -10,7 +10,7 @@ import { CommandArguments } from "../../src/protocols/mongo/request/arguments.ts
 import { documentOf } from "../support/documents-fixture.ts";
 import type { Request } from "./requests.ts";
 
-/** Undefined: it is not in the table, like the commands that only RESP has. */
+/** Returns the request's row, or undefined if it has none, as with RESP-only commands. */
 export function rowOf(request: Request): Operation | undefined {
   const row = candidateOf(request);
   return row?.rule === undefined ? undefined : (row as Operation);

@@ -1,5 +1,5 @@
 /**
- * Requests of the table: which users send them at which places, and whether the outcome is right.
+ * Sends the requests of the permission table as each user in each scope, and checks the outcomes.
  */
 import type { Asked } from "./answer.ts";
 import { needs } from "./needs.ts";
@@ -12,7 +12,7 @@ import type { RightsServer } from "./rights-server.ts";
 import { expected, users } from "./users.ts";
 import type { Outcome, TestUser } from "./users.ts";
 
-/** Requests of a user at a place, one after the other, with their expected outcomes. */
+/** The requests that one user sends in one scope, and their expected outcome. */
 export interface Trial {
   readonly row: Operation;
   readonly requests: readonly Request[];
@@ -21,7 +21,7 @@ export interface Trial {
   readonly wanted: Outcome;
 }
 
-/** All users with the requests of a row, at all places where that makes a difference. */
+/** Returns the trials of a row for every user, in each scope that can affect the outcome. */
 export function trialsOf(row: Operation, places: readonly Place[]): readonly Trial[] {
   const { namespace, channel, key } = needs[row.needs];
   const isAnywhere = namespace === undefined && channel === undefined && key === undefined;
@@ -31,8 +31,7 @@ export function trialsOf(row: Operation, places: readonly Place[]): readonly Tri
       return { row, requests, user, place, wanted: expected(user, row.needs, place) };
     });
     if (isAnywhere || trials[0]?.wanted === "unknown user") return trials.slice(-1);
-    // For users who are refused everywhere, the places with most rights in "team" and "global" are
-    // enough.
+    // If a user is refused everywhere, test only the most permissive scope of each namespace.
     const isRefused = trials.every(({ wanted }) => wanted === "refused");
     return isRefused ? [...trials.slice(0, 1), ...trials.slice(-1)] : trials;
   });
@@ -47,7 +46,7 @@ export async function faultsOf(
     trials.map(async (trial, at) => {
       const found: string[] = [];
       for (const [index, request] of trial.requests.entries()) {
-        // A user who may settle a delivery ends it.
+        // An allowed request may settle its delivery, so it needs a new one.
         const isSpent = trial.wanted === "allowed" && usesDelivery(request);
         const place = isSpent
           ? await server.deliver(trial.place, `due-${at}-${index}`)
@@ -76,10 +75,10 @@ function usesDelivery(request: Request): boolean {
   return !isOfKeys && JSON.stringify(request).includes("{deliveryId}");
 }
 
-/** Whether a list has topics in it that the user may not read. */
+/** Reports whether the response lists a topic that the user may not read. */
 function tellsTooMuch({ row, user, place }: Trial, { outcome, text }: Asked): boolean {
   if (outcome !== "allowed" || needs[row.needs].isOfReadableTopics !== true) return false;
-  // An error only repeats the request.
+  // A not-found error only echoes the topic from the request.
   if (/^(?:404|NOT_FOUND)/.test(text)) return false;
   return allPlaces.some((other) => {
     const mayRead = expected(user, "@event @read, reads the topic", other) === "allowed";

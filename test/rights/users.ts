@@ -1,4 +1,4 @@
-/** Users whose rules differ in all that matters. */
+/** Test users that cover every kind of rule, and a model of the outcome that each should get. */
 import { needs } from "./needs.ts";
 import type { Need, NeedName } from "./needs.ts";
 import type { Place } from "./places.ts";
@@ -12,11 +12,11 @@ export type Credentials =
 export interface TestUser {
   readonly label: string;
   readonly credentials: Credentials;
-  /** Of ACL SETUSER, besides the password. */
+  /** The rules passed to ACL SETUSER, apart from the password. */
   readonly rules?: string;
   /**
-   * What CREATE USER and GRANT gave for time series, or which points an API key may write: those of
-   * one measurement, or all.
+   * The time-series privilege from CREATE USER or GRANT. For an API key, "points" allows writes to
+   * one measurement and "all points" to any.
    */
   readonly series?: "READ" | "points" | "all points" | "administrator";
 }
@@ -34,7 +34,7 @@ export const users: readonly TestUser[] = [
   named("dashboard", "on +@read +@connection +@transaction -@dangerous ~* &*", "READ"),
   named("reader-of-pub", `${ordinary} %R~pub:* %R~workflow.pub:*`),
   named("writer-of-pub", `${ordinary} %W~pub:* %W~workflow.pub:*`),
-  // Its own rules have all keys and channels, but no command to use them with.
+  // This user's root rules allow all keys and channels but no commands.
   named("selectors", `on ~* &* (${all} ~pub:* &pub:*) (+@read -@dangerous %R~team:*)`),
   named("selector-in-team", `on resetnamespaces ns:team (${all} ~* &*)`),
   named("series-administrator", undefined, "administrator"),
@@ -68,7 +68,7 @@ export function expected(user: TestUser, name: NeedName, place: Place): Outcome 
   return isGranted && isRuled ? "allowed" : "refused";
 }
 
-/** API keys are good for time series alone. */
+/** Reports whether the credentials are accepted. API keys are only valid for time series. */
 function isKnown({ credentials, rules = "" }: TestUser, { series, isCommand }: Need): boolean {
   if (credentials.kind === "key") return series !== undefined && isCommand !== true;
   return credentials.kind === "password" && !rules.startsWith("off");
@@ -79,7 +79,7 @@ function mayUseSeries({ series }: TestUser, need: NonNullable<Need["series"]>): 
   return need === "account" || series === "administrator" || series === need;
 }
 
-/** Whether the rules of ACL SETUSER allow it: the user's own, or one of its selectors. */
+/** Reports whether the user's root rules or one of its selectors allow the operation. */
 function obeysRules(text: string, need: Need, { namespace, prefix }: Place): boolean {
   const sets = text.split(" (").map((set) => set.replace(")", "").split(" "));
   const [rules = []] = sets;

@@ -1,20 +1,20 @@
-/** Requests of the rows, with the names of a place in them. */
+/** Splits request templates into words and fills in their {placeholders}. */
 
 export type Names = Readonly<Record<string, string>>;
 
-/** The words of a command: divided by blanks, which may be within quotes. */
+/** Splits a command at spaces, except inside double quotes. */
 export function wordsOf(line: string): readonly string[] {
   return [...line.matchAll(/"([^"]*)"|(\S+)/g)].map(([, quoted, word]) => quoted ?? word ?? "");
 }
 
-/** Puts names in place of the words in braces; {word=name} brings its own. */
+/** Replaces each {word} with its value in `names`, and each {word=name} with `name`. */
 export function withNames(text: string, names: Names): string {
   return text.replaceAll(/\{(\w+)(?:=(\w+))?\}/g, (braces, word: string, own?: string) => {
     return own ?? names[word] ?? braces;
   });
 }
 
-/** The same for all texts within a value. A function computes its value from the names. */
+/** Fills in the placeholders of all strings in a value. Functions are called with `names`. */
 export function valueWithNames(value: unknown, names: Names): unknown {
   if (typeof value === "string") return withNames(value, names);
   if (typeof value === "function") return value(names);

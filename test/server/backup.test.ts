@@ -1,4 +1,4 @@
-/** `cronosdb backup` beside a server that takes writes, and a server on the copy. */
+/** Runs `cronosdb backup` against a server under write load, then starts a server on the copy. */
 import assert from "node:assert/strict";
 import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -23,10 +23,10 @@ async function start(t: TestContext, dataDir: string) {
 }
 
 const directory = await mkdtemp(join(tmpdir(), "cronosdb-backup-"));
-// After the hooks of the test: until they have ended the servers, those write backups into it.
+// Remove the directory only after the tests have stopped the servers that write backups to it.
 after(() => rm(directory, { recursive: true }));
 
-test("a backup of a running server holds all that was answered before", async (t) => {
+test("a backup of a running server contains all previously acknowledged writes", async (t) => {
   const dataDir = join(directory, "data");
   const to = join(directory, "copy");
   const { client, http } = await start(t, dataDir);
@@ -69,7 +69,7 @@ async function checkFile(file: string, to: string): Promise<void> {
   assert.equal((await runCommand(["restore", file, to])).code, 2);
 }
 
-test("a command whose standard output is full says so in one line", async () => {
+test("a command reports in one line that its standard output is full", async () => {
   const launcher = ["sh", "-c", 'exec "$@" >/dev/full', "sh"];
   const { code, stderr } = await endOf(startCommand(["completion", "bash"], { launcher }));
   assert.equal(code, 1);

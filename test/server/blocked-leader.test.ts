@@ -1,4 +1,6 @@
-/** A leader whose event loop is blocked for longer than its lease, as by a large transaction. */
+/**
+ * Tests a leader whose event loop is blocked for longer than its lease, as by a large transaction.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";

@@ -1,4 +1,4 @@
-/** A client of a real cluster: three server processes on three nats-servers. */
+/** Tests clients against a real cluster of three nodes and three NATS servers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MongoClient } from "mongodb";
@@ -13,10 +13,10 @@ import { freePort, requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { until } from "../support/until.ts";
 
-/** The publisher is faster than the worker, and only this far ahead of it. */
+/** The publisher outpaces the worker, so its lead is limited to this many events. */
 const BACKLOG_MAX = 20;
 
-/** Cuts the leader off while calls are in progress: those to it alone fail, `write` succeeds. */
+/** Isolates the leader during calls. Calls pinned to it must fail, and `write` must succeed. */
 async function cutOff(
   leader: NodeProcess,
   relays: BrokerRelays,
@@ -38,7 +38,7 @@ async function cutOff(
   assert.match(await refused.text(), /cut off from the cluster/);
 }
 
-test("clients of a cluster go on when its leader is killed, paused or cut off", async (t) => {
+test("clients keep working when the leader is killed, paused or isolated", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const nats = await openNatsAccount(program);
@@ -104,7 +104,7 @@ test("clients of a cluster go on when its leader is killed, paused or cut off", 
   const { at: ledAt } = must((await cluster.leader(third)).roles.at(-1));
   t.diagnostic(`All clients worked ${Math.round(performance.now() - ledAt)} ms after the takeover`);
   assert.equal(await items.countDocuments(), 2);
-  // Now, because the relays end first: it would look for a server until its timeout.
+  // Close the driver before the relays, or it would search for a server until it times out.
   await mongo.close();
   over.abort();
   await publishing;

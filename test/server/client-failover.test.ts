@@ -1,4 +1,4 @@
-/** What a client of a cluster sees of a failover, with real processes. */
+/** Tests how clients behave during failovers between real server processes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -13,10 +13,10 @@ import type { Failover } from "../support/shared-failovers.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
 import { until } from "../support/until.ts";
 
-/** The cases with streams that the client does not read take part in the first two only. */
+/** The signal of each failover. Cases with unread streams only take part in the first two. */
 const signals = ["SIGKILL", "SIGKILL", "SIGTERM", "SIGKILL", "SIGTERM"] as const;
 
-/** Longer than any start of a server. */
+/** The retry period, which exceeds the startup time of any server. */
 const retryMs = 300_000;
 const patience = { retryMs, timeoutMs: retryMs };
 
@@ -25,10 +25,10 @@ interface Cluster {
   readonly failover: Failover;
 }
 
-/** Each has its own topic, bucket or key. */
+/** The test cases. They run concurrently, so each has its own topic, bucket or key. */
 const cases = new Map<string, (t: TestContext, cluster: Cluster) => Promise<void>>();
 
-/** Works with events through all failovers. */
+/** Publishes and handles events throughout all failovers. */
 async function workThrough(db: RemoteDatabase, topic: string, failover: Failover): Promise<void> {
   const handled = new Set<string>();
   const failed: unknown[] = [];
@@ -53,8 +53,8 @@ async function workThrough(db: RemoteDatabase, topic: string, failover: Failover
 }
 
 /**
- * One failover, while each of `steps` is repeated. The load begins only when all cases are ready,
- * and the server ends when `progress` has grown.
+ * Goes through one failover while repeating each of `steps`. The load starts once all cases are
+ * ready, and the server is stopped once `progress` has increased.
  */
 async function underLoad(
   failover: Failover,
@@ -81,7 +81,7 @@ cases.set("workers, publishing and reads go on", async (t, { turns, failover }) 
   const note = ({ message }: Error): void => void warnings.push(message);
   process.on("warning", note);
   t.after(() => process.off("warning", note));
-  // No other case uses this host name, so the warnings with it are those of this client.
+  // No other case uses this host name, so it identifies this client's warnings.
   const addresses = turns.addresses.map((address) => address.replace("127.0.0.1", "localhost"));
   await using db = await connect(addresses, patience);
   await workThrough(db, "direct", failover);
@@ -96,7 +96,7 @@ cases.set("they go on when all nodes forward to the leader", async (t, { turns, 
     nodes.map(({ address }) => address),
     patience,
   );
-  // Between two leaders a node takes connections and resets them.
+  // While there is no leader, a node accepts connections and then resets them.
   await workThrough(db, "forwarded", async (steps) => {
     const result = await failover(steps);
     for (const node of nodes) node.moveTo(Promise.resolve(turns.address));
@@ -119,7 +119,7 @@ cases.set("a subscription without a group goes on behind its last event", async 
   const seen: string[] = [];
   for await (const event of db.events.subscribe({ topic })) {
     seen.push(event.id);
-    // Most events are on their way to the loop when a server ends.
+    // Most events are in flight to the loop when a server stops.
     if (seen.length === 20 || seen.length === 140) {
       await cluster.failover({ meanwhile: () => event.ack() });
       await publish(60);
@@ -131,7 +131,9 @@ cases.set("a subscription without a group goes on behind its last event", async 
 
 const replayed = { topic: "replayed", count: 1_000 };
 
-/** Before the cases begin: their loads would run, and take processor time, all the while. */
+/**
+ * Publishes the events to replay. It runs first so that it does not compete with the other loads.
+ */
 async function publishForReplay({ addresses }: ServerTurns): Promise<void> {
   await using db = await connect(addresses, patience);
   const { topic, count } = replayed;
@@ -226,7 +228,7 @@ cases.set("transactions are applied once each", async (_t, { turns, failover }) 
   assert.equal(String(await db.keys.get("count")), String(done));
 });
 
-/** Clients of both libraries, which know the first server only. */
+/** An ioredis and a node-redis client, each configured with only the first server. */
 const redisClients = {
   ioredis: (address: string) => new Redis(`redis://${address}`, { lazyConnect: true }),
   "node-redis": (address: string) => createClient({ url: `redis://${address}` }),

@@ -1,4 +1,4 @@
-/** Clients of every protocol, as an operator lists and ends them. */
+/** Tests listing and disconnecting the clients of every protocol. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -9,11 +9,11 @@ import { until, untilEqual } from "../support/until.ts";
 import { listed, wholeServer } from "../support/whole-server.ts";
 import type { WholeServer } from "../support/whole-server.ts";
 
-/** Something that a client keeps open, for a user. */
+/** A connection or stream that a client keeps open. */
 interface Opened {
-  /** Fields of CLIENT LIST. */
+  /** The fields that CLIENT LIST is expected to show. */
   readonly shown: Readonly<Record<string, string>>;
-  /** Returns why it has ended, once it has. */
+  /** Returns the reason why it was closed, or undefined while it is open. */
   readonly ended: () => string | undefined;
 }
 
@@ -76,7 +76,7 @@ const kinds: Readonly<Record<string, Open>> = {
   }),
 };
 
-/** What else stays open. */
+/** Long-lived calls other than consumers. */
 const others: Readonly<Record<string, Open>> = {
   "stream of events to publish": overGrpc(["EventService", "PublishStream"], {}, {}),
   "transaction over gRPC": overGrpc(
@@ -94,7 +94,7 @@ const others: Readonly<Record<string, Open>> = {
 };
 
 async function fixture(t: TestContext) {
-  // In real time ages grow, and an exclusive transaction ends after a second without a command.
+  // In real time, ages would vary and an idle exclusive transaction would end after a second.
   const clock = new SimulatedClock(Date.now());
   const server = await wholeServer(t, {}, clock);
   const admin = await server.administer();
@@ -112,7 +112,7 @@ async function fixture(t: TestContext) {
     await until(() => find(opened.shown), { explain: () => JSON.stringify(opened.shown) });
     return opened;
   };
-  /** One after another: they are looked for over one connection. */
+  /** Opens the clients sequentially, because they are all looked up over one connection. */
   const openAll = async (all: readonly Open[]) => {
     const opened: Opened[] = [];
     for (const kind of all) opened.push(await open(kind));
@@ -129,7 +129,7 @@ async function stats({ http }: WholeServer) {
   return { eventsInFlight: gauge("events_in_flight"), deadLetters: gauge("dead_letters") };
 }
 
-test("CLIENT LIST and KILL on the admin port are about clients of every protocol", async (t) => {
+test("CLIENT LIST and KILL on the admin port cover clients of every protocol", async (t) => {
   const { admin, open, find } = await fixture(t);
   for (const [name, kind] of Object.entries({ ...kinds, ...others })) {
     const opened = await open(kind);
@@ -160,14 +160,14 @@ for (const [change, command] of Object.entries(changes)) {
   });
 }
 
-test("what HTTP and gRPC have open ends when their user is switched off", async (t) => {
+test("open HTTP and gRPC calls end when their user is disabled", async (t) => {
   const { clock, admin, openAll } = await fixture(t);
   const wanted = Object.entries({ ...kinds, ...others }).filter(([name]) => {
     return !/RESP|TAKE/.test(name);
   });
   const opened = await openAll(wanted.map(([, kind]) => kind));
   await admin.check("ACL SETUSER bob off", "+OK\r\n");
-  // A query gets a moment to be answered: it may be the one that has changed its own user.
+  // Queries get a short grace period, because a query may have changed its own user.
   await clock.advance(1_000);
   for (const [at, { ended }] of opened.entries()) {
     await until(() => ended() !== undefined, { explain: () => `No end of ${wanted[at]?.[0]}` });
@@ -185,7 +185,7 @@ test("rules that do not concern a consumer leave it alone", async (t) => {
   }
 });
 
-test("a worker of connect() goes on when other rules of its user change", async (t) => {
+test("a worker from connect() keeps running when unrelated rules of its user change", async (t) => {
   const { server, admin } = await fixture(t);
   const db = await connect(server.grpc, { username: "bob", password: "x" });
   t.after(() => db.close());
@@ -202,7 +202,7 @@ test("a worker of connect() goes on when other rules of its user change", async 
   assert.deepEqual({ eventsInFlight, deadLetters }, { eventsInFlight: 0, deadLetters: 0 });
 });
 
-test("events of a client that was ended go to another one", async (t) => {
+test("the events of a killed client go to another client", async (t) => {
   const { server, admin, open, find } = await fixture(t);
   const opened = await open(kinds["subscription over gRPC"] as Open);
   const worker = await server.connect();
@@ -214,7 +214,7 @@ test("events of a client that was ended go to another one", async (t) => {
   const { id } = (await find(opened.shown)) ?? {};
   await admin.check(`CLIENT KILL ID ${id}`, ":1\r\n");
   worker.ask("EVENT.TAKE jobs GROUP w BLOCK 0");
-  // One of them was in work, and waits for its next attempt.
+  // One of the events was in progress, so it waits for its next attempt.
   await worker.match(/\r\n:1\r\n\*16\r\n[^]*\r\n[ab]\r\n/);
 });
 
@@ -261,7 +261,7 @@ test("a transaction is run again when the rules of its user were changed", async
   await client.check("EXISTS h", ":0\r\n");
 });
 
-test("BEGIN EXCLUSIVE shows who holds up whom, and the log tells of its limit", async (t) => {
+test("BEGIN EXCLUSIVE shows which clients it blocks, and its timeout is logged", async (t) => {
   const { server, clock, admin } = await fixture(t);
   const holder = await server.connect();
   const writer = await server.connect();
@@ -286,7 +286,7 @@ test("BEGIN EXCLUSIVE shows who holds up whom, and the log tells of its limit", 
   ]);
   admin.ask("INFO clients");
   await admin.match(/blocked_clients:3\r\n/);
-  // PING keeps a connection alive, and no transaction.
+  // PING keeps the connection alive but does not extend the transaction.
   for (let pings = 0; pings < 5; pings++) {
     await holder.check("PING", "+PONG\r\n");
     assert.equal(writer.received, "");
@@ -319,11 +319,11 @@ test("an exclusive transaction of connect() is shown, and ended, like one of RES
       const [holder] = (await listed(admin, "PROTOCOL grpc")).filter(({ tx: state }) => {
         return state === "exclusive";
       });
-      // Long enough for the slow log.
+      // Wait long enough for the transaction to appear in the slow log.
       await clock.advance(20);
       await admin.check(`CLIENT KILL ID ${holder?.["id"]}`, ":1\r\n");
       await client.expect("+OK\r\n");
-      // Otherwise it would hold up the question whether the first one was committed.
+      // Roll back, or this transaction would block the check of whether the first one committed.
       await client.check("ROLLBACK", "+OK\r\n");
     },
     { exclusive: true, tries: 1 },
@@ -334,7 +334,7 @@ test("an exclusive transaction of connect() is shown, and ended, like one of RES
   await admin.match(/BEGIN\r\n\$9\r\nEXCLUSIVE\r\n/);
 });
 
-test("CLIENT PAUSE on the admin port lets writes of every protocol wait", async (t) => {
+test("CLIENT PAUSE on the admin port blocks writes of every protocol", async (t) => {
   const { server, clock, admin } = await fixture(t);
   await admin.check("CLIENT PAUSE 60000 WRITE", "+OK\r\n");
   const grpc = new GrpcCaller(server.grpc);
@@ -350,7 +350,7 @@ test("CLIENT PAUSE on the admin port lets writes of every protocol wait", async 
   const read = await fetch(`${server.http}/api/v1/topics`);
   assert.equal(read.status, 200);
   await grpc.call("TopicService", "ListTopics");
-  // All three writes have arrived.
+  // Wait until all three writes have arrived.
   await until(async () => {
     const commands = (await listed(admin)).map(({ cmd }) => cmd);
     return ["set", "POST:/write", "ConfigureTopic"].every((each) => commands.includes(each));

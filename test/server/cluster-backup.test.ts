@@ -21,9 +21,9 @@ import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
 import { until } from "../support/until.ts";
 
-/** Small, so that rows and points are in files, and the log is trimmed behind them. */
+/** Small sizes force rows and points into files, so that the log gets trimmed. */
 const small = ["--memtable-size", "64kB", "--series-head-size", "64kB", "--log-keep", "20MB"];
-/** The backups are of a database that is being written to, but not of a large one. */
+/** Writes are throttled, so that the database changes during backups but stays small. */
 const WRITE_PAUSE_MS = 10;
 const points = 5_000;
 const value = "v".repeat(2_000);
@@ -37,7 +37,7 @@ async function query(node: NodeProcess, q: string): Promise<string> {
   return (await fetch(url, { method: "POST" })).text();
 }
 
-/** Counts, together with a key for each number, until it is stopped. */
+/** Increments a counter and writes a key for each value, until it is stopped. */
 function keepWriting(link: RespLink) {
   const writer = { count: 0, isStopped: false };
   const done = (async () => {
@@ -50,7 +50,7 @@ function keepWriting(link: RespLink) {
   return Object.assign(writer, { done });
 }
 
-/** The count in the backups, opened as a database that stands alone. */
+/** Restores the backups as a standalone database and returns the counter. */
 async function countIn(files: readonly string[], to: string): Promise<number> {
   await restoreFiles(files, { to });
   const db = await open(to);
@@ -64,7 +64,7 @@ async function countIn(files: readonly string[], to: string): Promise<number> {
   }
 }
 
-/** The servers are then like new ones. */
+/** Deletes all streams, which resets the NATS servers to an empty state. */
 async function deleteStreams(nats: NatsAccount): Promise<void> {
   const connection = await connectNats(nats.addresses, patient);
   const { streams } = await jetstreamManager(connection, { timeout: 60_000 });
@@ -72,7 +72,7 @@ async function deleteStreams(nats: NatsAccount): Promise<void> {
   await connection.close();
 }
 
-test("any node backs a cluster up, which is restored with another size", async (t) => {
+test("any node can back up a cluster, which can be restored with a different size", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-cluster-backup-"));
@@ -123,7 +123,7 @@ test("any node backs a cluster up, which is restored with another size", async (
   }
   const second = must(restored[1]);
   const counted = new RegExp(`,${points}\\]`);
-  // Its own rows answer, once it has copied them.
+  // The node serves stale reads from its local rows once it has copied them.
   const stale = second.url("/query?db=db&stale=true&q=SELECT+count(v)+FROM+m");
   await until(async () => {
     const nodes = (await second.view())?.nodes ?? [];

@@ -1,4 +1,4 @@
-/** Two databases on one NATS account. */
+/** Tests two clusters that share one NATS account. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { jetstreamManager } from "@nats-io/jetstream";
@@ -16,13 +16,13 @@ test("clusters with different names share no stream and no subject", async (t) =
   const observer = await connectNats(nats.addresses, patient);
   t.after(() => observer.close());
   const seen = new Set<string>();
-  // Not ">": a request to a node that is not there would have a subscriber, and time out.
+  // Avoid ">", or requests to absent nodes would find a subscriber and time out.
   const subscriptions = ["cronosdb.>", "_INBOX.>", "cronosdb-staging.log.*"].map((pattern) => {
     return observer.subscribe(pattern, { callback: (_, { subject }) => void seen.add(subject) });
   });
   await observer.flush();
 
-  // The same node id, which one cluster would refuse.
+  // Both nodes use the same id, which a single cluster would reject.
   const flags = ["--cluster", nats.addresses.join(","), "--node-id", "n1"];
   const { client: staging } = await startNode(t, [...flags, "--cluster-name", "staging"]);
   await staging.check("SET key staging", "+OK\r\n");

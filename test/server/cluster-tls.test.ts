@@ -1,4 +1,4 @@
-/** A node whose NATS servers speak only TLS, and only with clients that have a certificate. */
+/** Tests a node whose NATS servers require TLS and a client certificate. */
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ import { anyPorts } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { runCommand, ServerProcess } from "../support/server-process.ts";
 
-test("a node shows its certificate to NATS servers, and speaks to no others", async (t) => {
+test("a node presents its certificate to NATS and rejects untrusted servers", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const authority = new Authority();
@@ -39,7 +39,7 @@ test("a node shows its certificate to NATS servers, and speaks to no others", as
 
   const node = await ServerProcess.start(dataDir, whole);
   t.after(() => node.stop("SIGKILL"));
-  // It is ready as a follower already, and its takeover closes the connections.
+  // The node is ready while still a follower, but becoming the leader closes its connections.
   await node.logged("Node is leading", "ever");
   const answer = await fetch(node.url("/api/v1/stats"));
   assert.equal(answer.status, 200);
@@ -48,7 +48,7 @@ test("a node shows its certificate to NATS servers, and speaks to no others", as
   assert.doesNotMatch(end.stderr, /cannot be reached/);
 });
 
-test("connectNats() does not speak plain text when TLS is asked for", async (t) => {
+test("connectNats() does not fall back to plain text when TLS is requested", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const nats = await openNatsAccount(program);

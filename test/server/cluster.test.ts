@@ -1,4 +1,4 @@
-/** Three server processes on three nats-servers, as an operator starts them. */
+/** Tests a real cluster of three server processes and three NATS servers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "../../src/client/connect.ts";
@@ -12,11 +12,11 @@ import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
 import { until, untilEqual } from "../support/until.ts";
 
-/** Small, so that rows are written to disk and the log is trimmed behind them. */
+/** Small sizes force rows to disk, so that the log gets trimmed. */
 const small = ["--memtable-size", "64kB", "--series-head-size", "64kB"];
 const points = 2_000;
 
-/** Points of ten series. */
+/** Writes points to ten series. */
 async function writePoints(node: NodeProcess): Promise<void> {
   const created = await fetch(node.url("/query?q=CREATE+DATABASE+db"), { method: "POST" });
   assert.equal(created.status, 200);
@@ -34,7 +34,7 @@ async function countPoints(node: NodeProcess, more = ""): Promise<unknown> {
   return results[0]?.series?.[0]?.values[0]?.[1];
 }
 
-/** Writes until the log does not begin with its first record any more. */
+/** Writes until the start of the log has been trimmed. */
 async function trimLog(node: NodeProcess, connection: RespConnection): Promise<void> {
   const large = "x".repeat(8_000);
   await until(async () => {
@@ -48,7 +48,7 @@ async function trimLog(node: NodeProcess, connection: RespConnection): Promise<v
   });
 }
 
-test("another process goes on when the one that leads is killed or paused", async (t) => {
+test("another node takes over when the leader is killed or paused", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const flags = [...small, ...failoverFlags];
@@ -68,10 +68,10 @@ test("another process goes on when the one that leads is killed or paused", asyn
   const session = (await page.ask("GET /session")).json();
   assert.deepEqual([session["node"], session["expiresAt"]], [follower.name, expiresAt]);
   assert.equal(await page.status("POST /api/v1/topics/t/pause"), 200);
-  // While all nodes are there: the log is kept for one that has nothing on disk yet.
+  // Trim while all nodes are up, because the log is retained for a node with nothing on disk.
   await trimLog(first, toFirst);
   await first.stop("SIGKILL");
-  // It comes back with nothing, and has to copy what the log does not have any more.
+  // The node returns with an empty disk and must copy the rows that were trimmed from the log.
   await first.loseDisk();
 
   const second = await cluster.leader();
@@ -88,13 +88,13 @@ test("another process goes on when the one that leads is killed or paused", asyn
   const toThird = await third.connect();
   toThird.ask("GET k", "SET k new");
   await toThird.expect("$3\r\nold\r\n+OK\r\n");
-  // It is in the socket before the process goes on.
+  // The command is already in the socket when the process resumes.
   toSecond.ask("GET k");
   second.signal("SIGCONT");
   await toSecond.closed;
   assert.match(toSecond.received, /^(-TRYAGAIN .*\r\n)?$/);
 
-  // It starts only now, so that it has not led before it is the last one.
+  // Start this node only now, so that it cannot become the leader until it is the last one.
   await first.start();
   await cluster.until(() => first.role === "following");
   assert.deepEqual(
@@ -114,7 +114,7 @@ test("another process goes on when the one that leads is killed or paused", asyn
   assert.equal(await countPoints(last), points);
 });
 
-test("a node that follows passes on what it may not answer", async (t) => {
+test("a follower forwards the requests that it cannot serve", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const cluster = await ServerCluster.start(await openNatsAccount(program), { flags: steadyFlags });
@@ -122,7 +122,7 @@ test("a node that follows passes on what it may not answer", async (t) => {
   const leader = await cluster.settled();
   const [follower] = cluster.followers(leader) as [NodeProcess];
 
-  // A second node of this name would be in the way of the first.
+  // A second node with the same name would interfere with the first.
   const servers = cluster.nats.addresses.join(",");
   const place = ["--data-dir", `${cluster.directory}/twice`, "--resp-addr", ":0"];
   const off = ["--grpc-addr", "off", "--http-addr", "off"];
@@ -131,17 +131,17 @@ test("a node that follows passes on what it may not answer", async (t) => {
   assert.equal(refused.code, 2);
   assert.match(refused.stderr, /^cronosdb: Node n\d is already running: .*--node-id\n$/m);
 
-  // A connection goes on in the state that it was given.
+  // A connection keeps its state when it is forwarded.
   const moving = await follower.connect();
   moving.ask("CLIENT SETNAME me", "PING", "SET k 1", "CLIENT GETNAME", "GET k");
   await moving.expect("+OK\r\n+PONG\r\n+OK\r\n$2\r\nme\r\n$1\r\n1\r\n");
   moving.ask("WAIT 2 60000");
   await moving.expect(":2\r\n");
 
-  // What may be old is read here; clients of Redis Cluster are sent to the other node.
+  // Stale reads are served locally, and Redis Cluster clients are redirected to the leader.
   const reading = await follower.connect();
   await reading.check("READONLY", "+OK\r\n");
-  // The follower has the record, but shows a new state only for a share of its time.
+  // The follower has the record, but limits how often it refreshes its visible state.
   await until(async () => {
     reading.ask("DBSIZE");
     return (await reading.line()) === ":1";
@@ -168,14 +168,14 @@ test("a node that follows passes on what it may not answer", async (t) => {
   await events.return?.();
   await db.close();
 
-  // The stream of events over HTTP, too.
+  // The HTTP event stream is forwarded too.
   const abort = new AbortController();
   const url = follower.url("/api/v1/topics/t/subscribe?group=h");
   const stream = await fetch(url, { signal: abort.signal });
   assert.equal(stream.status, 200, await (stream.status === 200 ? "" : stream.text()));
   abort.abort();
 
-  // A change of the leader closes connections, and new ones wait for its end.
+  // A leader change closes connections, and new connections wait until it is complete.
   const others = cluster.followers(leader);
   const ending = leader.stop();
   await cluster.until(() => others.some(({ role = "following" }) => role !== "following"));

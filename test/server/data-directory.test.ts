@@ -1,4 +1,4 @@
-/** A data directory is open once at a time, wherever the servers run; and its copy is another. */
+/** Only one process can open a data directory, even across containers. A copy is independent. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -18,7 +18,7 @@ function directoryFor(t: TestContext): string {
   return join(parent, "data");
 }
 
-/** Starts a program where it is process 1, as in a container; undefined if the kernel refuses. */
+/** Returns a launcher that runs a program as process 1, or undefined if the kernel forbids it. */
 function containerLauncher(t: TestContext): readonly string[] | undefined {
   const flags = ["--pid", "--fork", "--mount-proc", "--kill-child"];
   const asRoot = ["unshare", ...flags];
@@ -33,7 +33,7 @@ function containerLauncher(t: TestContext): readonly string[] | undefined {
   return undefined;
 }
 
-test("the second server of a directory is refused, in another container too", async (t) => {
+test("a second server on the same directory is refused, even in another container", async (t) => {
   const container = containerLauncher(t);
   if (container === undefined) return;
   const cases = [
@@ -50,7 +50,7 @@ test("the second server of a directory is refused, in another container too", as
       return true;
     });
     await running.stop("SIGKILL");
-    // What a killed one leaves does not hinder the next.
+    // The lock of a killed server does not block the next server.
     await (await ServerProcess.start(directory, [], { launcher: second })).stop("SIGKILL");
   }
 });

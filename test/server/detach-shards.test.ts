@@ -19,16 +19,18 @@ import { until } from "../support/until.ts";
 
 const accounts = Array.from({ length: 20 }, (_, n) => `account:${n}`);
 const BALANCE = 1_000;
-/** Of each client between its transfers: some are always in progress, and the cores stay free. */
+/**
+ * The pause between a client's transfers, which keeps some in flight without saturating the CPU.
+ */
 const PAUSE_MS = 20;
 
-/** A connection that ends with its first failure, and rejects what is not answered then. */
+/** Opens a connection that does not reconnect, and rejects pending commands when it fails. */
 function connectTo(node: NodeProcess): Redis {
   const options = { retryStrategy: () => null, enableReadyCheck: false };
   return new Redis(node.ports.resp, "127.0.0.1", options).on("error", () => {});
 }
 
-/** Transfers through one node, until they are ended. Each counts itself, also in documents. */
+/** Runs transfers through one node until stopped. Each is counted in keys and in documents. */
 async function transfers(node: NodeProcess) {
   const clients = Array.from({ length: 4 }, () => connectTo(node));
   await must(clients[0]).mset(accounts.flatMap((account) => [account, BALANCE]));
@@ -54,7 +56,7 @@ async function transfers(node: NodeProcess) {
   };
   const running = Promise.all(clients.map((_, at) => run(at)));
   return {
-    /** Resolves with how many are acknowledged, when that is some more than now. */
+    /** Waits for 30 more acknowledged transfers and returns the total. */
     async more(): Promise<number> {
       const wanted = done + 30;
       await Promise.race([until(() => done >= wanted, { explain: () => node.log }), running]);
@@ -73,10 +75,10 @@ function unlessUnexpected(error: unknown): undefined {
   return undefined;
 }
 
-test("a node with shards is detached and backed up with whole transactions", async (t) => {
+test("detaching and backing up a sharded node preserves transaction atomicity", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  // With a name, which the shards, the stop and --detach must all use to find the logs.
+  // Name the cluster, to check that shards, shutdown and --detach all use it to find the logs.
   const flags = [...twoShards, ...failoverFlags, "--cluster-name=bank"];
   // The first node stops without its NATS servers, and then waits for several timeouts in a row.
   const optionsOf = async (name: string) => {

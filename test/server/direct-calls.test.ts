@@ -1,4 +1,4 @@
-/** connect() with a server of several processes, behind a proxy. */
+/** Tests connect() with a multi-process server behind a proxy. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
@@ -12,17 +12,17 @@ import { shardedServers } from "../support/sharded-server.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
 import { until } from "../support/until.ts";
 
-/** It has a slot of shard 1. */
+/** This key hashes to a slot of shard 1. */
 const key = "{a}count";
 const flags = ["--processes", "2", "--balancer", "new"];
 
-test("calls and workers change to their shard's process, in order and once", async (t) => {
+test("calls and workers switch to their shard's process without reordering or duplicates", async (t) => {
   const server = await shardedServers(t).start(flags);
   await server.logged("All keys are on their shards", "ever");
   const proxy = await TcpRelay.to(t, must(server.ready.grpc));
   const db = await connect(proxy.address);
   t.after(() => db.close());
-  // They go to the shards in turn.
+  // New buckets are assigned to the shards round-robin.
   for (const name of ["first", "done", "third"]) await db.bucket(name).insert({});
   await db.events.configureTopic("jobs", { partitions: 1 });
 
@@ -57,7 +57,7 @@ test("calls and workers change to their shard's process, in order and once", asy
     Array.from({ length: count }, (_, id) => `${id} 1`),
   );
 
-  // Without a way to the owner's next process, calls are forwarded.
+  // If the owner's new process is unreachable, calls are forwarded instead.
   proxy.refuse();
   const ready = server.logged('"shard":1,"process"');
   process.kill(must(owner), "SIGKILL");

@@ -1,4 +1,4 @@
-/** connect() with a cluster whose nodes do not store all shards. */
+/** Tests connect() with a cluster whose nodes do not store all shards. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";

@@ -1,4 +1,4 @@
-/** The diagnoses under "Emergencies" in docs/operations/cluster.md, step by step. */
+/** Follows the procedures under "Emergencies" in docs/operations/cluster.md step by step. */
 import assert from "node:assert/strict";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ import { until } from "../support/until.ts";
 
 const portOf = (address: string): number => Number(address.split(":").at(-1));
 
-/** Three nodes on three brokers, of which the first can be cut off from the others. */
+/** Starts three nodes on three brokers. The first broker can be isolated from the others. */
 async function clusterWithLinks(t: TestContext, program: string) {
   const nowhere = await NetworkLink.to(0);
   nowhere.state = "refused";
@@ -35,7 +35,7 @@ async function clusterWithLinks(t: TestContext, program: string) {
   const between = { route, advertised: nowhere.address };
   const nats = await NatsCluster.start(program, { between });
   const [own = "", ...others] = nats.addresses;
-  // The first node reaches the other brokers only later, so that its own is the first broker.
+  // Block the other brokers initially, so that the first node connects to the first broker.
   const toOthers = await Promise.all(others.map((address) => NetworkLink.to(portOf(address))));
   for (const link of toOthers) link.state = "refused";
   const servers = [own, ...toOthers.map(({ address }) => address)];
@@ -52,7 +52,7 @@ async function clusterWithLinks(t: TestContext, program: string) {
   return { cluster, own, others, setFirst };
 }
 
-/** The lines of `cluster status`, when they match. Every attempt must show a status. */
+/** Polls `cluster status` until its output matches. Every attempt must return a status. */
 async function statusWith(node: NodeProcess, ...wanted: readonly RegExp[]): Promise<string> {
   let last = "";
   const probe = async () => {
@@ -62,7 +62,7 @@ async function statusWith(node: NodeProcess, ...wanted: readonly RegExp[]): Prom
   return until(probe, { explain: () => `${last}\n${node.log}` });
 }
 
-/** The findings that report a server as failed, without the words after the names. */
+/** Returns the names of the NATS servers that the status reports as failed. */
 function blamed(status: string): string {
   const names = /^NATS server (.*?) (?:cannot be reached|runs, but|is missing records)/gm;
   return Array.from(status.matchAll(names), ([, named]) => named).join(", ");
@@ -146,7 +146,7 @@ test("verify names a node with a changed row, until it has been copied again", a
   await until(async () => (await leader.view())?.differing?.length === 0);
 });
 
-/** Through the store, so that its checksums stay valid. */
+/** Changes a value through the store's API, so that its checksums stay valid. */
 async function changeValue(directory: string, from: string, to: string): Promise<void> {
   const base = await openFileTree(new RealDisk(), join(directory, "store"), { warn: () => {} });
   try {

@@ -1,6 +1,6 @@
 /**
- * Subscriptions as a web page has them: an EventSource, which connects again by itself and sends
- * the last id it got. Node has the one of browsers behind a flag, so it is a process of its own.
+ * Tests subscriptions through an EventSource, which reconnects automatically and sends its last
+ * event id. Node only has EventSource behind a flag, so the client runs in a child process.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -18,14 +18,14 @@ import { TcpRelay } from "../support/tcp-relay.ts";
 const manual = readFileSync(join(projectRoot, "docs/guides/http.md"), "utf8");
 const [, page = ""] = /^```js page\n([^]*?)^```$/m.exec(manual) ?? [];
 
-/** Says more about its connection; and waiting to connect again does not keep a process alive. */
+/** Extra code that logs the connection state and keeps the process alive while it reconnects. */
 const more = `
 source.onopen = () => console.log("open");
 source.onerror = () => console.log(source.readyState === source.CLOSED ? "closed" : "lost");
 setInterval(() => {}, 1000);
 `;
 
-/** Opens the page with a longer query; the result gives the next lines that it prints. */
+/** Runs the page with extra query parameters, and returns a function that reads its output. */
 function openPage(
   t: TestContext,
   address: string,
@@ -69,7 +69,7 @@ test("a page that loses the server gets each event once, whenever it fired", asy
   assert.deepEqual([await all(1), await latest(1)], [["lost"], ["lost"]]);
   server = await restarted;
   await publish(server, ["d", "e"]);
-  // The second page had no event yet: it got its first position at the start.
+  // The second page has seen no event yet, so it resumes from its initial position.
   for (const next of [all, latest]) {
     const printed = (await next(3)).filter((line) => line !== "lost");
     if (printed.length < 3) printed.push(...(await next(3 - printed.length)));

@@ -1,6 +1,7 @@
 /**
- * The disk refuses the page that LMDB ends a commit with. LMDB answers no write after that, yet the
- * server reads, says that it is not ready, stops on request, and goes on when the disk is well.
+ * Fails the write of the meta page that ends an LMDB commit, after which LMDB completes no writes.
+ * The server must still serve reads, report that it is not ready, stop on request, and recover with
+ * the disk.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -15,7 +16,7 @@ import { untilEqual } from "../support/until.ts";
 
 const value = "x".repeat(10_000);
 
-test("a server whose store fails is not ready, and goes on when it works again", async (t) => {
+test("a server whose store fails is not ready, and recovers when the store works again", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-failing-"));
   const running: ServerProcess[] = [];
   t.after(async () => {

@@ -1,4 +1,4 @@
-/** A broker that is full, because the log is kept for a node that is missing. */
+/** Tests brokers that fill up because the log is retained for a missing node. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -16,7 +16,7 @@ import { until } from "../support/until.ts";
 
 const MB = 2 ** 20;
 
-test("a full broker is trimmed, while reads go on", async (t) => {
+test("a full broker is trimmed while reads continue", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const broker = await startBroker(t, { program, storeMax: "24MB" });
@@ -45,7 +45,7 @@ test("a full broker is trimmed, while reads go on", async (t) => {
       return isStored;
     });
   }
-  // How often it is full depends on how fast the node flushes; log-room.test.ts has the rest.
+  // The number of refusals depends on flush speed. log-room.test.ts covers the details.
   assert.ok(refused.size > 0);
   await server.logged("The NATS servers are full, with 2", "ever");
 
@@ -58,7 +58,7 @@ test("three brokers never get full, also without their monitoring ports", async 
   if (program === undefined) return;
   const nats = await NatsCluster.start(program, { storeMax: "24MB" });
   t.after(() => nats.stop());
-  // The log is kept because the node has never heard of another one.
+  // The log is retained because the node has never seen another node.
   const flags = [`--cluster=${nats.addresses.join()}`, "--node-id=n1", "--memtable-size=1MB"];
   const { server } = await startNode(t, flags);
   const client = createClient({ url: `redis://${server.ready.resp ?? ""}` });
@@ -71,7 +71,7 @@ test("three brokers never get full, also without their monitoring ports", async 
   for (const name of nats.serverNames) assert.doesNotMatch(await nats.log(name), /limits exceeded/);
 });
 
-/** A node with two shards, which keeps their logs because it has never heard of another node. */
+/** Starts a two-shard node, which retains both logs because it has never seen another node. */
 async function twoLogs(t: TestContext, flags: readonly string[]) {
   const own = ["--node-id=n1", "--memtable-size=1MB", ...twoShards];
   const { server } = await startNode(t, [...flags, ...own]);
@@ -80,7 +80,7 @@ async function twoLogs(t: TestContext, flags: readonly string[]) {
   client.on("error", () => {});
   t.after(() => client.destroy());
   await client.connect();
-  // Slots 3300 and 15495.
+  // The keys "b" and "a" hash to slots 3300 and 15495.
   const set = (shard: number) => client.set(shard === 0 ? "b" : "a", "x".repeat(MB / 4));
   return { server, set };
 }
@@ -97,7 +97,7 @@ test("with a known limit no write is refused, whichever shard's log has the spac
   assert.doesNotMatch(stderr, /are full/);
 });
 
-test("at an unknown limit, a refused shard has the log of an idle one trimmed", async (t) => {
+test("with an unknown limit, a refused write causes an idle shard's log to be trimmed", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const settings = accountWith("max_file: 32MB", withoutAccountInfo);

@@ -1,7 +1,6 @@
 /**
- * A server on a small disk of its own, filled by what clients write: it refuses writes in time,
- * says so wherever one looks, and deleting makes room; started on the full disk, too. Reads do not
- * fill it.
+ * Fills a server's small disk with client writes. The server must refuse writes in time, report
+ * that state everywhere, and free space on deletes, even after a restart. Reads must use no space.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -25,7 +24,7 @@ async function start(dataDir: string): Promise<ServerProcess> {
   return server;
 }
 
-/** A directory with 32 MB of space; undefined, and the test skipped, where one may not mount. */
+/** Mounts a 32 MB directory. Skips the test and returns undefined if mounting is not allowed. */
 async function smallDisk(t: TestContext): Promise<string | undefined> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-full-"));
   const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=32m", "tmpfs", directory]);
@@ -47,7 +46,7 @@ async function connect(server: ServerProcess) {
 }
 type Client = Awaited<ReturnType<typeof connect>>;
 
-/** Sets keys until that is refused; returns how many there are. */
+/** Sets keys until a write is refused, and returns their number. */
 async function fill(client: Client, prefix: string): Promise<number> {
   for (let count = 0; ; count++) {
     try {
@@ -63,7 +62,7 @@ async function writable(client: Client): Promise<void> {
   await untilEqual(() => client.set("probe", value).catch(String), "OK");
 }
 
-/** What health, INFO and metrics say, which must be the same. */
+/** Returns the read-only state, and asserts that health, INFO and metrics agree on it. */
 async function isReadOnly(server: ServerProcess, client: Client): Promise<boolean> {
   const ready = await fetch(server.url("/health/ready"));
   const metrics = await (await fetch(server.url("/metrics"))).text();
@@ -76,7 +75,7 @@ async function isReadOnly(server: ServerProcess, client: Client): Promise<boolea
   return answers[0] === true;
 }
 
-test("a server that filled its disk takes deletions, and writes again after them", async (t) => {
+test("a server with a full disk accepts deletes, and then accepts writes again", async (t) => {
   const disk = await smallDisk(t);
   if (disk === undefined) return;
   const dataDir = join(disk, "data");
@@ -87,7 +86,7 @@ test("a server that filled its disk takes deletions, and writes again after them
   assert.ok(count * value.length > 20_000_000, `${count} values fit`);
   const taken = await client.sendCommand(["EVENT.TAKE", "t", "GROUP", "new", "BLOCK", "0"]);
   assert.match(JSON.stringify(taken), /due/);
-  // It looks at the disk again and again, and must not change its mind in between.
+  // The server rechecks the disk periodically, and its state must not flap.
   for (let look = 0; look < 10; look++) {
     assert.equal(await isReadOnly(server, client), true);
     await scenarioPause(100);
@@ -105,7 +104,7 @@ test("a server that filled its disk takes deletions, and writes again after them
   client.destroy();
   await server.stop("SIGKILL");
 
-  // Now others take the rest: not a byte is left.
+  // Another program now uses up all the remaining space.
   await writeFile(join(disk, "others"), Buffer.alloc(32_000_000)).catch(() => {});
   assert.equal((await runCommand(["inspect", dataDir])).code, 0);
   server = await start(dataDir);

@@ -1,6 +1,6 @@
 /**
- * What keeps one query of time series from hurting other clients, on a real server: limits, KILL
- * QUERY, and that other requests are answered while everything is read.
+ * Tests the protections against an expensive time-series query on a real server: limits, KILL
+ * QUERY, and responsiveness during a full scan.
  */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -16,7 +16,7 @@ import { until } from "../support/until.ts";
 const pointCount = 200_000;
 const perBody = 20_000;
 const hostCount = 100;
-/** Reads all points, each by itself. */
+/** A query that has to decode every point. */
 const everything = "SELECT mean(v), max(v), stddev(v) FROM m WHERE v > 0 GROUP BY h";
 
 let directory: string;
@@ -49,7 +49,7 @@ async function ask(statement: string): Promise<string> {
   return response.text();
 }
 
-/** Times are those of the server's processor: they do not depend on the load of the machine. */
+/** Returns the server's processor time, which does not depend on the machine's load. */
 function serverMs(): number {
   return processorMsOf(server.pid);
 }
@@ -62,12 +62,12 @@ test("GROUP BY time(1ns) from the epoch on is refused at once", async () => {
     times.push(serverMs() - started);
     assert.match(answer, /max-select-buckets limit exceeded: \(\d+\/1000000\)/);
   }
-  // The shortest: work of the server in the background must not count.
+  // Take the minimum, to exclude the server's background work.
   const took = Math.min(...times);
   assert.ok(took < 100, `it took ${took} ms`);
 });
 
-test("rows of an answer and values that a function holds are limited", async () => {
+test("response rows and the values that a function buffers are limited", async () => {
   assert.match(await ask("SELECT v FROM m"), /max-select-rows limit exceeded: \(\d+\/100000\)/);
   const median = await ask("SELECT median(v) FROM m WHERE v > 0");
   assert.match(median, /max-select-values limit exceeded: \(\d+\/150000\)/);
@@ -84,12 +84,12 @@ test("KILL QUERY ends a query within a second", async () => {
   assert.ok(serverMs() - started < 1000);
 });
 
-test("other requests are answered while a query reads everything", async (context) => {
+test("other requests are served during a full scan", async (context) => {
   const heavy = (async () => {
     for (let n = 0; n < 8; n++) assert.ok(!(await ask(everything)).includes("error"));
     return true;
   })();
-  // TORTURE=1 is for a machine that does nothing else.
+  // Torture runs have the machine to themselves, so they can measure elapsed time.
   const now = isTorture ? () => performance.now() : serverMs;
   const pings: number[] = [];
   const queries: number[] = [];
@@ -109,7 +109,7 @@ test("other requests are answered while a query reads everything", async (contex
   assert.ok(p99 < (isTorture ? 50 : 2000), `p99 is ${p99} ms`);
 });
 
-/** The time that this part of the requests did not take longer than, ms. */
+/** Returns the given quantile of the times, in milliseconds. */
 function part(times: readonly number[], share: number): number {
   const sorted = times.toSorted((a, b) => a - b);
   return Math.round((sorted[Math.floor(sorted.length * share)] ?? 0) * 10) / 10;

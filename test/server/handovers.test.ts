@@ -19,7 +19,7 @@ import { settledShards, twoShards } from "../support/settled-shards.ts";
 const auth = { username: "ann", password: "a long password" };
 const PAUSE_MS = 30;
 
-/** Checks its own result. It gets the numbers from 1. */
+/** One client operation that checks its own result. `count` starts at 1. */
 type Step = (count: number) => Promise<void>;
 
 async function startCluster(t: TestContext, program: string, hasTls: boolean) {

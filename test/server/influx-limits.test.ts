@@ -1,4 +1,4 @@
-/** What the routes of InfluxDB do with bodies that are too large or broken, and slow readers. */
+/** Tests the InfluxDB routes with oversized or malformed bodies, and with slow readers. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -17,7 +17,7 @@ import { until } from "../support/until.ts";
 const bodyBytesMax = 25_000_000;
 const pointCount = 100_000;
 const perBody = 20_000;
-/** Rows of some 150 MB. */
+/** A query whose response has about 150 MB. */
 const large = Array.from({ length: 40 }, () => "SELECT v FROM m").join(";");
 
 let directory: string;
@@ -52,7 +52,7 @@ test("a body of 25 MB is written, a longer one is refused", async () => {
   assert.equal(await write(`${fits}y`), '413 {"error":"Request Entity Too Large"}\n');
 });
 
-test("a client that sends all of a refused body before it reads gets the answer", async () => {
+test("a client that sends a whole rejected body before reading still gets the response", async () => {
   const { port, hostname } = new URL(server.url("/"));
   const socket = connect(Number(port), hostname);
   const length = bodyBytesMax + 1;
@@ -63,7 +63,7 @@ test("a client that sends all of a refused body before it reads gets the answer"
   assert.match(await text(socket), /^HTTP\/1.1 413 /);
 });
 
-test("packed bodies are unpacked within bounds, broken ones refused", async () => {
+test("compressed bodies are inflated within limits, and corrupt ones are rejected", async () => {
   const gzip = { "content-encoding": "gzip" };
   assert.equal(await write(gzipSync("m v=1 1"), gzip), "204 ");
   const bomb = gzipSync(Buffer.alloc(110_000_000, "#"));
@@ -74,7 +74,7 @@ test("packed bodies are unpacked within bounds, broken ones refused", async () =
   assert.equal(await write("m v=2 1"), "204 ");
 });
 
-test("answers are packed for who takes it, and only then", async () => {
+test("responses are compressed only for clients that accept it", async () => {
   const path = "/query?db=db&q=SELECT+count(v)+FROM+m";
   const packed = await raw("GET", path, { "accept-encoding": "gzip" });
   assert.equal(packed.headers["content-encoding"], "gzip");
@@ -84,7 +84,7 @@ test("answers are packed for who takes it, and only then", async () => {
   assert.match(String(plain.body), /,100000\]/);
 });
 
-test("HEAD, OPTIONS and allowed origins are answered as by 1.x", async () => {
+test("HEAD, OPTIONS and allowed origins behave as in InfluxDB 1.x", async () => {
   assert.equal((await raw("HEAD", "/query?db=db&q=SHOW+DATABASES")).status, 405);
   assert.equal((await raw("HEAD", "/ping")).status, 204);
   const options = await raw("OPTIONS", "/query", { origin: "http://graphs" });
@@ -96,14 +96,14 @@ test("HEAD, OPTIONS and allowed origins are answered as by 1.x", async () => {
   assert.equal(plain.headers["access-control-allow-origin"], undefined);
 });
 
-test("a client that does not read holds up its query, not the server's memory", async (context) => {
+test("a client that does not read stalls its query without growing the server's memory", async (context) => {
   const url = new URL(server.url(`/query?db=db&q=${encodeURIComponent(large)}`));
   const idle = memoryOf(server.pid);
   const socket = connect(Number(url.port), url.hostname);
   socket.pause();
   socket.write(`GET ${url.pathname}${url.search} HTTP/1.1\r\nhost: localhost\r\n\r\n`);
   await until(async () => /FROM m;/.test(await queries()));
-  // Until the server has done all that it does without the client.
+  // Wait until the server is idle because the client is not reading.
   let looks = 0;
   await until(() => (looks = isAsleep(server.pid) ? looks + 1 : 0) >= 10);
   const grown = memoryOf(server.pid) - idle;
@@ -123,7 +123,7 @@ interface RawAnswer extends Pick<IncomingMessage, "headers"> {
   readonly body: Buffer;
 }
 
-/** A request without what fetch() adds to it. */
+/** Sends a request without the headers that fetch() adds. */
 function raw(method: string, path: string, headers = {}): Promise<RawAnswer> {
   return new Promise((resolve, reject) => {
     const asked = request(server.url(path), { method, headers, agent: false }, (answer) => {
@@ -138,7 +138,7 @@ function raw(method: string, path: string, headers = {}): Promise<RawAnswer> {
   });
 }
 
-/** Resident bytes of a process. */
+/** Returns the resident memory of a process, in bytes. */
 function memoryOf(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)?.[1]) * 1024;

@@ -1,4 +1,4 @@
-/** A database that stood alone becomes a cluster's, and a node's directory stands alone again. */
+/** Tests converting a standalone database to a cluster, and detaching a node again. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { cp, mkdtemp, rm } from "node:fs/promises";
@@ -21,7 +21,7 @@ interface Place {
   readonly flags: (node: string) => string[];
 }
 
-/** Those of the test that runs. */
+/** The servers started by the current test. */
 const servers: ServerProcess[] = [];
 
 async function makePlace(t: TestContext): Promise<Place | undefined> {
@@ -30,7 +30,7 @@ async function makePlace(t: TestContext): Promise<Place | undefined> {
   const nats = await openNatsAccount(program);
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-into-"));
   t.after(async () => {
-    // First, because a node that runs goes on writing to its directory.
+    // Stop the servers first, because a running node keeps writing to its directory.
     await Promise.all(servers.splice(0).map((server) => server.stop("SIGKILL")));
     await nats.stop();
     await rm(directory, { recursive: true, force: true });
@@ -46,13 +46,13 @@ async function serve(dataDir: string, flags: string[] = []) {
   return server;
 }
 
-/** A node is ready as a follower already, and its takeover closes the connections. */
+/** Waits for leadership. A node is ready earlier, but its takeover closes connections. */
 async function leading(node: ServerProcess): Promise<ServerProcess> {
   await node.logged("Node is leading", "ever");
   return node;
 }
 
-/** What commands give, as JSON. */
+/** Runs the commands and returns their replies as JSON. */
 async function ask(server: ServerProcess, ...commands: readonly string[]): Promise<string[]> {
   const client = createClient({ url: `redis://${server.ready.resp ?? ""}` });
   client.on("error", () => {});
@@ -90,7 +90,7 @@ async function fillWith(server: ServerProcess, name: string): Promise<void> {
   assert.equal((await fetch(url, { method: "POST", body: "m,host=a v=1 1000" })).status, 204);
 }
 
-/** Writes until the log does not begin with its first record: who joins must copy the rows. */
+/** Writes until the log has been trimmed, so that a joining node must copy the rows. */
 async function trimLog(server: ServerProcess): Promise<void> {
   await until(async () => {
     await ask(server, `SET large ${"x".repeat(100_000)}`);
@@ -99,7 +99,7 @@ async function trimLog(server: ServerProcess): Promise<void> {
   });
 }
 
-/** Everything that fillWith() wrote, and that the ids of events are still known. */
+/** Reads everything that fillWith() wrote, and checks that event ids are still deduplicated. */
 async function content(server: ServerProcess): Promise<readonly string[]> {
   const [name, sorted, users, first, second] = await ask(
     server,
@@ -127,7 +127,7 @@ function expected(name: string): readonly string[] {
   ];
 }
 
-test("a database becomes the cluster's with all that is in it, and leaves it again", async (t) => {
+test("a standalone database joins a cluster with all its data, and can be detached again", async (t) => {
   const place = await makePlace(t);
   if (place === undefined) return;
   const { at, flags } = place;
@@ -135,7 +135,7 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   await fillWith(alone, "first");
   await trimLog(alone);
   assert.deepEqual(await content(alone), expected("first"));
-  // As after a crash: nothing of it is in the rows on disk.
+  // Kill the server, so that the data is only in the log and not in the store.
   await alone.stop("SIGKILL");
 
   const first = await leading(await serve(at("d1"), flags("n1")));
@@ -144,7 +144,7 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   await ask(first, "SET more 1");
   const second = await joining;
   t.after(() => second.stop("SIGKILL"));
-  // It copies the rows, which takes a moment; only then it can lead.
+  // The node can only become the leader after it has copied the rows.
   await second.logged("Node is joining", "ever");
   await second.logged("Node is following", "ever");
   assert.equal((await first.stop()).code, 0);
@@ -192,7 +192,7 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   assert.deepEqual(await content(detached), expected("first"));
   assert.deepEqual(await ask(detached, "GET more", "SET more 3"), ['"2"', '"OK"']);
   await detached.stop();
-  // It stands alone now, whatever the flags say.
+  // The directory is now standalone, regardless of the flags.
   const again = await serve(at("d2"), ["--detach"]);
   assert.deepEqual(await ask(again, "GET more"), ['"3"']);
   await again.stop();
@@ -204,7 +204,7 @@ test("a database becomes the cluster's with all that is in it, and leaves it aga
   assert.deepEqual(await ask(whole, "GET more"), ['"2"']);
 });
 
-test("of two databases that are started at once, one becomes the cluster's", async (t) => {
+test("when two databases are started concurrently, only one seeds the cluster", async (t) => {
   const place = await makePlace(t);
   if (place === undefined) return;
   const { at, flags } = place;
@@ -228,7 +228,7 @@ test("of two databases that are started at once, one becomes the cluster's", asy
   assert.equal(refusals, 1);
 });
 
-test("a subscription goes on in the cluster with what it had not sent", async (t) => {
+test("a subscription sends its backlog after the move into a cluster", async (t) => {
   const place = await makePlace(t);
   if (place === undefined) return;
   const { at, flags } = place;
@@ -237,9 +237,9 @@ test("a subscription goes on in the cluster with what it had not sent", async (t
     request.on("data", (chunk: Buffer) => received.push(String(chunk)));
     request.on("end", () => response.writeHead(204).end());
   });
-  // Its port is known, and nobody listens there until the database has moved.
+  // Reserve the destination's port. Nothing listens on it until the database has moved.
   const port = await freePort();
-  // Small, so that the points are in blocks, and only the log has them as they were written.
+  // A small head forces the points into blocks, so only the log has the original writes.
   const small = ["--memtable-size", "64kB", "--series-head-size", "64kB"];
   const alone = await serve(at("d1"), small);
   await query(alone, "CREATE DATABASE db");

@@ -1,4 +1,4 @@
-/** Writes that are larger than a NATS message. */
+/** Tests writes that are larger than a NATS message. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -30,7 +30,7 @@ function documentsOf(t: TestContext, server: ServerProcess) {
   return client.db("shop").collection<{ _id: number; text: string }>("large");
 }
 
-test("a cluster takes transactions and documents as large as a single server", async (t) => {
+test("a cluster accepts transactions and documents as large as a single server does", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const broker = await startBroker(t, { program });

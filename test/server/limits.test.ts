@@ -1,4 +1,4 @@
-/** Limits as the clients of each protocol meet them. The time of the limits stands still. */
+/** Tests how each protocol reports limits and quotas to clients. The limits use a frozen clock. */
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -22,7 +22,7 @@ function events(count: number, from = 0) {
   return Array.from({ length: count }, (_, n) => ({ id: `e${from + n}`, payload: "x" }));
 }
 
-test("RESP: commands are refused, but none that sets up, ends or acknowledges", async (t) => {
+test("RESP: commands are refused, except for setup, teardown and acknowledgements", async (t) => {
   const { resp, limit, time, ready, report } = await limitedServer(t);
   const client = await resp();
   await limit("users/default", { requestsPerSecond: 2 });
@@ -57,7 +57,7 @@ test("RESP: a transaction of any size passes or is refused as a whole", async (t
   await client.check("GET n", "$2\r\n10\r\n");
 });
 
-test("RESP: a quota is OOM, and takes the rest of MULTI with it", async (t) => {
+test("RESP: an exceeded quota is an OOM error and fails the whole MULTI", async (t) => {
   const { resp, limit } = await limitedServer(t);
   const client = await resp();
   await limit("namespaces/global", { pendingEvents: 1, storageBytes: 500 });
@@ -70,7 +70,7 @@ test("RESP: a quota is OOM, and takes the rest of MULTI with it", async (t) => {
   assert.match((await client.lines(3)).join(), /^\+OK,\+OK,-OOM .*500 bytes.* after 10000 ms$/);
 });
 
-test("connections count over all protocols, also those from before the limit", async (t) => {
+test("connections are counted across protocols, including those opened before the limit", async (t) => {
   const { resp, limit, ask, report, ready, atEnd } = await limitedServer(t);
   const first = await resp();
   await first.check("PING", "+PONG\r\n");
@@ -202,7 +202,7 @@ test("time series: keys and databases are limited over HTTP, gRPC and UDP", asyn
   assert.match(metrics, /^cronosdb_udp_datagrams_dropped_total 2$/m);
 });
 
-test("gRPC: RESOURCE_EXHAUSTED with the time; a stream gets it in a receipt", async (t) => {
+test("gRPC: RESOURCE_EXHAUSTED has a retry time, and streams get it in a receipt", async (t) => {
   const { limit, ready, atEnd, time } = await limitedServer(t);
   const caller = new GrpcCaller(String(ready.grpc));
   atEnd(() => caller.close());
@@ -297,7 +297,7 @@ test("MongoDB: rates and quotas have its codes, and a cursor can be read to its 
   assert.equal(await orders.countDocuments(), 0);
 });
 
-test("MongoDB: a login too many fails, and a refused transaction is run again", async (t) => {
+test("MongoDB: a login over the limit fails, and a refused transaction is retried", async (t) => {
   const { limit, ready, atEnd, time, resp } = await limitedServer(t);
   await (await resp()).check("ACL SETUSER ann on >pw +@all ~*", "+OK\r\n");
   await limit("users/ann", { connections: 1, requestsPerSecond: 1 });
@@ -321,7 +321,7 @@ test("MongoDB: a login too many fails, and a refused transaction is run again", 
   assert.deepEqual([runs, await orders.countDocuments()], [2, 4]);
 });
 
-test("a worker that is refused begins when there is room, and acknowledges in debt", async (t) => {
+test("a refused worker starts once there is capacity, and can acknowledge over the limit", async (t) => {
   const { limit, ready, atEnd, time, engine, report } = await limitedServer(t);
   await engine.events.publishBatch(events(5).map((event) => ({ ...event, topic: "t", in: 0 })));
   const db = await connect(String(ready.grpc));

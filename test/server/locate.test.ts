@@ -8,7 +8,7 @@ import { listenGrpc } from "../../src/protocols/grpc/listen.ts";
 import { decodeData, encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../../src/protocols/grpc/messages/data-values.ts";
 
-test("Locate names the owners of what its user may use, unless there are limits", async (t) => {
+test("Locate returns the owners of the data that its user may access, unless limits are set", async (t) => {
   const world = await TopicShards.start(t);
   const engine = world.all.engine(0);
   for (const topic of ["own", "secret"]) await world.create(topic, 2);

@@ -1,4 +1,4 @@
-/** Ways to set up a NATS server, each from the settings of a node to a stored message. */
+/** Tests various NATS server setups end to end, from a node's settings to a stored message. */
 import assert from "node:assert/strict";
 import { networkInterfaces } from "node:os";
 import { test } from "node:test";
@@ -43,10 +43,10 @@ async function refusesLogin(flags: Flags, secret: string): Promise<void> {
   });
 }
 
-/** The `tls` block of a server whose certificate is for one address, and the flag to trust it. */
+/** Returns the `tls` block of a server with a certificate for `host`, and the flag to trust it. */
 function tlsFor(t: TestContext, host: string, more = "") {
   const authority = new Authority();
-  // Without any DNS name, its common name "localhost" would count.
+  // Add a DNS name, or verification would fall back to the common name "localhost".
   const hosts = [host, "nats.invalid"];
   const files = writeFiles(t, { ...authority.issue({ hosts }), ca: authority.cert });
   const settings = `tls { cert_file: "${files.cert}", key_file: "${files.key}", timeout: 9${more}}`;

@@ -1,4 +1,4 @@
-/** The program as a newcomer starts it: without arguments. */
+/** Tests the program as a new user starts it, without arguments. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -8,7 +8,7 @@ import { test } from "node:test";
 import type { ReadyLine } from "../../src/server/server.ts";
 import { endOf, startCommand } from "../support/server-process.ts";
 
-test("cronosdb alone starts a server and says so", async (t) => {
+test("cronosdb without arguments starts a server and reports it", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-alone-"));
   const ports = ["GRPC", "HTTP", "RESP"].map((name) => [`CRONOS_${name}_ADDR`, "127.0.0.1:0"]);
   const environment = {

@@ -1,4 +1,4 @@
-/** Passwords as people meet them: at the start, over each protocol, and when they are lost. */
+/** Tests passwords at startup and over each protocol, and resetting a lost password. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -14,7 +14,7 @@ import { runCommand, ServerProcess } from "../support/server-process.ts";
 const folder = mkdtempSync(join(tmpdir(), "cronosdb-passwords-"));
 const servers: ServerProcess[] = [];
 after(() => {
-  // Those of tests that failed.
+  // Kill any servers that failed tests left running.
   for (const server of servers) server.signal("SIGKILL");
   rmSync(folder, { recursive: true, force: true });
 });
@@ -24,7 +24,7 @@ function newDirectory(): string {
   return join(folder, `data-${directories++}`);
 }
 
-/** A server; `password`: of the default user, in its settings. */
+/** Starts a server. `password` configures the default user's password. */
 async function start(
   directory: string,
   { password, flags = [] }: { readonly password?: string; readonly flags?: readonly string[] } = {},
@@ -56,7 +56,7 @@ async function send(server: ServerProcess, password: string | undefined, command
 
 const ann = "ACL SETUSER ann on >secret +@all ~* &* allnamespaces";
 
-test("a server does not open to everybody because its password was left out", async () => {
+test("omitting the password on a restart does not open the server to everybody", async () => {
   const directory = newDirectory();
   const first = await start(directory, { password: "pw" });
   await send(first, "pw", [ann]);
@@ -70,7 +70,7 @@ test("a server does not open to everybody because its password was left out", as
   await (await start(directory, { password: "another" })).stop();
 });
 
-/** How each protocol answers a login. */
+/** Functions that attempt a login over each protocol and return the result. */
 const logins: readonly ((server: ServerProcess, name: string, password: string) => unknown)[] = [
   async (server, name, password) => {
     const basic = Buffer.from(`${name}:${password}`).toString("base64");
@@ -99,7 +99,7 @@ const logins: readonly ((server: ServerProcess, name: string, password: string) 
   },
 ];
 
-test("passwords are right or wrong over each protocol, the first time too", async () => {
+test("each protocol verifies passwords correctly, including on first use", async () => {
   const directory = newDirectory();
   const first = await start(directory, { password: "root" });
   await send(
@@ -108,7 +108,7 @@ test("passwords are right or wrong over each protocol, the first time too", asyn
     logins.map((_, at) => ann.replace("ann", `ann${at}`)),
   );
   await first.stop();
-  // It has not met any of the passwords yet.
+  // The restarted server has not verified any of the passwords yet.
   const server = await start(directory, { password: "root" });
   const ask = (password: string): Promise<unknown[]> => {
     return Promise.all(logins.map((login, at) => login(server, `ann${at}`, password)));
@@ -133,13 +133,13 @@ test("many wrong passwords at a time do not keep others waiting", async () => {
   let count = 0;
   for (; !guessing.isOver; count++) await client.set("key", `${count}`);
   assert.deepEqual(new Set(await guesses), new Set([401]));
-  // A server that checked guesses between other requests could only do one write for each.
+  // If password checks blocked other requests, only one write per guess would get through.
   assert.ok(count > 200, `${count} writes`);
   client.destroy();
   await server.stop();
 });
 
-test("who can write to the directory gets back in with `cronosdb reset-password`", async () => {
+test("`cronosdb reset-password` restores access for anyone who can write to the directory", async () => {
   const directory = newDirectory();
   const first = await start(directory);
   const told = first.logged("No user can log in and change users any more");
@@ -189,7 +189,7 @@ test("refused logins are counted and logged with the client's address", async ()
   assert.match(lines[0] ?? "", /from 127\.0\.0\.1:\d+ refused: wrong password for user/);
 });
 
-test("`cronosdb reset-password` accepts only what one can log in with", async () => {
+test("`cronosdb reset-password` only accepts credentials that can be used to log in", async () => {
   const directory = newDirectory();
   await (await start(directory, { password: "root" })).stop();
   const program = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));

@@ -1,4 +1,4 @@
-/** Only the account of the server, and accounts that it has let in, can use what is on disk. */
+/** Only the server's OS account, and accounts that were granted access, can read its files. */
 import assert from "node:assert/strict";
 import { chmodSync, chownSync, lstatSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { execFileSync, spawnSync } from "node:child_process";
@@ -10,7 +10,7 @@ import { rebuildLmdbTree } from "../../src/store/lmdb/rebuild-lmdb-tree.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { runCommand, ServerProcess } from "../support/server-process.ts";
 
-// The servers inherit it: they must not count on it.
+// The servers inherit this umask, so they cannot rely on it to keep files private.
 process.umask(0);
 
 function directoryFor(t: TestContext): string {
@@ -20,8 +20,8 @@ function directoryFor(t: TestContext): string {
 }
 
 /**
- * What is in the directory, and itself, with the last three digits of their modes. A server that
- * runs may remove files meanwhile.
+ * Returns the permission bits of a directory and its contents. Files that a running server removes
+ * meanwhile are skipped.
  */
 function modes(directory: string): Map<string, string> {
   const paths = readdirSync(directory, { recursive: true }).map(String);
@@ -63,7 +63,7 @@ async function use(server: ServerProcess): Promise<void> {
   }
 }
 
-test("all files that a server, a backup and a repair make are their account's alone", async (t) => {
+test("all files created by a server, a backup or a repair are private to their owner", async (t) => {
   const parent = directoryFor(t);
   const data = join(parent, "above", "data");
   const copy = join(parent, "copy");
@@ -103,7 +103,7 @@ test("a directory of an earlier version is closed to others, not to its group", 
   assert.ok(before.some((path) => after.get(path) === "640"));
 });
 
-test("commands and servers of another account say whose the directory is", async (t) => {
+test("commands and servers run by another account report the directory's owner", async (t) => {
   if (process.getuid?.() !== 0) return t.skip("needs the right to run as another account");
   const parent = directoryFor(t);
   chmodSync(parent, 0o755);
@@ -119,7 +119,7 @@ test("commands and servers of another account say whose the directory is", async
     const { status, stderr } = run([command, data, ...copy]);
     assert.deepEqual([status, denied.test(String(stderr))], [2, true], String(stderr));
   }
-  // As after one start as root: only what is in the directory belongs to it.
+  // Imitate one start as root, after which root owns the contents but not the directory.
   chownSync(data, 65_534, 65_534);
   const off = ["--grpc-addr", "off", "--http-addr", "off", "--resp-addr", ":0"];
   const { status, stderr } = run(["serve", "--data-dir", data, ...off]);

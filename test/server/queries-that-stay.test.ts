@@ -1,4 +1,4 @@
-/** A whole server: continuous query, subscription and stream over real HTTP, and a restart. */
+/** Tests continuous queries, subscriptions and streams on a real server, across restarts. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -19,7 +19,7 @@ async function write(server: ServerProcess, lines: string): Promise<void> {
   assert.equal((await fetch(url, { method: "POST", body: lines })).status, 204);
 }
 
-test("queries that stay go on over a restart of the server", async () => {
+test("standing queries continue after a server restart", async () => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-stay-"));
   const received: string[] = [];
   const subscriber = createServer((request, response) => {

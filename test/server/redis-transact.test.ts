@@ -1,6 +1,6 @@
 /**
- * transact() with ioredis and node-redis against a real server whose connections are cut at seeded
- * moments, requests and answers alike: everything is done, and nothing twice.
+ * Tests transact() with ioredis and node-redis while connections are cut at random requests and
+ * replies. Every transaction must be applied exactly once.
  */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -20,7 +20,7 @@ const accounts = ["a", "b", "c", "d", "e"] as const;
 const credit = 1_000;
 const workers = 6;
 const transfersOfWorker = 15;
-/** One of so many requests and answers is the last of its connection. */
+/** On average, the connection is cut at one in this many requests and replies. */
 const cutEvery = 20;
 
 interface Transfer {
@@ -40,7 +40,7 @@ async function serve(t: TestContext): Promise<TcpRelay> {
   return TcpRelay.to(t, server.ready.resp ?? "");
 }
 
-/** Connects to the relay: ioredis. */
+/** Connects an ioredis client to the relay. */
 function ioredis(t: TestContext, relay: TcpRelay): Redis {
   const [host = "", port = ""] = relay.address.split(":");
   const redis = new Redis(Number(port), host);
@@ -49,7 +49,7 @@ function ioredis(t: TestContext, relay: TcpRelay): Redis {
   return redis;
 }
 
-/** The same with node-redis. */
+/** Connects a node-redis client to the relay. */
 async function nodeRedis(t: TestContext, relay: TcpRelay) {
   const client = createClient({ url: `redis://${relay.address}` });
   client.on("error", () => {});
@@ -63,7 +63,7 @@ function randomTransfer(random: SeededRandom, id: string): Transfer {
   return { id, from: `${accounts[from]}`, to: `${accounts[to]}`, amount: 1 + random.below(20) };
 }
 
-/** Does transfers from several workers while connections are cut; resolves with all of them. */
+/** Runs transfers from several workers while connections are cut, and returns the transfers. */
 async function transferAll(
   relay: TcpRelay,
   seed: number,
@@ -92,7 +92,7 @@ async function transferAll(
   return work.flat();
 }
 
-/** What the accounts must hold, and that each transfer was done once. */
+/** Checks the account balances, and that each transfer was applied once. */
 async function checkAll(
   transfers: readonly Transfer[],
   get: (key: string) => Promise<string | null>,
@@ -108,7 +108,7 @@ async function checkAll(
 }
 
 for (const seed of seeds(2)) {
-  test(`transact() with ioredis does all once while connections are cut: ${seed}`, async (t) => {
+  test(`transact() with ioredis commits exactly once while connections are cut: ${seed}`, async (t) => {
     const relay = await serve(t);
     const redis = ioredis(t, relay);
     for (const account of accounts) await redis.set(account, credit);
@@ -123,7 +123,7 @@ for (const seed of seeds(2)) {
     await checkAll(transfers, (key) => redis.get(key));
   });
 
-  test(`transact() with node-redis does all once while connections are cut: ${seed}`, async (t) => {
+  test(`transact() with node-redis commits exactly once while connections are cut: ${seed}`, async (t) => {
     const relay = await serve(t);
     const client = await nodeRedis(t, relay);
     for (const account of accounts) await client.set(account, credit);
@@ -139,7 +139,7 @@ for (const seed of seeds(2)) {
   });
 }
 
-test("COMMIT TOKEN and transact() know what was done before a kill", async (t) => {
+test("COMMIT TOKEN and transact() recognize a commit from before a kill", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-transact-"));
   const first = await ServerProcess.start(directory);
   const relay = await TcpRelay.to(t, first.ready.resp ?? "");
@@ -169,7 +169,7 @@ test("COMMIT TOKEN and transact() know what was done before a kill", async (t) =
   await assert.rejects(redis.call("COMMIT", "TOKEN", "other"), /^ReplyError: NOT_COMMITTED /);
 });
 
-test("a remote transaction is done once when the server stops and comes back", async (t) => {
+test("a remote transaction commits once across a server restart", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-transact-"));
   const first = await ServerProcess.start(directory);
   const relay = await TcpRelay.to(t, first.ready.grpc ?? "");

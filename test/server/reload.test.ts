@@ -67,7 +67,7 @@ test("a reload changes the origins of web pages", async (t) => {
   assert.equal((await reload({}, { origin })).status, 403);
 });
 
-test("a reload that changes the password is answered, and the old one ends", async (t) => {
+test("a reload that changes the password succeeds and invalidates the old one", async (t) => {
   const { reload, logged } = await reloadable(t, { requirepass: "old" });
   const as = (password: string) => ({ authorization: `Basic ${btoa(`default:${password}`)}` });
   const { body } = await reload({ requirepass: "new" }, as("old"));
@@ -95,7 +95,7 @@ test("GET /api/v1/server describes the process", async (t) => {
   assert.ok(status.uptimeMs > 0 && status.startedAt < Date.now());
 });
 
-test("a node that follows answers for itself, also without a leader", async (t) => {
+test("a follower handles these routes locally, even without a leader", async (t) => {
   const { http, loseLeader } = await followingServer(t);
   await loseLeader();
   const status = (await (await fetch(`${http}/api/v1/server`)).json()) as ServerStatus;

@@ -1,4 +1,4 @@
-/** A cluster whose nodes do not store all shards, as an operator uses it. */
+/** Tests operating a cluster whose nodes do not store all shards. */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -38,7 +38,7 @@ async function fill(node: NodeProcess): Promise<void> {
   assert.equal((await fetch(node.url("/write?db=db"), { method: "POST", body })).status, 204);
 }
 
-/** With stale reads, which the leaders must answer for shards that the node lacks. */
+/** Checks the data with stale reads, which leaders must serve for shards that the node lacks. */
 async function checkData(node: NodeProcess): Promise<void> {
   const redis = new Redis(node.ports.resp, "127.0.0.1");
   await redis.readonly();

@@ -1,7 +1,4 @@
-/**
- * Stock clients of Redis against a real server process: redis-cli (if it is installed) and ioredis,
- * without special options.
- */
+/** Tests ioredis and redis-cli (if installed) with default options against a real server. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -32,7 +29,7 @@ function connect(t: TestContext, port: number, connectionName = ""): Redis {
   return redis;
 }
 
-test("the admin address takes commands about the server, and none about data", async (t) => {
+test("the admin port accepts server commands but no data commands", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-admin-"));
   const server = await ServerProcess.start(directory, ["--admin-addr", "127.0.0.1:0"]);
   t.after(async () => {
@@ -85,7 +82,7 @@ test("ioredis connects, pipelines, subscribes and reconnects", async (t) => {
   assert.equal(await redis.publish("news.today", "hello"), 1);
   assert.equal(await heard, "news.* news.today hello");
 
-  // Killed by the server, it comes back by itself and knows its subscription.
+  // After the server kills it, the client reconnects and restores its subscription.
   await redis.call("CLIENT", "KILL", "TYPE", "pubsub");
   const again = new Promise<void>((resolve) => void subscriber.once("ready", () => resolve()));
   await again;

@@ -1,4 +1,4 @@
-/** Users and API keys of time series as people use them: over HTTP, with clients, over restarts. */
+/** Tests time-series users and API keys over HTTP, with real clients and across restarts. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -29,7 +29,7 @@ async function firstAdministrator(server: ServerProcess): Promise<void> {
   assert.equal(await ask(), 401);
 }
 
-test("users and keys hold for the clients of InfluxDB, and over a restart", async (context) => {
+test("users and API keys apply to InfluxDB clients and survive a restart", async (context) => {
   setLogger({ error: () => {}, warn: () => {} });
   const directory = mkdtempSync(join(tmpdir(), "cronosdb-series-auth-"));
   context.after(() => rmSync(directory, { recursive: true, force: true }));
@@ -67,13 +67,13 @@ test("users and keys hold for the clients of InfluxDB, and over a restart", asyn
   assert.match(await (await fetch(keys, { headers })).text(), /"name":"gauge"/);
   assert.equal((await fetch(`${keys}/gauge`, { method: "DELETE", headers })).status, 200);
   await assert.rejects(write("m"), /authorization failed/);
-  // The request of a user that drops itself is answered, too.
+  // A user that drops itself still gets a response.
   await clientOf(server, "root").dropUser("root");
   await assert.rejects(clientOf(server, "root").getUsers(), /401|authorization failed/);
   await server.stop();
 });
 
-test("the log tells what stops and what is away, and no password", async (context) => {
+test("the log reports stopped queries and unreachable destinations, without passwords", async (context) => {
   const directory = mkdtempSync(join(tmpdir(), "cronosdb-series-auth-"));
   const away = createServer((_request, response) => response.writeHead(503).end());
   await once(away.listen(0, "127.0.0.1"), "listening");

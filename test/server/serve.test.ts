@@ -1,4 +1,4 @@
-/** `cronosdb serve` as its users run it: a process with a directory, ports and signals. */
+/** Tests `cronosdb serve` as a real process with a directory, ports and signals. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -49,7 +49,7 @@ interface Delivery {
   readonly at: number;
 }
 
-/** The deliveries of a subscription as they come. */
+/** Yields the deliveries of a subscription as they arrive. */
 async function* deliveries(server: ServerProcess, query: string): AsyncGenerator<Delivery> {
   const response = await fetch(server.url(`/api/v1/topics/orders/subscribe?${query}`));
   assert.equal(response.status, 200);
@@ -65,7 +65,7 @@ async function* deliveries(server: ServerProcess, query: string): AsyncGenerator
   }
 }
 
-/** Takes and acknowledges so many deliveries, then leaves. */
+/** Receives and acknowledges `count` deliveries, then disconnects. */
 async function take(server: ServerProcess, count: number): Promise<Delivery[]> {
   const taken: Delivery[] = [];
   for await (const delivery of deliveries(server, "group=g")) {
@@ -82,7 +82,7 @@ async function acknowledge(server: ServerProcess, { deliveryId }: Delivery): Pro
   assert.equal(response.status, 200, await response.text());
 }
 
-test("serve publishes, delivers on time, acknowledges, and ends with 0 on SIGTERM", async () => {
+test("serve publishes, delivers on time, acknowledges, and exits with 0 on SIGTERM", async () => {
   const server = await ServerProcess.start(newDirectory());
   const health = await fetch(server.url("/health"));
   assert.match(await health.text(), /^OK/);
@@ -121,7 +121,7 @@ test("serve keeps what was acknowledged through SIGTERM and kill -9", async () =
   assert.equal((await server.stop("SIGKILL")).signal, "SIGKILL");
   server = await ServerProcess.start(directory);
   const seen = await take(server, 2);
-  // Each is in a partition of its own: on a slow machine both are due before one is delivered.
+  // The events are in different partitions, so on a slow machine they can arrive in any order.
   assert.deepEqual(seen.map(({ id }) => id).toSorted(), ["later", "pending"]);
   await server.stop();
 });
@@ -170,7 +170,7 @@ test("serve refuses wrong settings with one line and status 2", async () => {
   }
 });
 
-test("inspect checks what serve stored: 0 when sound, 1 when not, 3 while it runs", async () => {
+test("inspect exits with 0 for intact data, 1 for corrupt data and 3 while serve runs", async () => {
   const directory = newDirectory();
   const server = await ServerProcess.start(directory);
   await publish(server, "a", 3_600_000);
@@ -198,7 +198,7 @@ test("inspect checks what serve stored: 0 when sound, 1 when not, 3 while it run
   assert.match(missing.stderr, /^cronosdb: Cannot inspect .*: No database in .*\n$/);
 });
 
-test("serve takes switches with a value and without, and reloads at SIGHUP", async () => {
+test("serve accepts boolean flags with or without a value, and reloads on SIGHUP", async () => {
   const file = join(folder, "reloaded.json");
   writeFileSync(file, '{"log-level": "warn"}');
   const switches = ["--auth-enabled=true", "--insecure", "--config", file];
@@ -218,7 +218,7 @@ test("serve takes switches with a value and without, and reloads at SIGHUP", asy
   assert.doesNotMatch(stderr, /"msg":"Ready"/);
 });
 
-test("serve at a terminal writes for people, and ends well with the terminal", async () => {
+test("serve logs readable text on a terminal, and exits cleanly when the terminal closes", async () => {
   const program = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
   const words = [process.execPath, program, "serve", "--data-dir", newDirectory(), ...allOff];
   const line = `echo $$; exec ${words.join(" ")} --udp-addr :0`;
@@ -235,7 +235,7 @@ test("serve at a terminal writes for people, and ends well with the terminal", a
   assert.equal(seen.match(/127\.0\.0\.1:|"udp"/g)?.length, 2, seen);
 });
 
-test("serve and inspect notice a log that a copy has cut short; repair goes on", async () => {
+test("serve and inspect detect a truncated log, and repair recovers it", async () => {
   const directory = newDirectory();
   const first = await ServerProcess.start(directory, ["--segment-size", "1MB"]);
   const long = "x".repeat(300_000);
@@ -263,7 +263,7 @@ test("serve and inspect notice a log that a copy has cut short; repair goes on",
 
 test("a second signal ends serve at once", async () => {
   const server = await ServerProcess.start(newDirectory());
-  // A request whose body never comes keeps the first signal waiting.
+  // A request whose body never arrives stalls the graceful shutdown.
   const [host = "", port = ""] = (server.ready.http ?? "").split(":");
   const socket = connect(Number(port), host);
   socket.on("error", () => {});
@@ -277,7 +277,7 @@ test("a second signal ends serve at once", async () => {
   socket.destroy();
 });
 
-test("cronosdb --version tells the package's version", async () => {
+test("cronosdb --version prints the package's version", async () => {
   const { code, stdout } = await runCommand(["--version"]);
   assert.equal(code, 0);
   assert.match(stdout, /^\d+\.\d+\.\d+\n$/);

@@ -1,4 +1,4 @@
-/** Three nodes with a process for each of two shards, as an operator starts and changes them. */
+/** Tests starting and reconfiguring a real cluster of three nodes with two shards. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -23,7 +23,7 @@ async function countPoints(url: (path: string) => string): Promise<unknown> {
   return Number(/,(\d+)\]\]/.exec(await answer.text())?.[1]);
 }
 
-/** Waits until the copies of a node have all, and reads them while no leader can be reached. */
+/** Waits for a node's replicas to catch up, then reads them while no leader is reachable. */
 async function checkOldReads(node: NodeProcess, nats: NatsCluster): Promise<void> {
   const redis = new Redis(node.ports.resp, "127.0.0.1", { commandTimeout: 30_000 });
   const read = () => Promise.all(keys.map((key) => redis.get(key)));
@@ -40,7 +40,7 @@ async function checkOldReads(node: NodeProcess, nats: NatsCluster): Promise<void
   }
 }
 
-/** Through the node's own address: the answers are of all shards. Old ones get there in the end. */
+/** Checks the data of all shards through one node. Stale reads must catch up eventually. */
 async function checkData(node: NodeProcess): Promise<void> {
   const redis = new Redis(node.ports.resp, "127.0.0.1").on("error", () => {});
   try {
@@ -52,7 +52,7 @@ async function checkData(node: NodeProcess): Promise<void> {
   await untilEqual(() => countPoints((path) => node.url(path)), POINTS);
 }
 
-test("shards are spread over the nodes, handed over, and outlive a node", async (t) => {
+test("shards are distributed over the nodes, handed over, and survive the loss of a node", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const flags = [...twoShards, ...failoverFlags];

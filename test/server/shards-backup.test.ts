@@ -16,7 +16,7 @@ async function run(...words: string[]): Promise<void> {
   assert.equal(code, 0, stderr);
 }
 
-test("increments of several shards follow a scheduled backup, and restore a moment", async (t) => {
+test("incremental backups of several shards follow a scheduled backup and restore a point in time", async (t) => {
   const { folder, dataDir, start, connect } = shardedServers(t);
   const at = (name: string): string => join(folder, name);
   const flags = ["--processes", "2", "--log-keep", "10MB"];

@@ -1,6 +1,6 @@
 /**
- * A network that vanishes closes no connection. Over RESP and HTTP/1.1 only the system of the other
- * end can answer whether it is there, so the server uses TCP keepalive.
+ * A silent network failure closes no connection. RESP and HTTP/1.1 have no server-initiated ping,
+ * so the server uses TCP keepalive to detect dead clients.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -17,7 +17,7 @@ const keepaliveTimer = "02";
 
 /** In how many seconds the system will probe the connection at this local port. */
 async function asksIn(port: number): Promise<number> {
-  // There is no keepalive timer until what was sent last is confirmed.
+  // The keepalive timer only starts once all sent data has been acknowledged.
   const { seconds } = await until(() => keepaliveOf(port));
   return seconds;
 }
@@ -34,7 +34,7 @@ function keepaliveOf(port: number): { readonly seconds: number } | undefined {
   return undefined;
 }
 
-test("a silent client of RESP is asked within 15 seconds", async () => {
+test("a silent RESP client is probed within 15 seconds", async () => {
   const database = await respDatabase();
   const client = await database.connect();
   await client.check("PING", "+PONG\r\n");
@@ -43,7 +43,7 @@ test("a silent client of RESP is asked within 15 seconds", async () => {
   assert.ok(seconds <= 15, `It is asked in ${seconds} s`);
 });
 
-test("a silent client of a subscription over HTTP is asked within 4 seconds", async (t) => {
+test("a silent HTTP subscriber is probed within 4 seconds", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-silent-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const server = await ServerProcess.start(folder);

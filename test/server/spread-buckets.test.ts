@@ -8,7 +8,7 @@ import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { until } from "../support/until.ts";
 
-/** Two at once have connections of their own. */
+/** Starts two endless queries, which get separate connections, and kills them. */
 async function killEndless(client: MongoClient): Promise<void> {
   const orders = client.db().collection("orders");
   const admin = client.db("admin");
@@ -23,13 +23,13 @@ async function killEndless(client: MongoClient): Promise<void> {
     running = (await admin.command({ currentOp: 1, ns: "global.orders" }))["inprog"];
     return running.length === 2;
   });
-  // Behind this read, both have begun on all shards.
+  // Once this read returns, both queries have started on all shards.
   await orders.countDocuments();
   for (const { opid: op } of running) await admin.command({ killOp: 1, op });
   await Promise.all(failed);
 }
 
-test("a divided bucket is served by all processes, backed up, and gathered", async (t) => {
+test("a divided bucket is served by all processes, backed up, and consolidated", async (t) => {
   const servers = shardedServers(t);
   const flags = ["--processes", "2", "--mongo-addr", "127.0.0.1:0"];
   const server = await servers.start(flags);
@@ -46,7 +46,7 @@ test("a divided bucket is served by all processes, backed up, and gathered", asy
   assert.match(await show(), /"shards":\[0\]/);
   await run("cluster", "divide", "--bucket", "orders", "--key", "k", server.url(""));
   assert.match(await show(), /"documents":300,.*"shards":\[0,1\],"shardKey":\["k"\]/);
-  // They take turns on the connections of the pool, which are in both processes.
+  // The readers alternate between pooled connections, which lead to both processes.
   const readers = [1, 2, 3, 4].map(() => orders.find({}, { batchSize: 20 }).toArray());
   for (const found of await Promise.all(readers)) assert.equal(found.length, 300);
   await client.withSession((session) => {

@@ -1,4 +1,4 @@
-/** The client's workers and transactions, while an operator moves their topic between processes. */
+/** Tests remote workers and transactions while their topic is moved between processes. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
@@ -10,10 +10,10 @@ import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { until } from "../support/until.ts";
 
-test("a worker gets each event once while its topic moves, and goes on after a kill", async (t) => {
+test("a worker gets each event once while its topic moves, and continues after a kill", async (t) => {
   const server = await shardedServers(t).start(["--processes", "2"]);
   await server.logged("All keys are on their shards", "ever");
-  // This one is served by the meta shard's process, and the next by the other.
+  // This connection goes to the meta shard's process, so the next goes to the other process.
   await once(
     connectSocket(Number(server.ready.grpc?.split(":")[1]))
       .end()

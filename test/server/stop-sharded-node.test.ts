@@ -1,4 +1,4 @@
-/** SIGTERM for a node with a process for each of two shards. */
+/** Tests the graceful shutdown of a node with two shard processes. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -57,7 +57,7 @@ test("the ports stay open until the last shard is handed over", async (t) => {
   const stopping = n1.stop();
   try {
     await until(() => n2.role === "leading", { explain: () => n1.log });
-    // A connection that is given to the paused process waits, so each attempt has its own.
+    // A connection assigned to the paused process would hang, so each attempt opens a new one.
     let leader: unknown;
     await until(
       () => {

@@ -1,4 +1,4 @@
-/** A server that stops is no fault of its consumers, whatever protocol they speak. */
+/** A server shutdown must not count as a failed attempt for consumers of any protocol. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
@@ -9,7 +9,7 @@ import { GrpcCaller, nextOf } from "../support/grpc-caller.ts";
 import { RespConnection } from "../support/resp-connection.ts";
 import { ServerProcess } from "../support/server-process.ts";
 
-/** Takes the topic's event in a group, and has it in work until the server is gone. */
+/** Consumers for each protocol, which take one event and hold it until the server stops. */
 const consumers: Readonly<Record<string, (server: ServerProcess) => Promise<void>>> = {
   async http(server) {
     const response = await fetch(server.url("/api/v1/topics/t/subscribe?group=http"));
@@ -28,7 +28,7 @@ const consumers: Readonly<Record<string, (server: ServerProcess) => Promise<void
   },
 };
 
-/** The first delivery of a group; its caller goes on. */
+/** Returns the first delivery of a group, and leaves the client connected. */
 async function firstDelivery(address: string, group: string) {
   const caller = new GrpcCaller(address);
   const stream = caller.stream("EventService", "Subscribe");
@@ -37,7 +37,7 @@ async function firstDelivery(address: string, group: string) {
   return nextOf(stream);
 }
 
-test("what consumers have in work when the server stops has not failed", async (t) => {
+test("events in progress at shutdown do not count as failed", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-stopped-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const server = await ServerProcess.start(folder);
@@ -57,7 +57,7 @@ test("what consumers have in work when the server stops has not failed", async (
   await next.stop();
 });
 
-/** What subscribes to topic t, as bytes; gRPC's connection is opened, which is enough. */
+/** The bytes that subscribe to topic t. For gRPC, opening the connection is enough. */
 const openings = {
   http: "GET /api/v1/topics/t/subscribe HTTP/1.1\r\nhost: localhost\r\n\r\n",
   resp: "EVENT.SUBSCRIBE t\r\n",
@@ -70,7 +70,7 @@ test("clients that are frozen do not keep a server from stopping", async (t) => 
   const server = await ServerProcess.start(folder);
   const frozen = Object.entries(openings).map(([name, opening]) => {
     const port = Number(server.ready[name as keyof typeof openings]?.split(":").at(-1));
-    // It reads nothing, and does not answer the end of the connection.
+    // This client never reads and never closes its side of the connection.
     const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
     socket.on("error", () => {});
     socket.write(Buffer.from(opening, "latin1"));

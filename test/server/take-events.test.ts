@@ -1,4 +1,4 @@
-/** Workers that are stock clients of Redis, against a real server process: EVENT.TAKE in a loop. */
+/** Tests workers that call EVENT.TAKE in a loop, using standard Redis clients on a real server. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -13,7 +13,7 @@ import { createClient } from "redis";
 import { ServerProcess } from "../support/server-process.ts";
 import { untilEqual } from "../support/until.ts";
 
-/** Delivery, attempt, event. */
+/** A reply item of EVENT.TAKE: the delivery id, the attempt and the event. */
 type Taken = readonly [string, number, unknown];
 
 const take = ["EVENT.TAKE", "t", "GROUP", "g", "COUNT"] as const;
@@ -88,7 +88,7 @@ for (const version of [2, 3] as const) {
   });
 }
 
-/** A worker that takes one event after another and never answers. */
+/** A worker that keeps taking events and never acknowledges them. */
 const silentWorker = `
   import { Redis } from "ioredis";
   const redis = new Redis(Number(process.argv[1]), "127.0.0.1");
@@ -97,7 +97,7 @@ const silentWorker = `
     console.log(taken[0][0]);
   }`;
 
-test("a worker that is killed keeps what it took until its time is over", async (t) => {
+test("the events of a killed worker stay leased until their ack timeout", async (t) => {
   const port = await serve(t, ["--ack-timeout", "1h", "--retry-backoff", "10ms"]);
   const redis = connect(t, port);
   const args = ["--input-type=module", "-e", silentWorker, String(port)];
@@ -106,7 +106,7 @@ test("a worker that is killed keeps what it took until its time is over", async 
   await publish(redis, 1);
   const [held] = (await once(createInterface(worker.stdout), "line")) as [string];
   const blocked = async () => /blocked_clients:(\d+)/.exec(await redis.info("clients"))?.[1];
-  // It waits for the next one when it dies.
+  // The worker is blocked waiting for the next event when it is killed.
   await untilEqual(blocked, "1");
   worker.kill("SIGKILL");
   await untilEqual(blocked, "0");
@@ -114,7 +114,7 @@ test("a worker that is killed keeps what it took until its time is over", async 
   const [[next, attempt]] = (await redis.call(...take, "1", "BLOCK", "0")) as [Taken];
   assert.equal(attempt, 1);
   assert.equal(await redis.call("EVENT.ACK", next), 1);
-  // The delivery is still open. Its time is shortened only now, so that no step above has to hurry.
+  // The delivery is still open. Shorten its timeout only now, so the steps above cannot race it.
   const shortenedAt = Date.now();
   assert.equal(await redis.call("EVENT.EXTEND", held, "300"), 300);
   const [[again, second]] = (await redis.call(...take, "1", "BLOCK", "0")) as [Taken];

@@ -1,4 +1,4 @@
-/** TLS and plain text at a real server process, with the programs that people use. */
+/** Tests TLS and plain-text connections to a real server with common client programs. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { X509Certificate } from "node:crypto";
@@ -55,7 +55,7 @@ async function getHttps(server: ServerProcess, path: string, options = {}): Prom
   return { status: response.statusCode, body };
 }
 
-/** What a program prints. */
+/** Runs a program and returns its output. */
 async function run(program: string, args: readonly string[]): Promise<string> {
   const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"] });
   let printed = "";
@@ -75,7 +75,7 @@ async function redisOver(url: string, socket: object): Promise<unknown> {
   return answer;
 }
 
-/** Each sends a request of its protocol, and gets such an answer. */
+/** Clients that each send one request, paired with the expected response. */
 const clients: Readonly<Record<string, readonly [Ask, unknown]>> = {
   "fetch without TLS": [async ({ server }) => (await fetch(server.url("/health"))).status, 200],
   "https of Node": [async ({ server }) => (await getHttps(server, "/health")).status, 200],
@@ -139,7 +139,7 @@ const clients: Readonly<Record<string, readonly [Ask, unknown]>> = {
   ],
 };
 
-test("a server with a certificate takes TLS and, but for RESP, plain text", async (t) => {
+test("a server with a certificate accepts TLS and, except for RESP, plain text", async (t) => {
   const served = await serve(t);
   for (const [name, [ask, answer]] of Object.entries(clients)) {
     assert.deepEqual(await ask(served, t), answer, name);
@@ -172,13 +172,13 @@ test("with --tls-only HTTP and gRPC refuse plain text, and say so", async (t) =>
   }
 });
 
-/** Whether a client with these certificates gets an answer. */
+/** Reports whether a client with these certificates gets a response. */
 function isAnswered(address: string | null, given: object): Promise<boolean> {
   const port = portOf(address);
   const host = "localhost";
   const ALPNProtocols = ["h2", "http/1.1"];
   const socket = connectTls({ port, host, ca, ALPNProtocols, ...given });
-  // This is no valid request of any protocol, but servers of all of them answer it.
+  // This is not a complete request in any protocol, but every listener responds to it.
   socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
   return new Promise((resolve) => {
     socket.on("data", () => resolve(true));
@@ -199,7 +199,7 @@ test("with --tls-ca clients need a certificate on every port that speaks TLS", a
   }
 });
 
-/** Subscribes over HTTPS; resolves when that is over, with the last line or the error. */
+/** Subscribes over HTTPS, and reports the last line or the error once the stream ends. */
 async function subscribe(server: ServerProcess, topic: string) {
   const url = server.url(`/api/v1/topics/${topic}/subscribe`).replace("http:", "https:");
   const [response] = await once(get(url, { ca, agent: false }), "response");
@@ -228,7 +228,7 @@ test("clients over TLS are listed, and ended one by one or with the server", asy
   admin.destroy();
 });
 
-test("a renewed certificate holds for new connections; open ones go on", async (t) => {
+test("a renewed certificate applies to new connections and keeps open ones alive", async (t) => {
   const server = await renewable(t);
   const agent = new Agent({ keepAlive: true, maxSockets: 1, ca });
   const seen = async (): Promise<string> => {
@@ -256,7 +256,7 @@ test("a renewed certificate holds for new connections; open ones go on", async (
   agent.destroy();
 });
 
-/** Its files are in a directory behind a symbolic link, as Kubernetes has them. */
+/** Starts a server whose certificate directory is a symbolic link, as in Kubernetes. */
 async function renewable(t: TestContext) {
   const { start } = writeFiles(t, { start: "" });
   const directory = dirname(start);
@@ -296,7 +296,7 @@ test("clients without the right certificate are refused, and logged with a reaso
   }
 });
 
-test("files that cannot be used end the start with status 2", async (t) => {
+test("unusable certificate files fail the startup with status 2", async (t) => {
   const files = writeFiles(t, { ...authority.issue(), other: authority.issue().key });
   const directory = join(dirname(files.cert), "data");
   const start = (cert: string, key: string) => {

@@ -1,4 +1,4 @@
-/** A server process, OpenTelemetry's variables, and collectors that run in this process. */
+/** Tests a server configured by OpenTelemetry environment variables, with in-process collectors. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -55,11 +55,11 @@ async function grpcCollector(t: TestContext): Promise<Collector> {
   return { url: `http://127.0.0.1:${port}`, exports };
 }
 
-/** `variables` are named without OTEL_. */
+/** Starts a server. The names in `variables` omit the OTEL_ prefix. */
 async function serve(t: TestContext, variables: Record<string, string>): Promise<ServerProcess> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-tracing-"));
   const named = Object.entries(variables).map(([name, value]) => [`OTEL_${name}`, value]);
-  // Those of the machine could name another collector.
+  // Clear inherited variables, which could point to another collector.
   const inherited = Object.keys(process.env).filter((name) => name.startsWith("OTEL_"));
   const environment = Object.fromEntries([...inherited.map((name) => [name, ""]), ...named]);
   const server = await ServerProcess.start(directory, [], { environment });
@@ -105,7 +105,7 @@ for (const protocol of ["http/protobuf", "http/json", "grpc"]) {
   });
 }
 
-test("a collector that never answers holds up neither requests nor the end", async (t) => {
+test("an unresponsive collector delays neither requests nor shutdown", async (t) => {
   const { url, exports } = await httpCollector(t, { isFrozen: true });
   const forever = "3600000";
   const server = await serve(t, {
@@ -122,7 +122,7 @@ test("a collector that never answers holds up neither requests nor the end", asy
   const { code, stderr } = await server.stop();
   assert.equal(code, 0);
   assert.match(stderr, /Tracing: the last spans were not sent: no answer within 5000 ms/);
-  // The first batch and the queue: all other spans were dropped.
+  // Only the first batch and the queue were exported. All other spans were dropped.
   assert.ok(exports.length <= 3, `${exports.length} exports`);
 });
 

@@ -1,4 +1,4 @@
-/** Real nodes on real nats-servers: the one that leads hands over when it is asked to. */
+/** Tests a requested leadership transfer between real nodes on real NATS servers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -10,7 +10,7 @@ import { openNatsAccount } from "../support/nats-account.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
-test("a leader that is asked to hands over, and follows", async (t) => {
+test("a leader hands over on request and becomes a follower", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const cluster = await ServerCluster.start(await openNatsAccount(program), { flags: steadyFlags });

@@ -15,7 +15,7 @@ import { untilEqual } from "../support/until.ts";
 
 const program = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
 
-/** Undefined without an answer: a node closes its connections when it takes over. */
+/** Returns the roles of the nodes, or undefined if a takeover closed the connection. */
 async function rolesAt(url: string): Promise<string[] | undefined> {
   const answer = await fetch(`${url}/api/v1/cluster`).catch(() => undefined);
   const view = (await answer?.json()) as ClusterView | undefined;
@@ -28,14 +28,14 @@ test("cronosdb cluster try runs three nodes, until it is interrupted", async (t)
   const first = await ownPortRange(9);
   const ports = ["grpc", "http", "resp"].map((name, at) => `--${name}-port=${first + at * 3}`);
   const args = [program, "cluster", "try", "--cluster-name=demo", ...ports];
-  // It is mostly tried on laptops, and needs nothing that only Linux has.
+  // Simulate macOS, because this command is mostly run on laptops and must not depend on Linux.
   const platform = process.platform === "linux" ? simulatedPlatform("darwin") : {};
   const child = spawn(process.execPath, args, {
     stdio: ["ignore", "pipe", "inherit"],
     env: { ...process.env, ...steadyEnvironment, ...platform },
   });
   const exit = once(child, "exit");
-  // Its servers are in process groups of their own, so only it can end them.
+  // Use SIGTERM: the servers have their own process groups, so the command must stop them.
   t.after(() => child.kill("SIGTERM") && exit);
   const lines: string[] = [];
   for await (const line of createInterface(child.stdout)) {

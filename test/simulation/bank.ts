@@ -1,11 +1,12 @@
 /**
- * Clients move money between accounts on several shards, in every way there is.
+ * A workload that transfers money between accounts on several shards, using every kind of
+ * transaction. It checks these invariants:
  *
- *   every reader of all accounts sees the whole sum                       atomic and isolated
- *   each transfer leaves a count: 1 if it was acknowledged, 0 if it was   nothing lost, nothing
- *   refused, one of them if its connection ended                          run twice
- *   the balances are those of the transfers that have left one
- *   two who each withdraw only if the other has not never both do         no write skew
+ * - A reader of all accounts always sees the correct total (atomicity and isolation).
+ * - Each transfer increments its own marker, which must be 1 if it was acknowledged, 0 if it was
+ *   refused, and either if the connection was lost (nothing is lost or applied twice).
+ * - The balances reflect exactly the transfers whose marker is 1.
+ * - Of two clients that each withdraw only if the other has not, at most one does (no write skew).
  */
 import assert from "node:assert/strict";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -19,7 +20,7 @@ const accounts = Array.from({ length: 12 }, (_, n) => `account:${n}`);
 export interface BankWorld {
   readonly random: SeededRandom;
   readonly time: SimulatedClock;
-  /** How many places there are to connect to. */
+  /** The number of shards that clients can connect to. */
   readonly doors: number;
   connect(door: number): PipeClient;
   until<T>(promise: Promise<T>): Promise<T>;
@@ -73,7 +74,7 @@ export class Bank {
     const transfer = this.#plan();
     const { from, to, amount, mark } = transfer;
     const writes = [`DECRBY ${from} ${amount}`, `INCRBY ${to} ${amount}`, `INCR ${mark}`];
-    // The meta shard has that map at first, and decides then.
+    // The map starts on the meta shard, so this write makes that the commit-point shard.
     if (amount > 6) writes.push(`ZSET ${mark} 1`);
     const answer = (await client.pipeline("MULTI", ...writes, "EXEC")).at(-1);
     if (Array.isArray(answer)) assert.ok(!answer.some(isError), String(answer));
@@ -100,7 +101,7 @@ export class Bank {
     transfer.outcome = outcomeOf((await client.pipeline(...ends)).at(-1));
   }
 
-  /** Counts that are no transfers, in a pipeline. */
+  /** Increments three markers in a plain pipeline, as transfers of zero. */
   async #single(client: PipeClient): Promise<void> {
     const planned = [this.#plan(), this.#plan(), this.#plan()].map((transfer) => {
       return Object.assign(transfer, { amount: 0 });

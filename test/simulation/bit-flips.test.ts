@@ -1,6 +1,6 @@
 /**
- * Bits that turn over in the log of a whole node: opening names file and offset. Only room
- * behind the last write may be hit unseen; everything is there then.
+ * Flips bits in a node's log. Opening must report the file and offset. Only a flip in the unused
+ * space after the last write may go unnoticed, and then all data must be intact.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,11 +11,11 @@ import { rounds, seeds } from "../support/torture.ts";
 const topic = "t";
 const farFuture = Date.UTC(2040, 0, 1);
 const events = 40;
-/** What close() ends the log with; the log is whole without it. */
+/** The end marker that close() writes. The log is complete without it. */
 const closingMarkBytes = 32;
 const settings = { segmentBytes: 2048, indexIntervalBytes: 512 };
 
-/** A node with some segments of events, closed well. */
+/** Creates a cleanly closed node with several log segments of events. */
 async function closedNode(): Promise<SimulatedNode> {
   const node = new SimulatedNode(1, settings);
   const db = await node.open();
@@ -35,7 +35,7 @@ async function readFile(node: SimulatedNode, path: string): Promise<Buffer> {
   return bytes;
 }
 
-/** Opens the node and sees that everything is there. */
+/** Opens the node and checks that all events are present. */
 async function openWhole(node: SimulatedNode): Promise<void> {
   const db = await node.open();
   const { items } = await db.events.listPending({ topic, limit: 1000 });
@@ -75,7 +75,7 @@ test("a flipped bit anywhere in the log is reported with file and offset", async
   assert.ok(reported > 0);
 });
 
-test("a torn end of the log is cut, and everything before it is there", async () => {
+test("a torn tail of the log is truncated, and all earlier records survive", async () => {
   for (const seed of seeds(20, 500)) {
     const node = new SimulatedNode(seed, settings);
     const db = await node.open();

@@ -1,7 +1,7 @@
 /**
- * The brokers of a simulated cluster lose data, and the operator follows "The log is lost" in
- * docs/operations/cluster.md. In contrast to a real node, a simulated one does not look at when its
- * stream was created, so only the comparison of histories keeps it from joining a new one.
+ * Makes the brokers of a simulated cluster lose data, and recovers as described under "The log is
+ * lost" in docs/operations/cluster.md. Unlike a real node, a simulated node ignores its stream's
+ * creation time, so only the comparison of histories keeps it from joining a recreated stream.
  */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
@@ -18,13 +18,13 @@ import type { ClusterWorld, Machine } from "./cluster-world.ts";
 import { LogVersions } from "./log-versions.ts";
 import type { Version } from "./log-versions.ts";
 
-/** No node has had usable rows for so long: the operator rebuilds the cluster. */
+/** The operator rebuilds the cluster after no node has had usable rows for this long. */
 const OPERATOR_MS = 3_000;
 
 export class BrokerLosses {
   readonly versions = new LogVersions();
   readonly counts = { forks: 0, lostLogs: 0, rebuilds: 0 };
-  /** Monotonic ms of the latest loss. */
+  /** The monotonic time of the latest loss, in milliseconds. */
   lastAt = 0;
   readonly #world: ClusterWorld;
   readonly #onLoss: (keptIndex: number) => void;
@@ -44,10 +44,10 @@ export class BrokerLosses {
     return Math.max(this.#trimmedIndexMax, trimmed);
   }
 
-  /** A power cut: the newest messages of the log are gone, and maybe those of the lease. */
+  /** Simulates a power loss that drops the tail of the log, and sometimes of the lease stream. */
   fork(): void {
     const { log, leases, random } = this.#world;
-    // A trim is older than the messages that are lost, so the oldest message stays.
+    // Keep the oldest message, because the last trim happened before the lost writes.
     const someEnd = ({ firstSequence, lastSequence }: SimulatedStream): number => {
       return Math.min(lastSequence, firstSequence + random.below(lastSequence - firstSequence + 1));
     };
@@ -57,14 +57,14 @@ export class BrokerLosses {
     this.#lose(end, () => this.versions.loseAfter(end));
   }
 
-  /** Both streams are created again, empty. */
+  /** Recreates the log and lease streams empty. */
   loseLog(): void {
     this.counts.lostLogs++;
     this.#world.leases.loseAfter(0);
     this.#lose(0, () => this.versions.loseAfter(0));
   }
 
-  /** To be called after each step while all nodes run. */
+  /** Rebuilds the cluster if no node can lead. Call it after each step in which all nodes run. */
   async rebuildIfStuck(): Promise<void> {
     const { machines, time, lossCount } = this.#world;
     const isStuck = lossCount > 0 && machines.every(({ node }) => node && lacksRows(node.role));
@@ -95,7 +95,7 @@ export class BrokerLosses {
     const mark = must(await this.#world.until(this.#moveLog(source, version)));
     await base.write([], mark.index);
     await source.disk.history.write(mark);
-    // It is the directory of a new cluster: what it has lost before no longer counts.
+    // Give the disk a new identity, so that the checker forgets its losses in the old cluster.
     source.disk = { ...source.disk };
     await source.start();
     for (const machine of machines.filter((each) => each !== source)) {
@@ -104,7 +104,9 @@ export class BrokerLosses {
     }
   }
 
-  /** As after `cluster rebuild`: an empty log that continues the rows moves to the stream. */
+  /**
+   * Like `cluster rebuild`, starts an empty log after the node's rows and moves it to the stream.
+   */
   async #moveLog({ name: node }: Machine, { index }: Version) {
     const { time: clock, random, log, leases } = this.#world;
     const disk = new SimulatedDisk(random);

@@ -1,6 +1,6 @@
 /**
- * RESP clients that raise a key and all documents of a bucket together, in MULTI or a script,
- * while the bucket is divided by one key and then by another.
+ * RESP clients that atomically increment a key and all documents of a bucket, in MULTI or a script,
+ * while the bucket is repeatedly divided by different shard keys.
  */
 import assert from "node:assert/strict";
 import { sleep } from "../../src/ports/sleep.ts";
@@ -48,7 +48,7 @@ export class BucketCounters {
     }
   }
 
-  /** The common value; undefined: the read has failed. */
+  /** Asserts that all counters agree and returns their value, or undefined if the read failed. */
   async audit(): Promise<number | undefined> {
     const least = this.counts.done;
     const answer = await this.#ask(read);
@@ -59,7 +59,7 @@ export class BucketCounters {
     return Number(raised);
   }
 
-  /** The last answer. The namespace keeps the key away from the other clients. */
+  /** Runs commands in this workload's private namespace and returns the last reply. */
   async #ask(commands: readonly (string | string[])[]): Promise<Answer> {
     const client = this.#all.connect(this.#all.random.below(this.#all.doors));
     try {

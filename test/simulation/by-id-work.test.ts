@@ -17,7 +17,7 @@ const meta = { user: "ann" };
 
 type Prepare = (db: EngineFixture, count: number) => Promise<unknown>;
 
-/** In batches of 5, so that there are many rows of each kind. */
+/** Events are published in batches of 5, so that there are many rows of each kind. */
 async function publish(db: EngineFixture, count: number, dueOf: (k: number) => number) {
   const batches = Array.from({ length: count / 5 }, (_, batch) => {
     const numbers = [0, 1, 2, 3, 4].map((k) => 5 * batch + k);
@@ -75,7 +75,7 @@ async function prepared(t: TestContext, prepare: Prepare, count: number): Promis
   return db;
 }
 
-/** The rows that all views of the store return during `run`. */
+/** Counts the rows that all views of the store return during `run`. */
 async function rowsRead(t: TestContext, db: EngineFixture, run: () => Promise<unknown>) {
   const { range } = LayeredView.prototype;
   let rows = 0;
@@ -94,7 +94,7 @@ async function rowsRead(t: TestContext, db: EngineFixture, run: () => Promise<un
   return rows;
 }
 
-/** The reads of each operation, for a known and an unknown id, young and old. */
+/** Counts the reads of each operation, for known and unknown ids and for new and old events. */
 async function costs(t: TestContext, prepare: Prepare, count: number) {
   const db = await prepared(t, prepare, count);
   const reads = new Map<string, number>();
@@ -124,10 +124,10 @@ for (const [state, prepare] of Object.entries(states)) {
     }
   });
 
-  test(`a cancellation by tag changes few ${state} events in one turn`, async (t) => {
+  test(`a cancellation by tag changes few ${state} events per tick`, async (t) => {
     const db = await prepared(t, prepare, 2500);
     const perTurn = [0];
-    // Each cancelled event has a note.
+    // Each cancelled event leaves one note row.
     t.mock.method(modelOf(db).history, "note", () => perTurn.push((perTurn.pop() ?? 0) + 1));
     let cancelled: number | undefined;
     const done = db.events.cancel({ topic, meta }).then((count) => (cancelled = count));

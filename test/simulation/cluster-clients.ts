@@ -1,15 +1,15 @@
 /**
- * Clients of a cluster, and what they may expect of it:
+ * Clients of a simulated cluster, which check these guarantees:
  *
- * - a number that only grows is never read smaller than it was acknowledged or read before;
- * - an event that was published is handed out, never before it is due by the clock of any machine
- *   that may have led (what has fired stays so), and never again after its acknowledgement was.
+ * - A read of an increasing counter never returns less than was acknowledged or read before.
+ * - A published event is delivered, but not before it is due by the clock of some possible leader
+ *   (firing is never undone), and never again after its acknowledgement was confirmed.
  *
- * Clients ask any machine whose process runs, also one that was just woken and does not know yet
- * that another one leads. A call without an answer may have been done or not.
+ * Clients call any running machine, including one that has just resumed and does not know yet that
+ * it was deposed. A call without a reply may or may not have been executed.
  *
- * When the brokers lose records, all this still holds for the records that are left, and for the
- * answers of leaders that took over after the loss.
+ * If the brokers lose records, the guarantees still hold for the remaining records and for the
+ * replies of leaders that took over after the loss.
  */
 import assert from "node:assert/strict";
 import { isCronosError } from "../../src/base/errors.ts";
@@ -20,7 +20,7 @@ import type { ClusterWorld, Machine } from "./cluster-world.ts";
 
 const keys = ["a", "b", "c"];
 const topic = "due";
-/** What a call may fail with while nodes change; nothing else may happen. */
+/** The only errors that a call may fail with during a failover. */
 const excusable: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "UNAVAILABLE",
   "READ_ONLY",
@@ -30,15 +30,15 @@ const excusable: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 ]);
 
 interface Counter {
-  /** Everybody must see at least this. */
+  /** The minimum value that any read must return. */
   floor: number;
-  /** The last one that was written, be it in vain. */
+  /** The last value that a client tried to write, successfully or not. */
   tried: number;
   writing: Machine | undefined;
 }
 
 interface Published {
-  /** Unix ms. */
+  /** The due time, in Unix milliseconds. */
   readonly at: number;
   state: "unknown" | "stored" | "acknowledged";
 }
@@ -47,9 +47,9 @@ export class ClusterClients {
   readonly world: ClusterWorld;
   readonly #counters = new Map<string, Counter>();
   readonly #events = new Map<string, Published>();
-  /** How to take back each expectation, and the newest record that it may depend on. */
+  /** An undo function for each expectation, with the newest record that it may depend on. */
   readonly #expectations: { readonly index: number; readonly undo: () => void }[] = [];
-  /** ClusterWorld.lossCount when the takeover of each engine began. */
+  /** The value of ClusterWorld.lossCount when each engine's takeover began. */
   readonly #lossesBefore = new WeakMap<Engine, number>();
   #failure: unknown;
   readonly counts = { written: 0, read: 0, refused: 0, delivered: 0, again: 0 };
@@ -63,19 +63,19 @@ export class ClusterClients {
     };
   }
 
-  /** The records after this one are lost: nothing is expected of them any more. */
+  /** Drops the expectations that depend on the lost records after `keptIndex`. */
   forgetAfter(keptIndex: number): void {
     const first = this.#expectations.findIndex(({ index }) => index > keptIndex);
     if (first < 0) return;
     for (const { undo } of this.#expectations.splice(first).toReversed()) undo();
   }
 
-  /** Throws what was found wrong. */
+  /** Throws the first violation that was detected, if any. */
   check(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Some call to some machine. */
+  /** Makes a random call to a random machine. */
   act(): void {
     const { random, machines } = this.world;
     const asked = machines.filter(({ engine, clock }) => engine !== undefined && !clock.isPaused);
@@ -109,7 +109,7 @@ export class ClusterClients {
   async drained(): Promise<void> {
     for (const [id, { state }] of this.#events) {
       if (state !== "stored") continue;
-      // Its acknowledgement may have been stored, though nobody was told.
+      // The acknowledgement may have been stored even though its reply was lost.
       const isDone = async (): Promise<boolean> => {
         const { leader } = this.world;
         const now = await this.world.until(leader?.engine?.events.eventState(topic, id));
@@ -122,7 +122,7 @@ export class ClusterClients {
     }
   }
 
-  /** Asks the leader for all numbers. */
+  /** Reads all counters from the leader. */
   readAll(): void {
     const { leader } = this.world;
     assert.ok(leader !== undefined);
@@ -131,7 +131,7 @@ export class ClusterClients {
 
   #write(machine: Machine, key: string): void {
     const counter = this.#counter(key);
-    // One at a time, or their order is not known. A process that is gone does not answer any more.
+    // Allow one write at a time, so that the order is known, unless its process has died.
     if (counter.writing?.engine !== undefined) return;
     const value = ++counter.tried;
     counter.writing = machine;
@@ -156,7 +156,7 @@ export class ClusterClients {
     });
   }
 
-  /** A leader from before a loss may answer from the lost records. */
+  /** Reports whether the leader took over after the last loss. Older ones may serve lost data. */
   #isTrusted(engine: Engine): boolean {
     return this.#lossesBefore.get(engine) === this.world.lossCount;
   }
@@ -189,7 +189,7 @@ export class ClusterClients {
       }
     } catch (error) {
       this.#excuse(error, engine);
-      // The process goes on, and so does its consumer.
+      // Resubscribe only if the machine still runs this engine.
       if (machine.engine !== engine) return;
       machine.clock.after(1_000, () => void this.#consume(machine, engine));
     }
@@ -224,7 +224,7 @@ export class ClusterClients {
   #excuse(error: unknown, engine: Engine): void {
     this.counts.refused++;
     this.#guard(() => {
-      // That is how a leader reports that its records are gone.
+      // A leader from before the loss reports its missing records as corruption.
       if (isCronosError(error, "CORRUPTION") && !this.#isTrusted(engine)) return;
       if (!isCronosError(error) || !excusable.has(error.code)) throw error;
     });

@@ -1,4 +1,4 @@
-/** The servers of the log lose their newest messages. No node may serve another history. */
+/** When the NATS servers lose their newest messages, no node may serve a diverged history. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";

@@ -1,7 +1,7 @@
 /**
- * Three nodes under a random program of failures and clients, on simulated time: what the cluster
- * promises holds whatever happens, and in the end all have the same rows. If the brokers lose
- * data as well, acknowledged writes may be gone; history-checker.ts has what must hold then.
+ * Runs three simulated nodes under random failures and client load. The cluster's guarantees must
+ * hold throughout, and all nodes must end up with the same rows. If the brokers also lose data,
+ * acknowledged writes can be lost, and history-checker.ts checks the remaining guarantees.
  */
 import assert from "node:assert/strict";
 import { rounds } from "../support/torture.ts";
@@ -11,9 +11,9 @@ import { ClusterWorld, partialNetworks } from "./cluster-world.ts";
 import type { Machine } from "./cluster-world.ts";
 import { HistoryChecker } from "./history-checker.ts";
 
-/** For all nodes to notice the last loss, for a rebuild, and for the copies after it. */
+/** The time allowed for nodes to detect the last loss, rebuild, and copy their rows. */
 const SETTLE_MS_MAX = 120_000;
-/** What nodes may report in any run, and what they may report after a loss. */
+/** The errors that nodes may log in any run. `lossErrors` are also allowed after a loss. */
 const usualError = / (UNAVAILABLE|FENCED) /;
 const lossErrors = [
   / CORRUPTION .* the NATS servers have lost writes/,
@@ -23,7 +23,7 @@ const lossErrors = [
 ];
 
 type Heal = () => Promise<void> | void;
-/** Fails one machine; what it gives heals it. */
+/** Injects a failure into one machine and returns a function that heals it. */
 type Failure = (machine: Machine, clients: ClusterClients) => Heal | Promise<Heal>;
 
 const failures: readonly Failure[] = [
@@ -31,7 +31,7 @@ const failures: readonly Failure[] = [
     machine.clock.pause();
     return () => {
       machine.clock.resume();
-      // What clients sent meanwhile is read before any timer runs.
+      // Requests sent during the pause are read before any timer fires.
       clients.read(machine);
     };
   },
@@ -42,7 +42,7 @@ const failures: readonly Failure[] = [
     };
   },
   ...partialNetworks.map((part) => (machine: Machine) => machine.keepOnly(part)),
-  // The servers of the log: nobody reaches them, or anybody else.
+  // A NATS outage isolates every machine.
   (_, { world: { machines } }) => {
     for (const machine of machines) machine.isCutOff = true;
     return () => {
@@ -57,7 +57,7 @@ const failures: readonly Failure[] = [
     await machine.stop();
     return () => machine.start();
   },
-  // No failure, but another node leads.
+  // A planned leadership transfer, which needs no healing.
   (machine) => {
     machine.node?.transfer().catch(() => undefined);
     return () => {};
@@ -72,7 +72,7 @@ const [losesDisk] = failures.slice(-1);
 
 interface Failed {
   readonly heal: Heal;
-  /** Monotonic time. */
+  /** The monotonic time at which the failure is healed. */
   readonly until: number;
 }
 
@@ -86,9 +86,9 @@ export class ClusterProgram {
   readonly clients: ClusterClients;
   /** At most two machines fail at a time, except in a power cut of the brokers. */
   readonly #failed = new Map<Machine, Failed>();
-  /** All nodes had the same rows since a disk was lost. */
+  /** Whether all nodes have had the same rows at some point since the last disk loss. */
   #isRedundant = false;
-  /** Undefined: the brokers lose nothing in this run. */
+  /** The data-loss injector and its checker, or undefined if the brokers lose nothing. */
   readonly #brokers: LosingBrokers | undefined;
 
   constructor(seed: number, { losesData }: { readonly losesData: boolean }) {
@@ -136,7 +136,7 @@ export class ClusterProgram {
     if (this.#brokers === undefined) return false;
     const { random, lossCount, leader, machines } = this.world;
     if (lossCount === 0 && roundsLeft === 150) return true;
-    // Only a node without the lost records can begin another history; else the operator rebuilds.
+    // Prefer moments when a node lags: only a node without the lost records can fork the history.
     const head = leader?.node?.index ?? 0;
     const isOneBehind = machines.some(({ node, disk }) => {
       return (node?.index ?? disk.rows.appliedIndex) + 20 < head;
@@ -151,7 +151,7 @@ export class ClusterProgram {
     if (random.below(4) === 0) losses?.loseLog();
     else losses?.fork();
     if (random.below(2) === 0) return;
-    // The power cut takes nodes with it. They forget what was only in memory, so they may lead.
+    // The power loss also kills nodes. They lose their unflushed records, so they may lead again.
     for (const machine of machines) {
       if (this.#failed.has(machine) || random.below(3) === 0) continue;
       machine.kill();
@@ -160,7 +160,7 @@ export class ClusterProgram {
     }
   }
 
-  /** Clients go on meanwhile: a leader notices a loss only when it writes. */
+  /** Waits for recovery under load, because a leader only detects a loss when it writes. */
   async #settle(): Promise<void> {
     if (this.#brokers === undefined) return;
     const { losses, checker } = this.#brokers;
@@ -179,10 +179,10 @@ export class ClusterProgram {
   async #fail(): Promise<void> {
     const { machines, random, time, leader } = this.world;
     const any = machines[random.below(3)] as Machine;
-    // The one that leads, more often than not.
+    // Pick the leader most of the time.
     const machine = random.below(3) > 0 ? (leader ?? any) : any;
     const failure = failures[random.below(failures.length)] as Failure;
-    // Nobody promises anything when all disks are lost.
+    // Never destroy the only disk that has the data, because no guarantee covers that.
     if (this.#failed.has(machine) || (failure === losesDisk && !this.#isRedundant)) return;
     if (failure === losesDisk) this.#isRedundant = false;
     const heal = await failure(machine, this.clients);

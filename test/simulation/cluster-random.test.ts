@@ -1,4 +1,4 @@
-/** Random programs of failures on a simulated cluster: see cluster-program.ts. */
+/** Runs random failure sequences on a simulated cluster. See cluster-program.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replayable, seeds, testSeed } from "../support/torture.ts";
@@ -15,7 +15,7 @@ test("a cluster keeps its promises whatever happens to its nodes", async (t) => 
   }
 });
 
-/** The counts of runs with losses, by seed: the replay needs only one more run. */
+/** The results of the runs with losses, by seed, so that the replay test needs only one run. */
 const countsWithLosses = new Map<number, string>();
 
 test("a cluster has one history whatever its brokers lose", async (t) => {

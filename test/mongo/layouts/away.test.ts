@@ -1,4 +1,4 @@
-/** The tests of documents, with every bucket outside of shard 0. */
+/** Reruns the document tests with every bucket on a shard other than 0. */
 import { testSuites } from "../../support/layout-suites.ts";
 
 testSuites("away");

@@ -1,4 +1,4 @@
-/** The tests of documents, with every bucket divided by _id. */
+/** Reruns the document tests with every bucket divided by _id. */
 import { testSuites } from "../../support/layout-suites.ts";
 
 testSuites("divided");
