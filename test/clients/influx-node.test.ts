@@ -25,7 +25,7 @@ async function withClient(run: (client: InfluxDB) => Promise<void>): Promise<voi
   }
 }
 
-/** The sample data has three requests from two hosts, and a note. */
+/** Writes sample points for three requests from two hosts, and a note. */
 async function writeSome(client: InfluxDB): Promise<void> {
   const at = (ms: number): Date => new Date(1_700_000_000_000 + ms);
   const fields = { ms: 1.5, bytes: 10, ok: true };

@@ -11,7 +11,7 @@ type Server = Awaited<ReturnType<typeof influxServer>>;
 
 const form = { "content-type": "application/x-www-form-urlencoded" };
 
-/** The form in which Telegraf sends a batch. */
+/** Sends a batch in the same way as Telegraf. */
 function telegrafWrite(
   { post }: Server,
   lines: string,

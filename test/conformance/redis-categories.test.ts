@@ -12,7 +12,7 @@ const newer: ReadonlySet<string> = new Set(["client|setinfo", "client|no-touch"]
 
 type Told = readonly [name: string, ...rest: readonly unknown[]];
 
-/** The result is keyed by command name and includes subcommands. */
+/** Maps each command and subcommand to its categories. */
 function categoriesIn(told: readonly Told[]): ReadonlyMap<string, readonly string[]> {
   return new Map(
     told.flatMap((each) => {

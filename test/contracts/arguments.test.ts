@@ -19,7 +19,7 @@ const number: Cases = [
   [["a", {}], "{}: expected"],
 ];
 const numbers = { get: noKey, set: number, increment: number };
-/** These functions take no arguments. */
+/** The cases of a function that takes no arguments. */
 const nothing: Cases = [];
 
 const publish: Cases = [
@@ -263,7 +263,7 @@ interface Table {
   readonly [name: string]: Cases | Table;
 }
 
-/** The arguments of this function are covered by its own tests. */
+/** The clock's arguments are covered by its own tests. */
 const clock: Table = new Proxy({}, { get: () => nothing });
 
 const noJob: Cases = [[["mail"], 'job "mail": expected']];

@@ -1,7 +1,6 @@
 /**
- * Three machines with a database each, and the servers of the log and the lease between them, in
- * one process on simulated time. Machines can be paused, cut off, killed, stopped in order, and
- * lose their disk.
+ * Simulates three machines with a database each, and their shared log and lease streams, in one
+ * process. Machines can be paused, isolated, killed or stopped gracefully, and can lose their disk.
  */
 import assert from "node:assert/strict";
 import { ClusterNode } from "../../src/cluster/cluster-node.ts";
@@ -22,14 +21,14 @@ import { SimulatedNetwork } from "../support/simulated-peers.ts";
 import { noFaults, SimulatedStream } from "../support/simulated-stream.ts";
 import type { SimulatedStreamConnection, StreamFaults } from "../support/simulated-stream.ts";
 
-/** A network as it is: no message is lost, but each takes some time. Servers do worse at times. */
+/** A healthy network, which delays messages but loses none. Feeds occasionally stall. */
 export const ordinary: StreamFaults = { ...noFaults, delayMsMax: 8, stalledFeed: 0.002 };
-/** Nothing arrives, nothing is answered. */
+/** A full partition, in which all messages are lost and all reads fail. */
 const cutOff: StreamFaults = { ...noFaults, lostMessage: 1, noAnswerToRead: 1 };
-/** Messages are stored, but their sender never learns it. */
+/** A one-way partition, in which messages are stored but their acknowledgements are lost. */
 const unanswered: StreamFaults = { ...ordinary, lostAnswer: 1, noAnswerToRead: 1 };
 
-/** What is left of the network of a machine. */
+/** The kinds of partial network failure, named after the part that still works. */
 export const partialNetworks = ["sends", "receives", "reaches nodes", "reaches streams"] as const;
 export type PartialNetwork = (typeof partialNetworks)[number];
 
@@ -46,26 +45,26 @@ function emptyDisk() {
   return { rows, place: memoryStateFile<CopyPlace>(), history: memoryStateFile<RecordMark>() };
 }
 
-/** One machine: what outlives its processes, and the process that runs. */
+/** One simulated machine, with its persistent disk and its current process. */
 export class Machine {
   readonly name: string;
   readonly #world: ClusterWorld;
   readonly #offsetMs: number;
   disk = emptyDisk();
-  /** The rows that it kept when it had diverged. */
+  /** The copies of its rows that the node set aside each time it had diverged. */
   readonly setAside: string[][] = [];
-  /** The newest record of the last of them. */
+  /** The newest record in the most recently set-aside copy. */
   markSetAside: RecordMark | undefined;
-  /** ClusterWorld.lossCount when its process started, and when it last began to take over. */
+  /** ClusterWorld.lossCount at the start of the process, and at the start of its last takeover. */
   lossesAtStart = 0;
   lossesAtTakeover = 0;
   #connections: SimulatedStreamConnection[] = [];
   clock: NodeClock;
   node: ClusterNode | undefined;
-  /** What serves while it leads, and the rows that it has. */
+  /** The engine and its replica, which are set when the machine becomes the leader. */
   engine: Engine | undefined;
   replica: Replica | undefined;
-  /** Its node has found that it is cut off. */
+  /** Whether the node refuses clients because it has detected that it is isolated. */
   refusesClients = false;
 
   constructor(world: ClusterWorld, name: string, offsetMs: number) {
@@ -138,7 +137,7 @@ export class Machine {
     });
   }
 
-  /** kill -9. What the disk has stays. */
+  /** Simulates kill -9. The disk is preserved. */
   kill(): void {
     this.clock.kill();
     for (const connection of this.#connections) connection.isGone = true;
@@ -148,13 +147,13 @@ export class Machine {
     openMemoryTree(this.disk.rows);
   }
 
-  /** Ends the process in order. */
+  /** Shuts the process down gracefully. */
   async stop(): Promise<void> {
     await this.#world.until(this.node?.close());
     this.kill();
   }
 
-  /** The rows as they are. */
+  /** Returns a snapshot of the machine's current rows. */
   snapshot(): Snapshot {
     const { store } = this.replica ?? {};
     const view = this.engine === undefined ? this.node?.snapshot() : store?.snapshot(store.mark());
@@ -173,12 +172,12 @@ export class Machine {
     this.disk = emptyDisk();
   }
 
-  /** Of its connections to the streams, until it is started again. */
+  /** Sets the faults of the machine's stream connections until its next start. */
   set faults(faults: StreamFaults) {
     for (const connection of this.#connections) connection.faults = faults;
   }
 
-  /** Whether the servers of log and lease answer it. */
+  /** Sets whether the machine can reach the log and lease streams. */
   set hasServers(hasServers: boolean) {
     this.faults = hasServers ? ordinary : cutOff;
   }
@@ -189,7 +188,7 @@ export class Machine {
     else this.#world.network.cutOff.delete(this.name);
   }
 
-  /** Breaks all of its network but one part. Returns the function that repairs it. */
+  /** Breaks the machine's network except for `part`, and returns a function that repairs it. */
   keepOnly(part: PartialNetwork): () => void {
     const { cannotSend, cannotReceive } = this.#world.network;
     if (part === "receives" || part === "reaches streams") cannotSend.add(this.name);
@@ -212,15 +211,15 @@ export class ClusterWorld {
   readonly network: SimulatedNetwork;
   readonly machines: readonly Machine[];
   readonly errors: string[] = [];
-  /** How often the log has lost messages or was replaced: see broker-losses.ts. */
+  /** The number of times that the log lost messages or was replaced. See broker-losses.ts. */
   lossCount = 0;
-  /** Called when a database is open on a machine. */
+  /** Called when a machine has become the leader and opened its database. */
   onLead: (machine: Machine, engine: Engine) => void = () => {};
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed);
     this.network = new SimulatedNetwork(this.random);
-    // Their wall clocks differ by seconds; nothing may rest on them.
+    // The wall clocks differ by seconds, because correctness must not depend on them.
     this.machines = ["n1", "n2", "n3"].map((name, at) => new Machine(this, name, (at - 1) * 2_000));
   }
 
@@ -230,12 +229,12 @@ export class ClusterWorld {
     return world;
   }
 
-  /** The machine that leads and may answer. */
+  /** The running leader that holds a valid lease, if there is one. */
   get leader(): Machine | undefined {
     return this.machines.find(({ node, clock }) => node?.answers === true && !clock.isPaused);
   }
 
-  /** Moves time until what is awaited is there. */
+  /** Advances simulated time until `work` settles. */
   async until<T>(work: Promise<T> | undefined, msMax = 120_000): Promise<T | undefined> {
     const state = { isSettled: work === undefined };
     const settle = (): void => {
@@ -249,7 +248,7 @@ export class ClusterWorld {
     return work;
   }
 
-  /** Moves time until the condition holds. */
+  /** Advances simulated time until the condition holds. */
   async when<T>(condition: () => T | undefined | false, msMax = 60_000): Promise<T> {
     for (let ms = 0; ; ms += 50) {
       const value = condition();
@@ -259,7 +258,7 @@ export class ClusterWorld {
     }
   }
 
-  /** Every node that runs has the same rows, once nothing is on its way. */
+  /** Waits for replication to catch up and asserts that all running nodes have the same rows. */
   async assertEqual(): Promise<void> {
     const running = this.machines.filter(({ node }) => node !== undefined);
     await this.when(() => this.leader);
@@ -276,7 +275,7 @@ export class ClusterWorld {
   }
 }
 
-/** All rows as text. */
+/** Returns all rows as hex strings and releases the snapshot. */
 function rowsOf(view: Snapshot): string[] {
   const rows = Array.from(view.range("", undefined), ([key, value]) => {
     return `${Buffer.from(key, "latin1").toString("hex")} ${Buffer.from(value).toString("hex")}`;

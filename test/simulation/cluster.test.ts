@@ -1,4 +1,4 @@
-/** Three nodes that share a log: who may answer, who takes over, and that nothing is lost by it. */
+/** Tests leases and takeovers among three simulated nodes, and that takeovers lose no writes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -11,7 +11,7 @@ import type { Machine } from "./cluster-world.ts";
 
 const notLeading = (error: unknown): boolean => isCronosError(error, "UNAVAILABLE");
 
-test("a leader that was paused does not answer with what was true before", async () => {
+test("a leader that was paused does not serve stale data", async () => {
   const world = await ClusterWorld.start();
   const old = await world.when(() => world.leader);
   const { engine } = old;
@@ -26,7 +26,7 @@ test("a leader that was paused does not answer with what was true before", async
   await world.until(next.engine?.keys.set("k", "new"));
 
   assert.notEqual(engine.notWritable(), undefined);
-  // What clients sent meanwhile is read before any timer runs.
+  // Requests sent during the pause are read before any timer fires.
   assert.throws(() => session.view(), notLeading);
   await assert.rejects(engine.keys.get("k"), notLeading);
   old.clock.resume();
@@ -47,7 +47,7 @@ function newestEpoch({ messages }: SimulatedStream): number {
 const failures: readonly {
   readonly name: string;
   readonly fail: (machine: Machine) => Promise<void> | void;
-  /** Longest time until another node leads. */
+  /** The maximum time until another node becomes the leader. */
   readonly msMax: number;
   readonly heal: (machine: Machine) => Promise<void> | void;
 }[] = [
@@ -102,7 +102,7 @@ for (const { name, fail, msMax, heal } of failures) {
       await world.until(next.engine?.keys.set(`next ${round}`, "y"));
       await heal(old);
       await world.assertEqual();
-      // While all are there, the log gets shorter.
+      // While all nodes are up, the log gets trimmed.
       for (let at = 0; at < 60; at++) {
         await world.until(next.engine?.keys.set(`more ${at}`, "z".repeat(200)));
         await world.time.advance(50);
@@ -116,7 +116,7 @@ for (const { name, fail, msMax, heal } of failures) {
   });
 }
 
-test("the same node goes on after an election of the servers, or with late renewals", async () => {
+test("the leader stays in place after a NATS election or late lease renewals", async () => {
   const world = await ClusterWorld.start();
   const leader = await world.when(() => world.leader);
   const outages = [
@@ -184,7 +184,7 @@ test("a follower refuses clients while it is cut off, but not after a stall", as
   await world.when(() => follower.refusesClients, 4_500);
 });
 
-test("a leader fails its calls when the servers stay away, and leads again later", async () => {
+test("a leader fails its calls during a long NATS outage, and leads again afterwards", async () => {
   const world = await ClusterWorld.start();
   const leader = await world.when(() => world.leader);
   await world.time.advance(1_000);
@@ -197,7 +197,7 @@ test("a leader fails its calls when the servers stay away, and leads again later
   assert.deepEqual(world.errors, []);
 });
 
-test("another node leads when any is asked to have it so, and requests are answered", async () => {
+test("any node can request a leadership transfer, and requests in flight complete", async () => {
   const world = await ClusterWorld.start();
   // A follower whose feed stalls at the wrong moment rightly refuses to take over.
   for (const machine of world.machines) machine.faults = { ...ordinary, stalledFeed: 0 };
@@ -218,7 +218,7 @@ test("another node leads when any is asked to have it so, and requests are answe
     await world.time.advance(2_000);
     const [asked, other] = world.machines.filter((machine) => machine !== old);
     assert.ok(asked?.node !== undefined && other !== undefined);
-    // The one that is asked, the other one, and whichever is best.
+    // Transfer to the requesting node, to the other follower, and to the best candidate.
     const to = [asked.name, other.name, undefined][round % 3];
     const next = await world.until((round === 3 ? old : asked).node?.transfer(to));
     assert.equal(next, to ?? next);
@@ -235,7 +235,7 @@ test("another node leads when any is asked to have it so, and requests are answe
   assert.deepEqual(world.errors, []);
 });
 
-test("a transfer to a node that is not there leaves things as they are", async () => {
+test("a transfer to an unavailable node changes nothing", async () => {
   const world = await ClusterWorld.start();
   const leader = await world.when(() => world.leader);
   const [asked, gone] = world.machines.filter((machine) => machine !== leader);
@@ -244,7 +244,7 @@ test("a transfer to a node that is not there leaves things as they are", async (
     return world.until(asked?.node?.transfer(to).catch((error: unknown) => error));
   };
   assert.ok(isCronosError(await transfer("n9"), "INVALID_ARGUMENT"));
-  // It may still count as one that lives.
+  // The leader may still consider the killed node alive.
   gone?.kill();
   assert.ok(isCronosError(await transfer(gone?.name), "UNAVAILABLE"));
   assert.equal(await transfer(leader.name), leader.name);

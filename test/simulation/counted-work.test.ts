@@ -1,6 +1,6 @@
 /**
- * Workers that count each event in keys, in the transaction that answers for it: whatever becomes
- * of workers, transactions, disk and process, each event is counted exactly once.
+ * Workers increment a counter for each event in the transaction that acknowledges it. Each event
+ * must be counted exactly once despite failures of workers, transactions, disk and process.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,10 +16,10 @@ import { replayable, rounds, seeds } from "../support/torture.ts";
 const topic = "t";
 const group = "g";
 const ackTimeoutMs = 400;
-/** Simulated time after which everything must be done, when nothing fails any more. */
+/** The simulated time allowed for all events to finish once faults have stopped. */
 const patienceMs = 3_600_000;
 
-/** An event in the hands of a consumer, wherever that is. */
+/** An event that a local or remote consumer is handling. */
 interface Job {
   readonly id: string;
   readonly deliveryId: string;
@@ -30,11 +30,11 @@ type Count = (db: Engine, job: Job) => Promise<unknown>;
 class CountedWork {
   readonly node: SimulatedNode;
   readonly published: string[] = [];
-  /** What happened to transactions, for the message of a failure. */
+  /** The counts of transaction outcomes, for failure messages. */
   readonly outcomes = new Map<string, number>();
   #db: Engine | undefined;
   #life = 0;
-  /** Nothing fails any more, and all consumers are quick. */
+  /** Once this is set, no more faults are injected and all consumers are fast. */
   #isCalm = false;
 
   constructor(seed: number) {
@@ -65,7 +65,7 @@ class CountedWork {
     }
   }
 
-  /** The process ends, whatever is on its way. */
+  /** Kills the process, regardless of any requests in flight. */
   async die(): Promise<void> {
     this.#life++;
     this.node.die(this.#isOneIn(2) ? "kill" : "power loss", this.node.random.below(2000));
@@ -76,16 +76,16 @@ class CountedWork {
     this.#isCalm = true;
   }
 
-  /** Handlers in the process of the database. */
+  /** Starts a worker in the database's process. */
   work(): void {
     const life = this.#life;
     const options = { topic, group, concurrency: 3, timeoutMs: 300, onFailure: () => {} };
     const worker = this.db.events.work(options, (event) => this.#handle(event, life));
-    // It gives up when the disk fails while it subscribes.
+    // The worker gives up if the disk fails while it subscribes.
     worker.done.catch(() => undefined);
   }
 
-  /** A consumer over the network, which knows its deliveries by their ids. */
+  /** Starts a consumer that settles deliveries by their ids, as a remote client does. */
   async subscribe(): Promise<void> {
     const life = this.#life;
     const deliver = (delivery: EncodedDelivery): boolean => {
@@ -115,11 +115,11 @@ class CountedWork {
       const counted = (count[random.below(count.length)] as Count)(this.db, job);
       isCounted = (await this.#succeeds(counted)) || isCounted;
     }
-    // A worker acknowledges the event of a handler that returns.
+    // Throw, because a worker would acknowledge the event if the handler returned.
     if (!isCounted) throw new Error("Not counted");
   }
 
-  /** Tries again when the disk has failed. */
+  /** Retries a call until it no longer fails because of the disk. */
   async #persist<T>(ask: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
@@ -162,7 +162,7 @@ const inFunction: Count = (db, job) => {
   });
 };
 
-/** As BEGIN … COMMIT does it: the answer is judged when it is committed. */
+/** Counts as BEGIN … COMMIT does, where the acknowledgement is validated at commit. */
 const inSession: Count = async (db, { id, deliveryId }) => {
   const session = db.openSession();
   session.begin();
@@ -197,7 +197,7 @@ async function run(seed: number): Promise<void> {
     else if (choice < 7) await world.subscribe();
     else if (choice < 8) await world.die();
     else if (choice < 9) node.disk.failNext(random.below(2) === 0 ? "write" : "sync", "EIO");
-    // The log is open again after a failure before it is used.
+    // Give the log time to recover from a failure before it is used again.
     await world.advance(600 + random.below(600));
   }
   world.calmDown();
@@ -214,6 +214,6 @@ async function run(seed: number): Promise<void> {
   await world.db.close();
 }
 
-test("what a transaction does for an event that it acknowledges happens once", async () => {
+test("the writes of a transaction that acknowledges an event are applied exactly once", async () => {
   for (const seed of seeds(10, 500)) await replayable(seed, () => run(seed));
 });

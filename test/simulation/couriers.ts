@@ -55,7 +55,7 @@ export class Couriers {
     client.close();
   }
 
-  /** Resolves with whether it got an answer. */
+  /** Asserts that each parcel exists once. Returns false if the database was unavailable. */
   async audit(client: PipeClient): Promise<boolean> {
     const answer = await client.call(["EVAL_RO", listAll, "0"]);
     if (answer === closed || String(answer).startsWith("-TRYAGAIN")) return false;

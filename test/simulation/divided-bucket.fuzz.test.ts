@@ -1,4 +1,4 @@
-/** Random commands have the same answers on buckets that move and divide as on one shard. */
+/** Random commands must get the same replies from moving and divided buckets as from one shard. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -77,7 +77,7 @@ function comparable(answer: Plain): Plain {
 }
 
 for (const seed of seeds(2, 40)) {
-  test(`buckets on three shards answer as on one, seed ${seed}`, async (t) => {
+  test(`buckets on three shards behave as on one, seed ${seed}`, async (t) => {
     const one = await mongoCommander(t);
     const db = await BucketShards.start(t, { seed });
     const random = new SeededRandom(seed);

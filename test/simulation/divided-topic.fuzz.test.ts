@@ -1,6 +1,6 @@
 /**
- * A topic whose partitions keep moving among three shards answers random calls as one on a single
- * shard does: receipts, listings page by page, replays, groups and dead letters.
+ * A topic whose partitions keep moving among three shards must behave like a single-shard topic.
+ * Random calls compare receipts, paginated listings, replays, groups and dead letters.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,12 +14,12 @@ import { replayable, seeds } from "../support/torture.ts";
 
 const STEPS = 120;
 const PARTITIONS = 5;
-/** These depend on how long calls take. */
+/** These fields are ignored because they depend on how long calls take. */
 const times = /^(?:createdAt|deadAt|lastRebalanceAt|memberOffsets)$/;
 
 type Call = (events: ScopedEvents, topic: string, front: ScopedEvents) => Promise<unknown>;
 
-/** Their order changes when a topic is opened again. */
+/** Sorts groups by name, because their order changes when a topic is reopened. */
 function byName(groups: readonly GroupInfo[]): GroupInfo[] {
   return groups.toSorted((a, b) => a.group.localeCompare(b.group));
 }
@@ -32,7 +32,7 @@ async function allPages<Item>(read: (after: { after?: string }) => Promise<Page<
   }
 }
 
-/** Takes all that the group has, and rejects a third of it. */
+/** Consumes all ready events of the group and fails a third of them. */
 async function work(events: ScopedEvents, topic: string, group: string): Promise<string[]> {
   const ids: string[] = [];
   for (;;) {
@@ -154,6 +154,6 @@ async function run(t: TestContext, seed: number): Promise<void> {
 }
 
 for (const seed of seeds(2, 30)) {
-  test(`a divided topic answers as a whole one, seed ${seed}`, (t) =>
+  test(`a divided topic behaves like an undivided one, seed ${seed}`, (t) =>
     replayable(seed, () => run(t, seed)));
 }

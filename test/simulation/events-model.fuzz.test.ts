@@ -1,6 +1,6 @@
 /**
- * Random publishing, cancelling, moving, waiting, consuming and reopening against a plain model of
- * what must be pending, fired and delivered.
+ * Randomly publishes, cancels, reschedules, consumes and reopens, and compares the pending, fired
+ * and delivered events with a simple model.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -34,7 +34,7 @@ interface Draft {
   readonly id: string;
   readonly delay: number;
   readonly color: string;
-  /** Three large ones make a block that is cut when it changes. */
+  /** The payload size. Three large payloads make a block that is split when it changes. */
   readonly payloadBytes: number;
 }
 
@@ -81,7 +81,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   fc.record({ kind: fc.constantFrom("take", "list", "get", "reopen") }),
 );
 
-/** The database and what must be in it. */
+/** A database paired with the model of its expected contents. */
 class Checked {
   readonly #clock = new SimulatedClock();
   readonly #disk = new SimulatedDisk(new SeededRandom(1));

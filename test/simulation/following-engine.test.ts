@@ -1,4 +1,4 @@
-/** What a node that follows can be asked, over the engine that its protocols use. */
+/** Tests the read-only engine through which a follower serves its protocols. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex } from "../../src/base/ids.ts";
@@ -15,7 +15,7 @@ import { until } from "../support/until.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
-test("a database that follows can be read, and changes nothing", async () => {
+test("a follower's database serves reads and rejects writes", async () => {
   const clock = new RealClock();
   const { engine: leader, log } = await memoryEngine(clock);
   const base = openMemoryTree();
@@ -59,7 +59,7 @@ test("a database that follows can be read, and changes nothing", async () => {
   assert.deepEqual([eventsPending, eventsReady], [1, 1]);
   assert.equal(logHeadIndex, (await leader.stats()).logHeadIndex);
 
-  // Once more, and with more than is in memory.
+  // Repeat with more data than fits in memory.
   await leader.users.delete(["ann"]);
   const lines = Array.from({ length: 3_000 }, (_, at) => `m,host=h${at % 50} v=${at} ${at + 10}`);
   await leader.series("db").write(lines.join("\n"));

@@ -1,7 +1,6 @@
 /**
- * A gRPC client that knows nothing but the protocol: it reads as much as it is sent, works on some
- * of it at a time, and acknowledges or refuses each delivery. A handler that takes longer than the
- * server waits is left to itself.
+ * Simulates a minimal third-party gRPC consumer. It buffers all deliveries, handles a few at a
+ * time, and acks or nacks each. A handler that exceeds the ack timeout is abandoned.
  */
 import { RemoteAcks } from "../../src/client/remote-acks.ts";
 import type { AckMessage } from "../../src/client/remote-acks.ts";
@@ -18,7 +17,7 @@ interface Options {
   readonly calls: RemoteCalls;
   readonly clock: Clock;
   readonly concurrency: number;
-  /** 0: it does not say how much it can take. */
+  /** The buffer size to request, or 0 to leave it unspecified. */
   readonly credits: number;
   readonly topic: string;
   readonly group: string;
@@ -43,7 +42,7 @@ export class ForeignConsumer {
     this.#connect();
   }
 
-  /** Takes nothing more; resolves when its handlers are done. */
+  /** Stops accepting deliveries and resolves when the running handlers have finished. */
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#waiting.length = 0;
@@ -63,7 +62,7 @@ export class ForeignConsumer {
       this.#work();
     });
     stream.on("error", () => {
-      // Deliveries of the old connection no longer belong to it.
+      // The buffered deliveries of the broken connection are no longer valid.
       this.#waiting.length = 0;
       this.#options.clock.after(RECONNECT_MS, () => this.#connect());
     });

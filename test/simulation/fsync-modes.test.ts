@@ -1,6 +1,4 @@
-/**
- * What each fsync-mode promises, on a whole node whose machine loses power.
- */
+/** Tests the durability guarantee of each fsync-mode on a simulated node that loses power. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Engine } from "../../src/engine/engine.ts";
@@ -21,7 +19,7 @@ async function storedCount(db: Engine): Promise<number> {
   return items.length;
 }
 
-test("fsync-mode every_event writes a record for each of many publishes at once", async () => {
+test("fsync-mode every_event writes a separate record for each concurrent publish", async () => {
   const node = new SimulatedNode(1, { fsyncMode: "every_event" });
   const db = await node.open();
   await db.events.configureTopic(topic, {});
@@ -33,7 +31,7 @@ test("fsync-mode every_event writes a record for each of many publishes at once"
 });
 
 for (const fsyncMode of ["every_event", "batch"] as const) {
-  test(`fsync-mode ${fsyncMode} loses nothing that was answered when the power fails`, async () => {
+  test(`fsync-mode ${fsyncMode} loses no acknowledged write when the power fails`, async () => {
     for (const seed of seeds(10)) {
       const node = new SimulatedNode(seed, { fsyncMode });
       let db = await node.open();

@@ -1,6 +1,6 @@
 /**
- * A whole node whose disk fills up: a clear error for writers, reads and subscriptions go on, and
- * when there is space again everything that was acknowledged is there and writes work.
+ * Fills the disk of a simulated node. Writers must get a clear error while reads and subscriptions
+ * continue. Once space is freed, writes must work again and no acknowledged data may be missing.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -17,7 +17,7 @@ import { until } from "../support/until.ts";
 const topic = "t";
 const farFuture = Date.UTC(2040, 0, 1);
 const settings = { segmentBytes: 8192, indexIntervalBytes: 1024 };
-/** More than a full disk needs to find out that there is space again. */
+/** Enough time for the database to notice that space is available again. */
 const recoveryMs = 600;
 
 async function subscribe(db: Engine, group: string, hasRoom = true): Promise<Inbox> {
@@ -49,7 +49,7 @@ async function pendingIds(db: Engine): Promise<string[]> {
   return items.map(({ id }) => id).sort();
 }
 
-test("a full disk refuses writes with DISK_FULL while reads and deliveries go on", async () => {
+test("a full disk refuses writes with DISK_FULL while reads and deliveries continue", async () => {
   const node = new SimulatedNode(1, settings);
   const db = await node.open();
   for (let n = 0; n < 5; n++) {
@@ -79,7 +79,7 @@ test("a full disk refuses writes with DISK_FULL while reads and deliveries go on
   await db.close();
 });
 
-test("what falls due on a full disk is delivered when there is space", async () => {
+test("events that fall due on a full disk are delivered once there is space", async () => {
   const node = new SimulatedNode(2, settings);
   const db = await node.open();
   const inbox = await subscribe(db, "g");
@@ -95,7 +95,7 @@ test("what falls due on a full disk is delivered when there is space", async () 
   await db.close();
 });
 
-test("a database that is killed on a full disk opens, and lost nothing", async () => {
+test("a database that is killed on a full disk reopens without data loss", async () => {
   for (const [n, seed] of seeds(60).entries()) {
     const node = new SimulatedNode(seed, settings);
     let db = await node.open();
@@ -118,7 +118,7 @@ test("a database that is killed on a full disk opens, and lost nothing", async (
   }
 });
 
-/** Others fill the disk but for a few KB, and the database has noticed. */
+/** Simulates other programs filling all but a few KB, and waits until the database notices. */
 async function fillByOthers(node: SimulatedNode, db: Engine): Promise<void> {
   node.disk.setCapacity(node.disk.usedBytes + 64 * 1024 * 1024);
   const others = await node.disk.open("others", { mode: "write" });
@@ -130,7 +130,7 @@ async function fillByOthers(node: SimulatedNode, db: Engine): Promise<void> {
   assert.match(db.notWritable() ?? "", /^Disk is full/);
 }
 
-test("on a full disk all goes on that frees space", async () => {
+test("operations that free space still work on a full disk", async () => {
   const node = new SimulatedNode(3);
   const db = await node.open();
   const { events, keys, namespaces } = db;

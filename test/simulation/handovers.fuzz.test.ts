@@ -6,7 +6,7 @@ import { sleep } from "../../src/ports/sleep.ts";
 import { ShardedCluster } from "../support/sharded-cluster.ts";
 import { rounds, seeds } from "../support/torture.ts";
 
-/** The old leader gives up on the calls of others after 2 s. */
+/** The latency limit. It is just below the 2 s after which the old leader abandons calls. */
 const WAIT_MS_MAX = 1_900;
 const raise = '{"$inc":{"n":1}}';
 const pipelines = [

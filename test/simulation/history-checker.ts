@@ -1,34 +1,34 @@
 /**
- * What the nodes of a cluster must do when the brokers lose records:
+ * Checks the guarantees that remain when the brokers lose records:
  *
- * - The rows that a node serves are those after one record of one history, never a mixture.
- * - That history is the stream's. Only a follower that ran before a loss, or a leader that took
- *   over before it, may serve lost records, and only until it has had time to notice.
- * - A node with lost records on disk sets its rows aside before it serves again, unless the log
- *   was trimmed so far that it cannot compare.
- * - No writer adds a record that does not continue the log.
+ * - A node serves the state after some record of a single history, never a mixture.
+ * - That history is the stream's current one. Only a follower that was running before a loss, or a
+ *   leader that took over before it, may serve lost records, and only until it can detect the loss.
+ * - A node with lost records on disk sets its rows aside before it serves again, unless the log was
+ *   trimmed too far for a comparison.
+ * - No writer appends a record that does not continue the log.
  */
 import assert from "node:assert/strict";
 import type { BrokerLosses } from "./broker-losses.ts";
 import type { ClusterWorld, Machine } from "./cluster-world.ts";
 import type { Version } from "./log-versions.ts";
 
-/** A leader waits 20 s for a broker that may only be behind, a follower 10 s. */
+/** The time allowed to detect a loss. A leader waits 20 s for a lagging broker, a follower 10 s. */
 const NOTICE_MS_MAX = 25_000;
-/** Hashing all rows is slow, so a node that goes on in the same role is only sampled. */
+/** The interval between checks of a node whose role is unchanged. Hashing all rows is slow. */
 const SAMPLE_MS = 1_000;
 
 interface Served {
-  /** The engine of a leader, the node of a follower. */
+  /** The object that serves the rows: the engine on a leader, or the node on a follower. */
   readonly by: object;
   readonly version: Version;
-  /** Monotonic ms. */
+  /** The monotonic time of the last check, in milliseconds. */
   readonly checkedAt: number;
-  /** Since when it has served lost records and could have noticed. */
+  /** The time since which the node has served lost records although it could detect the loss. */
   readonly lostSince: number | undefined;
 }
 
-/** Lost records on a disk, and how often that machine had set rows aside before. */
+/** A disk with lost records, and the number of times its machine had set rows aside until then. */
 interface LostOnDisk {
   readonly disk: object;
   readonly mark: Pick<Version, "index" | "crc">;
@@ -54,7 +54,7 @@ export class HistoryChecker {
     });
   }
 
-  /** To be called after each step. While a failure lasts, nodes need not notice a loss. */
+  /** Checks all nodes after a step. During a failure, nodes are not required to detect a loss. */
   async check({ hasFailure }: { readonly hasFailure: boolean }): Promise<void> {
     assert.deepEqual(this.#losses.versions.strays, [], "the log has records of another history");
     for (const machine of this.#world.machines) {
@@ -102,7 +102,7 @@ export class HistoryChecker {
     if (mark === undefined || this.#losses.versions.isCurrent(mark)) return;
     // An unfinished copy is not worth keeping.
     if ((await disk.place.read()) !== undefined) return;
-    // It may have set these very rows aside since the last step.
+    // The node may have set these rows aside already, since the last step.
     const asideCount = setAside.length - (machine.markSetAside === mark ? 1 : 0);
     this.#lostOnDisk.set(machine, { disk, mark, asideCount });
   }

@@ -1,6 +1,6 @@
 /**
- * Workflows and batches while workers and the server are killed and the disk fails. Clients repeat
- * each request until it is confirmed. A killed worker's functions go on, as in a paused process.
+ * Runs workflows and batches while workers and the server are killed and the disk fails. Clients
+ * retry each request until it is confirmed. A killed worker's code keeps running, as after a pause.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -101,7 +101,7 @@ function batchRequests(id: string): Request[] {
   ];
 }
 
-/** Makes its requests one after the other. */
+/** A client that sends its requests sequentially. */
 class Client {
   readonly requests: Request[];
   lastError: unknown;
@@ -168,7 +168,7 @@ async function simulate(t: TestContext, seed: number): Promise<void> {
     if (isFaulty) await faults[random.below(faults.length * 4)]?.();
   }
   fixture.log.failNext(undefined);
-  // A second join or a repeated step would come now.
+  // Allow time for a duplicate join or a repeated step to show up.
   await killServer();
   await fixture.advance(60_000);
   await check(db, runIds, batchIds);

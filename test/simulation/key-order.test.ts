@@ -16,12 +16,12 @@ const postponed = { ok: false, error: "", delayMs: 700, isPostponed: true } as c
 class World {
   readonly #db: EngineFixture;
   readonly #random: SeededRandom;
-  /** In publish order. */
+  /** The event ids, in publish order. */
   readonly #ids: string[] = [];
-  /** An ack, cancel or purge was requested, which may have been stored. */
+  /** The events for which an ack, cancel or purge was requested and may have been stored. */
   readonly #ended = new Set<string>();
   readonly #lastStarted = new Map<string, number>();
-  /** Kept through timeouts and kills, so some answers come late. */
+  /** Unsettled deliveries. They are kept across timeouts and kills, so some are settled late. */
   readonly #unanswered: Received[] = [];
   readonly #violations: string[] = [];
   #inboxes: Inbox[] = [];

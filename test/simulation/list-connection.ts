@@ -1,4 +1,4 @@
-/** A simulated client as a connection for the histories of test/isolation. */
+/** Adapts a simulated client to the Connection interface of the histories in test/isolation. */
 import { must } from "../../src/base/assert.ts";
 import { NotDone } from "../isolation/random-history.ts";
 import type { Connection } from "../isolation/random-history.ts";
@@ -8,7 +8,7 @@ import { mapNamespaces } from "../support/sharded-maps.ts";
 import { isError } from "./bank.ts";
 
 export const moreLists = mapNamespaces.map((name) => `list:${name}`);
-/** The ids of documents, which must exist, with their buckets. */
+/** The lists stored in documents, as a map from _id to bucket. The documents must already exist. */
 export const documentLists: ReadonlyMap<string, string> = new Map([
   ["list:d1", "divided"],
   ["list:d2", "divided"],
@@ -17,14 +17,14 @@ export const documentLists: ReadonlyMap<string, string> = new Map([
   ["list:d5", "moving"],
   ["list:d6", "moving"],
 ]);
-/** Errors that promise that nothing was done. */
+/** Matches the errors which guarantee that the command had no effect. */
 const notDone =
   /^-(?:NOT_COMMITTED |.*Run it again|TRYAGAIN .*(?:nothing was done|is not running))/i;
 
-/** Keeps the lists that are named after a namespace in its ordered map, and some in documents. */
+/** A connection that stores some lists in ordered maps and some in documents, instead of keys. */
 export class ListConnection implements Connection {
   readonly #client: PipeClient;
-  /** Since MULTI: the keys of the replies of EXEC; undefined for those that are not asked for. */
+  /** The key of each command queued since MULTI, or undefined if its reply is to be dropped. */
   #asked: (string | undefined)[] = [];
 
   constructor(client: PipeClient) {
@@ -44,7 +44,7 @@ export class ListConnection implements Connection {
     const answers = await this.#client.pipeline(...commands);
     const answer = answers[isInMap ? 1 : 0];
     if (name !== "EXEC" || !Array.isArray(answer)) return valueIn(key, checked(answer));
-    // EXEC must not do a part.
+    // EXEC must never succeed partially.
     if (answer.some(isError)) throw replyError(`EXEC answered ${String(answer)}`);
     return asked.flatMap((each, at) => (each === undefined ? [] : [valueIn(each, answer[at])]));
   }
@@ -56,7 +56,7 @@ function documentCommand(_id: string, value: string | undefined): string[] {
   return ["BUCKET.UPDATE", ...target, JSON.stringify({ $push: { items: `<<${value}>>` } }), "ALL"];
 }
 
-/** The items of a document are marked, so that they are found in its BSON. */
+/** Extracts a list from a reply. Items in documents have markers that make them easy to find. */
 function valueIn(key: string, answer: Answer): Answer {
   if (!documentLists.has(key)) return answer;
   return Array.from(String(answer).matchAll(/<<([\d.]+,)>>/g), ([, item]) => item).join("");

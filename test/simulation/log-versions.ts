@@ -17,7 +17,7 @@ import type { ReadView } from "../../src/store/base-tree.ts";
 /** The state after one record. */
 export interface Version {
   readonly index: number;
-  /** Of the record. */
+  /** The checksum of the record. */
   readonly crc: number;
   readonly body: Uint8Array;
   readonly rowsHash: number;
@@ -30,9 +30,9 @@ export class LogVersions {
   /** Records that were stored although they do not continue the log. */
   readonly strays: string[] = [];
   readonly #byIndex: Version[][] = [[empty]];
-  /** By index. */
+  /** The versions of the current history, by record index. */
   #current: Version[] = [empty];
-  /** Trimmed messages too, each with the state of the log after it. */
+  /** The log's state after each stored message, including messages that were trimmed. */
   #stored: { readonly fence: number; readonly head: Version }[] = [{ fence: 0, head: empty }];
   /** The hash of each row of the newest state. */
   readonly #rows = new Map<string, number>();
@@ -46,12 +46,12 @@ export class LogVersions {
     return this.#current[index]?.crc === crc;
   }
 
-  /** The newest record up to this message of the stream. */
+  /** Returns the index of the newest record at or before a stream sequence. */
   indexAt(sequence: number): number {
     return must(this.#stored[sequence]).head.index;
   }
 
-  /** The version with these rows, a current one if possible. Undefined: no history has them. */
+  /** Finds the version with these rows, preferring the current history, or returns undefined. */
   find(index: number, view: ReadView): Version | undefined {
     let rowsHash = 0;
     for (const [key, value] of view.range("", undefined)) rowsHash += hashOf(key, value);
@@ -59,7 +59,7 @@ export class LogVersions {
     return found.find((each) => this.isCurrent(each)) ?? found[0];
   }
 
-  /** To be called with each message that the stream stores. */
+  /** Records a message. It must be called for every message that the stream stores. */
   add(message: StreamMessage): void {
     let { fence } = must(this.#stored.at(-1));
     const isVoid = fence > 0 && message.sequence < fence + fenceSpan;
@@ -68,13 +68,13 @@ export class LogVersions {
     this.#stored.push({ fence, head: this.head });
   }
 
-  /** The stream has lost the messages after `sequence`. */
+  /** Records that the stream has lost the messages after `sequence`. */
   loseAfter(sequence: number): void {
     this.#stored.length = sequence + 1;
     this.#moveTo(sequence === 0 ? empty : must(this.#stored.at(-1)).head);
   }
 
-  /** The stream is new, and its log will begin after this version. */
+  /** Records that the stream was recreated and that its log starts after `head`. */
   beginAfter(head: Version): void {
     this.#stored = [{ fence: 0, head }];
     this.#moveTo(head);
@@ -129,7 +129,7 @@ export class LogVersions {
   }
 }
 
-/** The hash of all rows is the sum of these, so that a record changes it row by row. */
+/** Hashes one row. A state's hash is the sum of its row hashes, so it updates incrementally. */
 function hashOf(key: string, value: Uint8Array): number {
   const ofKey = crc32(key);
   return value.length === 0 ? ofKey : crc32(value, ofKey);

@@ -1,6 +1,6 @@
 /**
- * Ten thousand subscribers: one group each, or all in one group. All get what is due to them,
- * publishing stays quick, and what waits is given to those that stay.
+ * Tests ten thousand subscribers, in separate groups or in one. All must get their events,
+ * publishing must stay fast, and the events of departing members must go to the remaining ones.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ const topic = "t";
 const subscribers = rounds(2_000, 10_000);
 const events = rounds(5, 20);
 
-/** Subscribes at once; `groupOf` names the group of each. */
+/** Opens all subscriptions concurrently. `groupOf` returns the group of each. */
 async function subscribeAll(
   db: EngineFixture,
   groupOf: (n: number) => string,
@@ -67,7 +67,7 @@ test(`a group of ${subscribers} members shares the events among them`, async (t)
   assert.equal(db.events.counts().eventsReady, 0);
 });
 
-test("members that leave together give everything to those that stay", async (t) => {
+test("when many members leave together, the remaining members get all their events", async (t) => {
   const db = await EngineFixture.start(t);
   const inboxes = await subscribeAll(db, () => "g");
   const stays = inboxes.slice(0, 20);

@@ -1,10 +1,10 @@
 /**
- * The bank of bank.ts with ordered maps: money moves between entries of several maps, and a key.
- * Beside what that one checks:
+ * A variant of bank.ts that moves money between the entries of several ordered maps and a key. It
+ * also checks these invariants:
  *
- *   a transfer leaves its stamp in a map, greater than all that were   stamps grow
- *   acknowledged there before; COMMIT returns the same
- *   two who each take a seat only if a range is empty never both do    no phantoms
+ * - Each transfer stores a versionstamp that is greater than all stamps acknowledged earlier in the
+ *   same map, and COMMIT returns that stamp.
+ * - Of two clients that each take a seat only if a range is empty, at most one does (no phantoms).
  */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
@@ -22,7 +22,7 @@ const everyBalance = [
 ];
 
 interface Stamped extends Transfer {
-  /** Places in the order of all beginnings and answers. */
+  /** The logical times at which the transfer began and was acknowledged. */
   readonly began: number;
   ended?: number;
   returned?: Answer;
@@ -119,12 +119,12 @@ export class MapBank {
   }
 }
 
-/** Of a namespace, or of an account. */
+/** Returns the command that selects a namespace, or the namespace of an account. */
 function use(place: string): string {
   return `NAMESPACE USE ${place.split(" ")[0]}`;
 }
 
-/** 1 of each amount is a fee, which goes to a key. */
+/** Returns the commands of a transfer. A fee of 1 is deducted and added to the key "cash". */
 function writesOf({ from, to, amount, mark }: Transfer): (string | string[])[] {
   const add = (account: string, by: number) => `ZINC.I64 ${account.split(" ")[1]} ${by}`;
   const take = [use(from), add(from, -amount), stamping(mark)];
@@ -136,7 +136,7 @@ function pairsIn(answer: Answer): (readonly [string, string])[] {
   return answer as (readonly [string, string])[];
 }
 
-/** Of the answers to `everyBalance`. */
+/** Parses the replies to `everyBalance` into the balance of each account. */
 function balancesIn(answers: readonly Answer[]): Map<string, number> {
   const balances = new Map(accounts.map((account) => [account, 0]));
   for (const [at, space] of spaces.entries()) {
@@ -174,7 +174,7 @@ export async function checkMapBooks(all: BankWorld, { transfers }: MapBank): Pro
   assert.deepEqual(rows, [...new Set(rows)]);
 }
 
-/** Of the transfers of one map. */
+/** Checks the versionstamps of one map's transfers against their outcomes and real-time order. */
 function checkStamps(transfers: readonly Stamped[], stamps: ReadonlyMap<string, string>): void {
   const answered = transfers.filter(({ ended }) => ended !== undefined);
   answered.sort((a, b) => must(b.ended) - must(a.ended));

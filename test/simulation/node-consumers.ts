@@ -1,6 +1,4 @@
-/**
- * The consumers of a random program: they come and go, acknowledge, refuse, or keep silent.
- */
+/** The consumers of the node simulation. They join, leave, and ack, nack or ignore deliveries. */
 import assert from "node:assert/strict";
 import type {
   EncodedDelivery,
@@ -17,7 +15,7 @@ interface Consumer {
   readonly topic: string;
   readonly group: string;
   readonly partition: number | undefined;
-  /** Undefined until the database answered. */
+  /** The subscription, or undefined until the database has confirmed it. */
   subscription: EncodedSubscription | undefined;
 }
 
@@ -30,9 +28,9 @@ interface Handed {
 export class NodeConsumers {
   readonly #world: NodeWorld;
   #consumers: Consumer[] = [];
-  /** What was handed out and not answered. */
+  /** The deliveries that have not been settled yet. */
   #inbox: Handed[] = [];
-  /** Everything is acknowledged at once. */
+  /** Whether every delivery is acknowledged immediately. */
   #isKeen = false;
 
   constructor(world: NodeWorld) {
@@ -43,7 +41,7 @@ export class NodeConsumers {
     };
   }
 
-  /** From now on one consumer of each group and topic acknowledges everything at once. */
+  /** Opens a consumer for each topic and group, and acknowledges all further deliveries. */
   drain(): void {
     this.#isKeen = true;
     for (const topic of topics) {
@@ -72,7 +70,7 @@ export class NodeConsumers {
     this.#world.ask(consumer.subscription.close(), () => {});
   }
 
-  /** Answers up to `countMax` of what was handed out. */
+  /** Acks or nacks up to `countMax` random deliveries. */
   settle(isOk: boolean, countMax: number): void {
     for (let count = 1 + this.#world.random.below(countMax); count > 0; count--) {
       const handed = this.takeHanded();
@@ -80,7 +78,7 @@ export class NodeConsumers {
     }
   }
 
-  /** Takes something out of the inbox; it will not be settled. */
+  /** Removes a random delivery from the inbox without settling it. */
   takeHanded(): Handed | undefined {
     if (this.#inbox.length === 0) return undefined;
     return this.#inbox.splice(this.#world.random.below(this.#inbox.length), 1)[0];
@@ -127,7 +125,7 @@ export class NodeConsumers {
     const events = delivery.events.map((event) => decodeEvent(event));
     for (const event of events) {
       assert.equal(event.topic, from.topic, "topic of a delivery");
-      // Events with a priority have partitions of their own, for the same keys.
+      // Each priority has its own set of partitions, with the same key distribution.
       const keys = event.partition % partitionCount;
       if (from.partition !== undefined) assert.equal(keys, from.partition);
       this.#world.note(`${from.group} ${deliveryId} ${attempt} ${event.topic}/${event.id}`);
@@ -144,9 +142,9 @@ export class NodeConsumers {
     if (subscription === undefined) return;
     const states = events.map((event) => model.handed(event));
     const parts = states.map((event) => model.progress(event, group));
-    /** Those that are being moved while others of the delivery are acknowledged. */
+    /** These events are being rescheduled while the rest of the delivery is acknowledged. */
     const moving = new Set(parts.filter((_, i) => states[i]?.stored === "unknown"));
-    /** The parts that were not moved since. An acknowledgement may come late. */
+    /** An ack can be late, so it only applies to events that have not moved since the delivery. */
     const current = () => parts.filter((progress) => progress.handed.has(deliveryId));
     for (const progress of current()) {
       if (isOk && progress.outcome === "owed") progress.outcome = "free";

@@ -1,16 +1,17 @@
 /**
- * What must be true of a database, given the requests and its answers.
+ * A reference model of a database's events, derived from the requests and their replies.
  *
- * An event is stored, not stored, or "unknown" (its publish, cancel or topic's deletion was not
- * answered, or failed: get() shows it after the next restart or recovery). For each group it is
+ * An event is stored, not stored, or "unknown". It is unknown if its publish, its cancellation or
+ * its topic's deletion failed or got no reply, until get() resolves it after the next restart. For
+ * each group, an event is in one of these states:
  *
  *   owed     must be delivered (again) until it is settled or dead
- *   free     may be delivered, need not: an acknowledgement was not answered, or the group moved
+ *   free     may be delivered, because an acknowledgement got no reply or the group moved
  *   moving   the group is being moved by a seek
  *   settled  must not be delivered any more
  *
- * Failed deliveries are counted from below (negative acknowledgements that were answered) and from
- * above (deliveries made); dead letters must lie between.
+ * The number of failed attempts is at least the number of confirmed nacks and at most the number of
+ * deliveries. Dead letters must be consistent with both bounds.
  */
 import assert from "node:assert/strict";
 import type { DeadLetter, StoredEvent } from "../../src/engine/events/events-api.ts";
@@ -19,19 +20,19 @@ export type Outcome = "owed" | "free" | "moving" | "settled";
 
 export interface Progress {
   outcome: Outcome;
-  /** Deliveries made, and those of them that are known to have failed. */
+  /** The number of deliveries, and the number that are known to have failed. */
   deliveries: number;
   failures: number;
-  /** It may be a dead letter of before the group was moved. */
+  /** Whether the event may have become a dead letter before the group was moved. */
   mayBeDead: boolean;
-  /** Ids of its deliveries. None when the group was moved: what was handed out before is void. */
+  /** The ids of the event's valid deliveries. A seek invalidates all of them. */
   readonly handed: Set<string>;
   /**
-   * An acknowledgement or a move failed. It may be stored all the same, which shows at the next
-   * start; until then the group is as it was before.
+   * Whether an acknowledgement or a seek failed. It may have been stored anyway, which only shows
+   * after the next start. Until then the group behaves as before.
    */
   isUnsure: boolean;
-  /** Acknowledgements that were not answered yet: any of them may have settled it. */
+  /** The number of acknowledgements in flight, any of which may have settled the event. */
   underway: number;
 }
 
@@ -43,17 +44,17 @@ interface Place {
 export interface EventState {
   readonly topic: string;
   readonly id: string;
-  /** Distinguishes events that had the same id one after the other. */
+  /** A unique payload that distinguishes successive events with the same id. */
   readonly payload: string;
-  /** Schedule times it may have. */
+  /** The schedule times that the event may have. */
   at: number[];
   stored: boolean | "unknown";
-  /** An operation on it is under way. */
+  /** Whether an operation on the event is in progress. */
   busy: boolean;
   place: Place | undefined;
-  /** It fired, and then was moved: where it was, and when it was due, is of no account any more. */
+  /** Whether the event was rescheduled after firing, which changes its position and due time. */
   wasMoved: boolean;
-  /** Highest wall clock since `at` was set. */
+  /** The highest wall-clock time seen since `at` was set. */
   wallMax: number;
   readonly progress: Map<string, Progress>;
 }
@@ -70,13 +71,13 @@ export interface ModelOptions {
 
 export class NodeModel {
   readonly #maxAttempts: number;
-  /** By payload: every event ever, and by topic and id the newest one. */
+  /** All events ever published, by payload. `#newest` has the latest one per topic and id. */
   readonly #events = new Map<string, EventState>();
   readonly #newest = new Map<string, EventState>();
   readonly counts = { delivered: 0, acked: 0, dead: 0, duplicates: 0 };
-  /** By topic and group: the time that the group was moved to, if it was. */
+  /** The latest time that each group was moved to, keyed by "topic/group". */
   readonly #dueMin = new Map<string, number>();
-  /** By topic and group: the seek that was requested last. */
+  /** The most recently requested seek of each group, keyed by "topic/group". */
   readonly #lastMove = new Map<string, Move>();
   #versions = 0;
 
@@ -92,7 +93,7 @@ export class NodeModel {
     return this.#newest.get(`${topic}/${id}`);
   }
 
-  /** An event whose publish is about to be called. */
+  /** Registers an event that is about to be published. */
   begin(event: { readonly topic: string; readonly id: string; at: number }): EventState {
     const { topic, id, at } = event;
     const before = this.newest(topic, id);
@@ -115,7 +116,7 @@ export class NodeModel {
     return state;
   }
 
-  /** The wall clock shows `now`; called whenever it may be higher than before. */
+  /** Records a wall-clock reading. Call it whenever the clock may have reached a new maximum. */
   sawWall(now: number): void {
     for (const event of this.#newest.values()) event.wallMax = Math.max(event.wallMax, now);
   }
@@ -143,7 +144,7 @@ export class NodeModel {
     assert.ok(failures < this.#maxAttempts, `${name}: delivered after ${failures} failures`);
     assert.ok(attempt > failures, `${name}: attempt ${attempt} after ${failures} failures`);
     assert.ok(attempt <= deliveries + 1, `${name}: attempt ${attempt}, ${deliveries} deliveries`);
-    // A move that is not durable yet can be lost, and what came because of it.
+    // A seek that is not durable yet can be lost, so deliveries caused by it prove nothing.
     if (outcome !== "moving") progress.outcome = progress.isUnsure ? "free" : "owed";
     progress.deliveries++;
     progress.handed.add(deliveryId);
@@ -153,7 +154,7 @@ export class NodeModel {
   progress(event: EventState, group: string): Progress {
     let progress = event.progress.get(group);
     if (progress === undefined) {
-      // A group that was moved to a time gets nothing that is due before, published later or not.
+      // A group that was moved to a time may skip events due before it, even newly published ones.
       const isBefore = Math.min(...event.at) < (this.#dueMin.get(`${event.topic}/${group}`) ?? 0);
       progress = {
         outcome: isBefore ? "free" : "owed",
@@ -169,7 +170,7 @@ export class NodeModel {
     return progress;
   }
 
-  /** The event has another time: it may lie before what a group was moved to. */
+  /** Records a new due time, which may lie before the time that a group was moved to. */
   rescheduled(event: EventState, at: number): void {
     event.at = [at];
     for (const [group, progress] of event.progress) {
@@ -179,8 +180,8 @@ export class NodeModel {
   }
 
   /**
-   * The event fired, and is published anew now. Groups that are done with it stay so; the others
-   * begin again.
+   * Records that a fired event was rescheduled, which republishes it. Groups that have settled it
+   * stay settled, and the others start over.
    */
   movedAgain(event: EventState, place?: Place): void {
     event.wasMoved = true;
@@ -197,13 +198,13 @@ export class NodeModel {
     }
   }
 
-  /** What get() returned for an event whose state was unknown. */
+  /** Resolves an event's unknown state from the result of get(). */
   probed(event: EventState, found: StoredEvent | undefined): void {
     event.stored = found !== undefined && payloadText(found) === event.payload;
     if (event.stored && found !== undefined) {
       assert.ok(event.at.includes(found.at), `${event.payload}: due ${found.at}`);
       event.at = [found.at];
-      // It may have been moved by what was not answered.
+      // A request without a reply may have moved the event.
       event.busy = true;
       this.#placed(event, found);
     }
@@ -217,21 +218,21 @@ export class NodeModel {
     return state;
   }
 
-  /** A read of a stored event outside of deliveries. */
+  /** Validates an event that a listing or lookup returned, and returns its state. */
   read(event: StoredEvent): EventState {
     const state = this.#identify(event);
     assert.ok(state.stored !== false, `${state.payload}: shown, but not stored`);
     return state;
   }
 
-  /** Every dead letter of the group. */
+  /** Validates the dead letters of a group and returns their events. */
   died(group: string, letters: readonly DeadLetter[]): Set<EventState> {
     const dead = new Set<EventState>();
     for (const letter of letters) {
       const event = this.#identify(letter, true);
       const progress = this.progress(event, group);
       const name = `${event.payload} in ${group}`;
-      // It can have died, come again because the group was moved, and then have been moved itself.
+      // An event can die twice if a seek redelivered it and it was then rescheduled.
       assert.ok(!dead.has(event) || event.wasMoved, `${name}: listed twice`);
       dead.add(event);
       assert.equal(letter.attempts, this.#maxAttempts, `${name}: attempts of a dead letter`);
@@ -243,7 +244,7 @@ export class NodeModel {
     return dead;
   }
 
-  /** What is due and neither delivered nor dead, and what should be a dead letter but is not. */
+  /** Describes the events that the group should have settled or dead-lettered but has not. */
   missing(group: string, dead: ReadonlySet<EventState>): string[] {
     const missing: string[] = [];
     for (const event of this.#newest.values()) {
@@ -257,7 +258,7 @@ export class NodeModel {
     return missing;
   }
 
-  /** The group is being moved in `topic`: until that is done, anything may be delivered. */
+  /** Records the start of a seek. Until it completes, any event of the topic may be delivered. */
   moveBegun(move: Move, dueMin: number): void {
     const { topic, group } = move;
     const name = `${topic}/${group}`;
@@ -272,7 +273,7 @@ export class NodeModel {
     }
   }
 
-  /** The move is done; `outcomeOf` says what the group is to get again. */
+  /** Records a completed seek. `outcomeOf` returns the new state of each event in the group. */
   moved(move: Move, outcomeOf: (event: EventState) => Outcome): void {
     const { topic, group } = move;
     // Seeks run in the order of their requests, so the last one decides the position.
@@ -283,13 +284,13 @@ export class NodeModel {
     }
   }
 
-  /** The move failed. */
+  /** Records a failed seek, which may or may not have been stored. */
   moveFailed(move: Move): void {
     this.moved(move, () => "free");
     for (const event of this.#of(move.topic)) this.progress(event, move.group).isUnsure = true;
   }
 
-  /** Ids of the topic are unknown until its deletion is answered. */
+  /** Marks all events of the topic as unknown until its deletion is confirmed. */
   deleteBegun(topic: string): void {
     for (const event of this.#of(topic)) {
       event.busy = true;
@@ -305,7 +306,7 @@ export class NodeModel {
     }
   }
 
-  /** The process ended: what was not answered will never be. */
+  /** Records the end of the process, after which pending requests never get a reply. */
   processDied(): void {
     for (const event of this.#newest.values()) {
       for (const progress of event.progress.values()) {

@@ -1,8 +1,8 @@
 /**
- * A random program against a whole node: a seed decides its requests and what happens to its disk,
- * its clock and its process. node-model.ts knows what must be true.
+ * Runs a random sequence of operations against a simulated node. A seed determines the requests and
+ * the faults of its disk, clock and process. node-model.ts checks the results.
  *
- * Operations are started without waiting for their answers; time moves between them.
+ * Operations are started without waiting for their replies, and time advances between them.
  */
 import assert from "node:assert/strict";
 import { isCronosError } from "../../src/base/errors.ts";
@@ -14,7 +14,7 @@ import type { EventState } from "./node-model.ts";
 import { groups, hourMs, NodeWorld, topics } from "./node-world.ts";
 import { NodeWriters } from "./node-writers.ts";
 
-/** Simulated time in which nothing is forgotten or removed because of its age. */
+/** The limit on a run's simulated time, which is short enough that no event or id expires. */
 const runMsMax = 100 * hourMs;
 const drainRoundsMax = 400;
 
@@ -36,7 +36,9 @@ export class NodeProgram {
     this.#choices = [...operations, ...this.#checkChoices(), ...this.#faultChoices()];
   }
 
-  /** Runs so many steps, then lets everything settle on a healthy disk. Returns a fingerprint. */
+  /**
+   * Runs the given number of steps, drains all events on a healthy disk, and returns a trace hash.
+   */
   async run(steps: number): Promise<string> {
     await this.#world.open();
     for (let step = 0; step < steps; step++) {
@@ -50,7 +52,7 @@ export class NodeProgram {
     return this.#world.fingerprint;
   }
 
-  /** How much happened. */
+  /** The numbers of deliveries, acknowledgements, dead letters and duplicates. */
   get counts(): Readonly<Record<string, number>> {
     return this.#world.model.counts;
   }
@@ -97,8 +99,6 @@ export class NodeProgram {
     return now - start > runMsMax ? 0 : random.below(2 * hourMs);
   }
 
-  // --- Looking ---------------------------------------------------------------------------------
-
   async #checkPending(): Promise<void> {
     const { model, process, now } = this.#world;
     const topic = this.#world.pick(topics);
@@ -144,8 +144,6 @@ export class NodeProgram {
     return items;
   }
 
-  // --- Faults ----------------------------------------------------------------------------------
-
   #stepClock(): void {
     const { random, model, node, now } = this.#world;
     const range = random.below(2) === 0 ? 1000 : hourMs;
@@ -164,7 +162,7 @@ export class NodeProgram {
     this.#world.node.disk.powerOffAfter(1 + this.#world.random.below(12));
   }
 
-  /** The next write to the base tree that takes more than one slice fails in its middle. */
+  /** Makes the next multi-slice write to the base tree fail partway through. */
   #failTree(): void {
     const { storage } = this.#world.node;
     this.#world.isFaulty = true;
@@ -178,20 +176,20 @@ export class NodeProgram {
     };
   }
 
-  /** One bit of the closed log turns over: opening says where, or does not need it. */
+  /** Flips a bit in the closed log. Opening must report its position or be unaffected by it. */
   async #flipBit(): Promise<void> {
     const { node, random } = this.#world;
     this.#world.setRoom(undefined);
     const isWhole = await this.#world.close();
     const path = this.#world.pick(await node.logFiles());
     const size = await fileSize(node, path);
-    // Behind a log that was not ended, the last write may look as if it was torn.
+    // If the log was not closed cleanly, a flip in the last write would look like a torn write.
     if (!isWhole || size === 0) return this.#world.open();
     const flip = [path, random.below(size), random.below(8)] as const;
     node.disk.flipBit(...flip);
     try {
       await this.#world.open();
-      // Nothing that it needs was hit: it must be whole, and none of it may have been skipped.
+      // The flip hit unused bytes, so all data must be intact.
       await this.#checkPending();
       await this.#world.close();
     } catch (error) {
@@ -203,14 +201,12 @@ export class NodeProgram {
       assert.ok(error.message.includes(path) && error.message.includes(String(offset)));
       node.die("kill");
     }
-    // Closing may have cut what was allocated ahead, and the bit with it.
+    // Undo the flip, unless closing truncated the preallocated space that contained it.
     if ((await fileSize(node, path)) > flip[1]) node.disk.flipBit(...flip);
     await this.#world.open();
   }
 
-  // --- The end ---------------------------------------------------------------------------------
-
-  /** Everything on a healthy disk again: what is owed must come. */
+  /** Heals the disk, lifts all limits, and checks that every outstanding event is delivered. */
   async #drain(): Promise<void> {
     this.#world.setRoom(undefined);
     if (this.#world.isFaulty || this.#world.random.below(2) === 0) {
@@ -273,7 +269,7 @@ function operationChoices(world: NodeWorld, consumers: NodeConsumers): Choice[] 
   ];
 }
 
-/** 0 when there is no such file. */
+/** Returns the size of a file, or 0 if it does not exist. */
 async function fileSize({ disk }: SimulatedNode, path: string): Promise<number> {
   if (!(await disk.exists(path))) return 0;
   const file = await disk.open(path, { mode: "read" });

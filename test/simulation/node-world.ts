@@ -1,7 +1,6 @@
 /**
- * A node under a random program: its process that starts and ends, its time, and its requests.
- * Answers of a process that ended do not count; what was not answered is looked up after the next
- * start.
+ * Manages the process, clock and requests of the node in node-program.ts. Replies from a dead
+ * process are ignored, and requests without a reply are resolved by lookups after the next start.
  */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -20,7 +19,7 @@ export const groups = ["g1", "g2"];
 export const maxAttempts = 3;
 export const partitionCount = 3;
 export const hourMs = 3_600_000;
-/** Time moves in steps of this, as long as the database can write. */
+/** The maximum size of a clock step. Stepping stops early if the database cannot write. */
 const advanceMsMax = 60_000;
 const openAttemptsMax = 20;
 
@@ -33,7 +32,7 @@ const settings: Partial<EngineSettings> = {
   indexIntervalBytes: 1024,
 };
 
-/** What may fail while the disk is full, failing or gone. */
+/** The errors that are allowed while the disk is full, failing or powered off. */
 const faultCodes: readonly ErrorCode[] = ["DISK_FULL", "READ_ONLY", "IO", "OVERLOADED", "CLOSED"];
 
 export class NodeWorld {
@@ -42,10 +41,10 @@ export class NodeWorld {
   readonly model = new NodeModel({ maxAttempts });
   /** Simulated time at which the run began, Unix ms. */
   readonly start: number;
-  /** Something was done to the disk that operations of this process may fail of. */
+  /** Whether a disk fault was injected that may make this process's operations fail. */
   isFaulty = false;
   #isFull = false;
-  /** Called when the process ends: what its callers hold is void. */
+  /** Called when the process ends, so that consumers drop their subscriptions and deliveries. */
   onDeath: () => void = () => {};
   readonly #trace = createHash("sha256");
   #db: Engine | undefined;
@@ -67,7 +66,7 @@ export class NodeWorld {
     return this.node.clock.now();
   }
 
-  /** Changes when the process ends. */
+  /** The number of the current process, which is incremented whenever a process ends. */
   get process(): number {
     return this.#process;
   }
@@ -81,7 +80,7 @@ export class NodeWorld {
     this.#trace.update(`${text}\n`);
   }
 
-  /** The disk has room for so many bytes more; undefined: for any number. */
+  /** Limits the disk's free space to `bytes`, or removes the limit if it is undefined. */
   setRoom(bytes: number | undefined): void {
     const { disk } = this.node;
     this.#isFull = bytes !== undefined;
@@ -89,9 +88,9 @@ export class NodeWorld {
     disk.setCapacity(bytes === undefined ? Number.MAX_SAFE_INTEGER : disk.usedBytes + bytes);
   }
 
-  // --- Requests --------------------------------------------------------------------------------
-
-  /** Follows an operation: its answer, or an error that the faults explain. */
+  /**
+   * Passes an operation's result to `onAnswer`. An error must be explained by an injected fault.
+   */
   ask<T>(
     answer: Promise<T>,
     onAnswer: (result: T) => void,
@@ -112,7 +111,7 @@ export class NodeWorld {
     );
   }
 
-  /** The code of an error that may happen now; throws what may not. */
+  /** Returns the code of an error that is currently allowed, and rethrows any other error. */
   checkFault(error: unknown, allowed: readonly ErrorCode[] = []): ErrorCode {
     if (!isCronosError(error)) throw error;
     if (allowed.includes(error.code)) return error.code;
@@ -121,7 +120,7 @@ export class NodeWorld {
     return error.code;
   }
 
-  /** Runs what may find a fault inside of a callback of the database. */
+  /** Runs assertions inside a database callback, and saves the first failure for rethrow(). */
   guard(run: () => void): void {
     try {
       run();
@@ -130,12 +129,10 @@ export class NodeWorld {
     }
   }
 
-  /** Throws the first fault that was found. */
+  /** Throws the first failure that guard() saved. */
   rethrow(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
-
-  // --- Time ------------------------------------------------------------------------------------
 
   async advance(ms: number): Promise<void> {
     for (let left = ms; ;) {
@@ -148,12 +145,10 @@ export class NodeWorld {
     this.note(String(this.now));
   }
 
-  /** The database tries again and again to write: hours of that only take time. */
+  /** Whether the database keeps retrying failed writes. Simulating hours of that is wasted time. */
   get isStuck(): boolean {
     return this.node.isPoweredOff || this.#db?.notWritable() !== undefined;
   }
-
-  // --- The process -----------------------------------------------------------------------------
 
   async open(): Promise<void> {
     for (let attempt = 0; ; attempt++) {
@@ -177,7 +172,7 @@ export class NodeWorld {
     await this.open();
   }
 
-  /** Ends the process well, as far as its disk lets it; returns whether it did. */
+  /** Shuts the process down gracefully, and returns false if a disk fault prevented that. */
   async close(): Promise<boolean> {
     const { db } = this;
     this.#leave();
@@ -188,7 +183,7 @@ export class NodeWorld {
     return isWell;
   }
 
-  /** Nothing that the running process still says counts any more. */
+  /** Abandons the current process, so that its later replies and deliveries are ignored. */
   #leave(): void {
     this.#process++;
     this.#db = undefined;
@@ -206,9 +201,7 @@ export class NodeWorld {
     for (const { payload, stored } of this.model.events()) this.note(`${payload} ${stored}`);
   }
 
-  // --- Choosing --------------------------------------------------------------------------------
-
-  /** Stored events that no operation is about, in random order. */
+  /** Returns the stored events that have no operation in progress, in random order. */
   known(topic: string): EventState[] {
     const known = [...this.model.events()].filter((event) => {
       return event.topic === topic && event.stored === true && !event.busy;

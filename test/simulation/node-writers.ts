@@ -8,11 +8,11 @@ import type { EventState, Outcome } from "./node-model.ts";
 import type { NodeWorld } from "./node-world.ts";
 import { groups, hourMs, topics } from "./node-world.ts";
 
-/** An event when an operation on it was begun. */
+/** The state of an event at the start of an operation on it. */
 interface EventBefore {
   readonly at: number[];
   readonly isPending: boolean;
-  /** Every group has acknowledged it. */
+  /** Whether every group has acknowledged the event. */
   readonly isDone: boolean;
   readonly place: EventState["place"];
 }
@@ -36,7 +36,7 @@ export class NodeWriters {
     });
   }
 
-  /** New events, some that are stored already, and at times one that is in the batch twice. */
+  /** Publishes new and already stored events, and sometimes repeats an id within the batch. */
   publishBatch(): void {
     const { db, model, random } = this.#world;
     const topic = this.#world.pick(topics);
@@ -116,7 +116,7 @@ export class NodeWriters {
       if (moved.changed === 0) event.at = before.at;
       else model.rescheduled(event, at);
       const hasFired = moved.changed > moved.pending;
-      // Unless it was delivered at its new place already.
+      // The model already knows of the move if the event was delivered from its new position.
       if (hasFired && event.place === before.place) model.movedAgain(event);
     });
   }
@@ -142,7 +142,7 @@ export class NodeWriters {
     );
   }
 
-  /** Groups are paused and limited now and then; the end of the run takes it back. */
+  /** Pauses, resumes or limits a random group. The end of the run lifts these restrictions. */
   holdUp(): void {
     const { db, random } = this.#world;
     const topic = this.#world.pick(topics);
@@ -173,7 +173,7 @@ export class NodeWriters {
 
   #newEvent(topic: string): EventState {
     const { model, random } = this.#world;
-    // Some ids were used before by events that are gone.
+    // Sometimes reuse the id of an event that is no longer stored.
     const gone = [...model.events()].filter(
       (event) => event.topic === topic && event.stored === false && !event.busy,
     );
@@ -197,7 +197,7 @@ export class NodeWriters {
     return { at: event.at, isPending, isDone, place: event.place };
   }
 
-  /** A cancel or reschedule of the event was answered. */
+  /** Validates the count that a cancel or reschedule of the event returned. */
   #changed(event: EventState, count: number, before: EventBefore): void {
     const name = event.payload;
     event.busy = false;

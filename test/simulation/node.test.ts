@@ -1,6 +1,4 @@
-/**
- * Whole nodes on simulated time and disk, driven by random programs, keep what events promise.
- */
+/** Checks the event guarantees on simulated nodes under random operations and faults. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replayable, rounds, seeds } from "../support/torture.ts";

@@ -20,7 +20,7 @@ const shape = { nodes: 7, shards: 8, replicas: 3, zones: ["a", "b", "c"] };
 const bucketMove = { kind: "move bucket", namespace: "global" } as const;
 const CLIENTS = 3;
 const faults = ["kill", "cut off", "pause"] as const;
-/** Enough for the logs to be trimmed, so that new replicas copy rows. */
+/** Enough data to get the logs trimmed, so that new replicas have to copy rows. */
 const ballast = { keys: Array.from({ length: 80 }, (_, n) => `b${n}`), value: "x".repeat(20_000) };
 
 /** Begins a move, and lets a node fail while that runs. */

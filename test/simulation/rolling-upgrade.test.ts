@@ -1,4 +1,4 @@
-/** What a cluster holds back while one of its nodes runs an earlier release. */
+/** Tests which features a cluster withholds while one of its nodes runs an earlier release. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";

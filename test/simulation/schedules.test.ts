@@ -1,6 +1,6 @@
 /**
- * A database with recurring schedules whose power fails again and again, on a simulated disk: every
- * instant becomes one event, which is delivered.
+ * Runs recurring schedules through repeated power losses on a simulated disk. Every occurrence must
+ * produce exactly one event, which must be delivered.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -28,7 +28,7 @@ function boot({ clock, disk, random }: Machine): Promise<Engine> {
   return openDirectory("data", { clock, disk, random, openBaseTree }, { warn: () => {} });
 }
 
-/** The machine some time after its power failed. */
+/** Cuts the power and returns the machine as it is `downMs` later. */
 function reboot({ clock, disk, random }: Machine, downMs: number): Machine {
   return { clock: new SimulatedClock(clock.now() + downMs), disk: disk.crash(), random };
 }

@@ -1,7 +1,7 @@
 /**
- * Segment logs on a disk that loses power, fails, fills up and rots, against a model of what must
- * be true: acknowledged records are there, others whole or not at all, in order, without a gap, and
- * damage is reported with file and offset.
+ * Tests segment logs on a disk that loses power, fails, fills up and corrupts data. Acknowledged
+ * records must survive, others must be complete or absent, the log must be ordered and without
+ * gaps, and corruption must be reported with file and offset.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -23,7 +23,7 @@ const flushIntervalMs = 100;
 const fsyncModes: readonly FsyncMode[] = ["every_event", "batch", "periodic"];
 const failingOperations = ["write", "sync", "truncate", "open", "remove", "syncDirectory"] as const;
 
-/** A clock whose timers can fall between two turns of the promise queue, as real ones do. */
+/** A clock whose timers can fire between any two promise callbacks, as real timers can. */
 class HurriedClock extends SimulatedClock {
   readonly #armed = new Set<() => void>();
 
@@ -41,31 +41,31 @@ class HurriedClock extends SimulatedClock {
     };
   }
 
-  /** Every timer that is armed fires now; not those that are armed by it. */
+  /** Fires all armed timers now, but not the timers that they arm. */
   hurry(): void {
     const armed = Array.from(this.#armed);
     for (const run of armed) run();
   }
 }
 
-/** A log, its disk, and what has been promised about it. */
+/** A log's disk, and a model of the records that the log must contain. */
 class World {
   readonly random: SeededRandom;
   readonly fsyncMode: FsyncMode;
   readonly clock = new HurriedClock();
   disk: SimulatedDisk;
   log: SegmentLog | undefined;
-  /** By index the bodies it may have: one when acknowledged, else all that were tried. */
+  /** The possible bodies of each record: the acknowledged one, or else all that were attempted. */
   readonly candidates = new Map<number, Buffer[]>();
-  /** Newest index whose append resolved, and newest that must survive power loss. */
+  /** The newest acknowledged index, and the newest index that must survive a power loss. */
   acknowledged = 0;
   durable = 0;
   syncs = 0;
-  /** Newest index acknowledged when the last sync ended: the next one makes it durable. */
+  /** The newest acknowledged index at the end of the last sync. The next sync makes it durable. */
   #acknowledgedAtSync = 0;
   /** An append failed, and the log has not recovered since. */
   isBroken = false;
-  /** Newest index that trim() was allowed to take away. */
+  /** The newest index that trim() was allowed to remove. */
   trimmed = 0;
 
   constructor(seed: number, fsyncMode: FsyncMode) {
@@ -92,7 +92,7 @@ class World {
 
   body(): Buffer {
     const length = this.random.below(4) === 0 ? this.random.below(4000) : this.random.below(200);
-    // Zeros look like what a torn write leaves, marks like what begins a write.
+    // Include tricky bodies: zeros resemble a torn write, and marks resemble the start of a write.
     const kind = this.random.below(6);
     if (kind === 0) return Buffer.alloc(length);
     if (kind === 1) return Buffer.alloc(length, 0xff);
@@ -123,7 +123,7 @@ class World {
     if (settled.some(({ status }) => status === "rejected")) this.isBroken = true;
   }
 
-  /** The log must hold at least up to `promised`, and nothing but what was appended. */
+  /** Asserts that the log reaches at least `promised` and contains only appended records. */
   async verify(log: SegmentLog, promised: number): Promise<void> {
     assert.ok(log.head >= promised, `head is ${log.head}, promised was ${promised}`);
     assert.ok(log.first <= this.trimmed + 1, `first is ${log.first}, trimmed ${this.trimmed}`);
@@ -147,14 +147,14 @@ class World {
     }
   }
 
-  /** After a restart: what is there now is what counts. */
+  /** Adopts the contents of a reopened log as the new expected state. */
   adopt(log: SegmentLog): void {
     this.acknowledged = log.head;
     this.durable = log.head;
     this.forgetFailed(log);
   }
 
-  /** What failed must never come back once the log was recovered. */
+  /** Recovers the log. Failed appends must never reappear afterwards. */
   async recover(log: SegmentLog): Promise<void> {
     try {
       await log.recover();
@@ -187,7 +187,7 @@ async function step(world: World, log: SegmentLog): Promise<void> {
       break;
     }
     case 1: {
-      // A sync that is under way would be taken for the timer's, and may cover less.
+      // Let a running sync finish, as it may cover less and would be mistaken for the timer's sync.
       for (let turns = 30; turns > 0; turns--) await Promise.resolve();
       const { acknowledged, syncs } = world;
       await world.clock.advance(flushIntervalMs);
@@ -210,13 +210,13 @@ async function step(world: World, log: SegmentLog): Promise<void> {
   }
 }
 
-/** The timer's sync falls somewhere among the appends. */
+/** Fires the periodic sync at a random point among the appends. */
 async function hurry(world: World): Promise<void> {
   await world.turns();
   world.clock.hurry();
 }
 
-/** Runs until the power goes, the process is killed, or it is closed; returns what must survive. */
+/** Runs until a power loss, kill or close, and returns the newest index that must survive. */
 async function live(world: World, log: SegmentLog): Promise<number> {
   const { random } = world;
   if (random.below(2) === 0) world.disk.powerOffAfter(1 + random.below(60));
@@ -233,7 +233,7 @@ async function live(world: World, log: SegmentLog): Promise<number> {
     world.disk = isKilled ? world.disk.kill() : world.disk.crash();
     return isKilled ? world.acknowledged : world.durable;
   }
-  // In the middle of something.
+  // Sometimes stop in the middle of an append.
   if (random.below(2) === 0) void world.append(log, 1 + random.below(3));
   await world.turns();
   if (end === 1) {
@@ -245,7 +245,7 @@ async function live(world: World, log: SegmentLog): Promise<number> {
   return world.durable;
 }
 
-/** Opens, with the power going now and then meanwhile; `promised` is what must be there. */
+/** Opens the log, sometimes losing power meanwhile. Records up to `promised` must survive. */
 async function openSometimesInterrupted(world: World, promised: number): Promise<SegmentLog> {
   let survives = promised;
   for (let tries = world.random.below(3); tries > 0; tries--) {
@@ -258,7 +258,7 @@ async function openSometimesInterrupted(world: World, promised: number): Promise
       await world.verify(opened, survives).catch((error: unknown) => {
         if (error instanceof assert.AssertionError) throw error;
       });
-      // What was found counts from then on.
+      // Records that an open has found must survive from then on.
       world.durable = opened.head;
       await opened.close().catch(() => undefined);
     }
@@ -272,7 +272,7 @@ async function openSometimesInterrupted(world: World, promised: number): Promise
   return log;
 }
 
-/** Attempts to open that fail, by one process or by several, must do no harm. */
+/** Makes some attempts to open the log fail, which must not damage it. */
 async function openWithFailures(world: World): Promise<void> {
   for (let tries = world.random.below(3); tries > 0; tries--) {
     const operation = failingOperations[world.random.below(failingOperations.length)];
@@ -282,11 +282,11 @@ async function openWithFailures(world: World): Promise<void> {
   }
 }
 
-/** In fsync-mode periodic: the timer's sync ends after a roll, and the next sync fails. */
+/** In this seed, a periodic sync ends after a segment switch, and the next sync fails. */
 const rareSeeds: [number][] = [[1_032_325_400]];
 
 for (const fsyncMode of fsyncModes) {
-  test(`${fsyncMode}: nothing acknowledged is lost, nothing else appears by halves`, async () => {
+  test(`${fsyncMode}: no acknowledged record is lost, and no partial record appears`, async () => {
     await fc.assert(
       fc.asyncProperty(fc.integer(), async (seed) => {
         const world = new World(seed, fsyncMode);
@@ -314,7 +314,7 @@ async function madeLog(seed: number, options: { isClosed: boolean }): Promise<Wo
   return world;
 }
 
-/** Reads everything; returns the error that damage is reported with, if it is. */
+/** Reads the whole log and returns the corruption error, if there is one. */
 async function readDamaged(world: World): Promise<CronosError | undefined> {
   try {
     const log = await world.open();

@@ -1,11 +1,11 @@
-/** Kills, pauses and cuts off the processes of simulated shards, and spreads their slots anew. */
+/** Kills, pauses and isolates the processes of simulated shards, and redistributes their slots. */
 import assert from "node:assert/strict";
 import type { SimulatedShards } from "../support/simulated-shards.ts";
 
 export class ShardFaults {
   readonly counts = { kills: 0, spreads: 0 };
   readonly #all: SimulatedShards;
-  /** Between two faults. */
+  /** The maximum random pause between two faults. */
   readonly #calmMsMax: number;
   #spreadOf: object | undefined;
   #wanted = 2;
@@ -15,7 +15,7 @@ export class ShardFaults {
     this.#calmMsMax = calmMsMax;
   }
 
-  /** One fault, or a change of the map. */
+  /** Injects one random fault or starts a redistribution of the slots. */
   async disturb(): Promise<void> {
     const all = this.#all;
     const { random, time } = all;

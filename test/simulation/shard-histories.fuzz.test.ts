@@ -1,7 +1,7 @@
 /**
- * The histories of test/isolation on keys and ordered maps of several shards, while processes are
- * killed, paused and cut off and slots move. They must be strictly serializable, which for single
- * commands is to be linearizable.
+ * Runs the histories of test/isolation on the keys and ordered maps of several shards, while
+ * processes are killed, paused and isolated and slots move. They must be strictly serializable,
+ * which for single commands means linearizable.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,8 +1,7 @@
 /**
- * What a shard finds when it is opened again: random operations on a segment log over a simulated
- * disk that fills up, loses its power or is left by a killed process at any moment, with memtables
- * being flushed meanwhile. The rows must be those of the operations in order, up to some point that
- * is not before the last acknowledged one.
+ * Tests shard recovery. Random operations and memtable flushes run on a simulated disk that can
+ * fill up, lose power or have its process killed at any moment. The recovered rows must reflect a
+ * prefix of the operations that includes every acknowledged one.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -86,7 +85,7 @@ class World {
   #clock = new SimulatedClock();
   #log: SegmentLog | undefined;
   #shard: Shard | undefined;
-  /** Those that must be, or may be, there when the shard is opened again, in order. */
+  /** The operations that must or may survive a reopen, in order. */
   #ran: Ran[] = [];
   #numbers = 0;
 
@@ -137,7 +136,7 @@ class World {
     }
   }
 
-  /** Closes everything well, if the disk lets it. */
+  /** Closes the shard and its log cleanly, unless the disk fails. */
   async close(): Promise<void> {
     await this.#shard?.close();
     await this.#log?.close().catch((error: unknown) => assert.ok(isCronosError(error)));
@@ -153,7 +152,7 @@ class World {
     this.#check(survives ? acknowledged + 1 : 0);
   }
 
-  /** The rows are those of the first operations, and of at least `atLeast` of them. */
+  /** Asserts that the rows reflect a prefix of at least `atLeast` operations. */
   #check(atLeast: number): void {
     const rows = rowsOf(must(this.#shard).durable);
     const model = new Map<Key, string>();
@@ -193,7 +192,7 @@ class World {
   }
 }
 
-/** As much of a map and of a transaction as applyTo() needs. */
+/** The methods that applyTo() needs from a map or a transaction. */
 interface Rows {
   set(key: Key, value: string): unknown;
   keys(): Iterable<Key>;
@@ -226,7 +225,7 @@ function must<T>(value: T | undefined): T {
 }
 
 for (const mode of ["every_event", "batch", "periodic"] as const) {
-  test(`Shard opened again has what was acknowledged, in order (${mode})`, async () => {
+  test(`a reopened Shard has all acknowledged operations, in order (${mode})`, async () => {
     const property = fc.asyncProperty(
       fc.array(anAction, { maxLength: 80, size: "max" }),
       fc.nat(),

@@ -42,7 +42,7 @@ async function disturb(all: ShardedCluster): Promise<void> {
       random.below(2) === 0
         ? { kind: "move shard", shard, node: `n${1 + random.below(3)}` }
         : { kind: "move slots", shard, slots: [first, first + 4_000] };
-    // Nobody may lead, or know the node.
+    // The change can fail because there is no leader, or the leader does not know the node.
     (await all.control()).change(change).catch(() => {});
   }
   await all.when(() => all.leaders.every(Boolean));
@@ -50,7 +50,7 @@ async function disturb(all: ShardedCluster): Promise<void> {
 }
 
 for (const seed of seeds(1, 30)) {
-  test(`money is neither lost nor made over shards of nodes that fail, seed ${seed}`, async (t) => {
+  test(`money is conserved across shards while nodes fail, seed ${seed}`, async (t) => {
     await replayable(seed, async () => {
       const all = await ShardedCluster.start(t, { seed });
       const creating = mapNamespaces.map((name) => `NAMESPACE CREATE ${name}`);
@@ -79,7 +79,7 @@ for (const seed of seeds(1, 30)) {
 }
 
 for (const seed of seeds(1, 20)) {
-  test(`a divided bucket changes with a key on nodes that fail, seed ${seed}`, async (t) => {
+  test(`a divided bucket and a key change atomically while nodes fail, seed ${seed}`, async (t) => {
     const all = await ShardedCluster.start(t, { seed });
     const counters = new BucketCounters(all);
     await all.until(counters.create());

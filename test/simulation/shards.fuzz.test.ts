@@ -1,7 +1,7 @@
 /**
- * The clients of bank.ts, map-bank.ts and couriers.ts, while processes are killed, paused and cut
- * off and the slots are spread anew. In the end each key and each ordered map is on its owner
- * alone, and no lock or row of a transaction is left.
+ * Runs the workloads of bank.ts, map-bank.ts and couriers.ts while processes are killed, paused and
+ * isolated and slots move. In the end, each key and ordered map must exist only on its owner, and
+ * no transaction may have left a lock or a row behind.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ const SHARDS = 4;
 const CLIENTS = 6;
 const COURIERS = 3;
 const MAP_CLIENTS = 2;
-/** Entries that nobody changes: a map moves in several pieces. */
+/** The number of filler entries, which makes a map large enough to move in several pieces. */
 const STILL_ENTRIES = 1_500;
 
 async function checkShards(all: SimulatedShards): Promise<void> {
@@ -44,7 +44,7 @@ async function checkShards(all: SimulatedShards): Promise<void> {
 }
 
 for (const seed of seeds(3, 100)) {
-  test(`money is neither lost nor made over shards that fail, seed ${seed}`, async (t) => {
+  test(`money is conserved while shards fail, seed ${seed}`, async (t) => {
     await replayable(seed, async () => {
       const settings = { memtableBytes: 64 * 1024 };
       const plan = { count: SHARDS, spread: 2, seed, delayMsMax: 2, settings };

@@ -1,7 +1,7 @@
 /**
- * Transfers between documents and retried writes, while buckets move and divide, shards are added
- * and drained, and processes are killed, paused and cut off. Each acknowledged write is there once,
- * in its bucket and in a change stream, and no transaction sees half of another.
+ * Runs transfers between documents and retried writes while buckets move and divide, shards are
+ * added and drained, and processes are killed, paused and isolated. Each acknowledged write must
+ * appear once in its bucket and in a change stream, and no transaction may see part of another.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -73,7 +73,7 @@ class Clients {
     const { random, time } = this.#db.all;
     const to = must([0, 1, 2, "_id", "k"][random.below(5)]);
     const moved = this.#db.beginMove(number % 2 === 0 ? "log" : "accounts", to);
-    // A fault may interrupt it, and its shard may be drained.
+    // The move can fail because a fault interrupts it or its target shard is drained.
     await within(
       time,
       1_000,
@@ -82,7 +82,7 @@ class Clients {
     await sleep(time, random.below(100));
   }
 
-  /** The answer of the command, if its transaction is committed. */
+  /** Runs a command in a transaction, and returns its reply if the transaction commits. */
   async #transact(command: Plain, session: Plain, beforeCommit?: (answer: Plain) => void) {
     const inside = { ...session, autocommit: false };
     const answer = await this.#driver.send({ ...command, ...inside, startTransaction: true });

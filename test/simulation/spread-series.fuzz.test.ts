@@ -1,10 +1,10 @@
 /**
- * Clients write, overwrite, delete and read points while processes are killed, paused and cut off,
- * and the number of shards changes. Each client has its own series, and knows for each point the
- * states that it may have: one, unless a request about it has failed.
+ * Clients write, overwrite, delete and read points while processes are killed, paused and isolated
+ * and the number of shards changes. Each client has its own series and tracks the possible states
+ * of each point. There is only one state unless a request for the point has failed.
  *
- *   every read has each point once, in one of these states      nothing lost, doubled or stale
- *   in the end the shards store just the points that are read   nothing left behind
+ * Every read must return each point once, in a possible state. In the end, the shards must store
+ * exactly the points that reads return.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,14 +15,14 @@ import { replayable, rounds, seeds } from "../support/torture.ts";
 
 const SHARDS = 3;
 const HOSTS = 5;
-/** In two windows of the storage. */
+/** The timestamps of the points, which span two storage windows. */
 const seconds = [10, 20, 30, 700_000, 700_010];
-/** A state is the values of the fields a and b. */
+/** A point's state consists of the values of its fields a and b. */
 const NONE = "- -";
 
 class Client {
   readonly counts = { reads: 0, writes: 0, failures: 0 };
-  /** By "host second". */
+  /** The possible states of each point, keyed by "host second". */
   readonly #states = new Map<string, Set<string>>();
   readonly #series: SpreadSeries;
   readonly #name: string;
@@ -43,7 +43,7 @@ class Client {
     else await this.read();
   }
 
-  /** Resolves with the number of points; undefined: it has failed. */
+  /** Reads and checks all points. Returns their number, or undefined if the query failed. */
   async read(): Promise<number | undefined> {
     const rows = await this.#query(`SELECT a, b FROM ${this.#name} GROUP BY host`);
     if (rows === undefined) return undefined;
@@ -104,14 +104,14 @@ class Client {
     const rows = await this.#ask(() => this.#series.query(text));
     const error = rows?.find((row) => row.startsWith("error"));
     if (error === undefined) return rows;
-    // Before its first value, a field is taken for a tag.
+    // A field that has never been written is interpreted as a tag.
     if (text.includes("a < ") && error.includes("invalid tag comparison")) return [];
     assert.match(error, /does not (answer|respond)|is not running|restarted/, text);
     await this.#failed();
     return undefined;
   }
 
-  /** Undefined: it has failed, or its process has ended. */
+  /** Runs a request. Returns undefined if it failed or its process died. */
   async #ask<T>(request: () => Promise<T>): Promise<T | undefined> {
     const { lives } = this.#series.all;
     const [life] = lives;
@@ -128,7 +128,7 @@ class Client {
     return undefined;
   }
 
-  /** What has failed may still take effect, for as long as a process is paused. */
+  /** Waits after a failure, because a paused process can still apply the failed request. */
   #failed(): Promise<void> {
     this.counts.failures++;
     return this.pause(120);
@@ -159,7 +159,7 @@ async function disturb({ all }: SpreadSeries): Promise<void> {
       .catch(() => {});
 }
 
-/** Until the points are on so many shards, and a while longer. */
+/** Injects faults until the points are distributed over `count` shards, and a while longer. */
 async function spreadAmidFaults(series: SpreadSeries, count: number): Promise<void> {
   const { all } = series;
   let asked: object | undefined;

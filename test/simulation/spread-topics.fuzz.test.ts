@@ -20,7 +20,7 @@ const STEPS = 60;
 
 class Run {
   readonly published = new Set<string>();
-  /** By id: how often it was delivered, and when its acknowledgement was answered. */
+  /** The delivery count of each event id, and the ids whose acknowledgement was confirmed. */
   readonly deliveries = new Map<string, number>();
   readonly acknowledged = new Set<string>();
   readonly faults: string[] = [];
@@ -35,7 +35,7 @@ class Run {
     return this.#world.eventsAt(this.#world.all.random.below(3));
   }
 
-  /** Sends each batch until it is answered. */
+  /** Publishes batches, retrying each until it is confirmed. */
   async publish(writer: number): Promise<void> {
     const { random, time } = this.#world.all;
     for (let batch = 0; !this.isOver; batch++) {
@@ -45,7 +45,7 @@ class Run {
         const priority = topic === "a" ? random.below(2) : 0;
         return { topic, id: `${writer}.${batch}.${n}`, payload: "x", at, priority };
       });
-      // Sent again it has other keys, and is still known.
+      // A retry uses different partition keys, and must still be detected as a duplicate.
       const keyed = () => {
         return events.map((event) => {
           const hasKey = event.topic === "b" && batch > 10;
@@ -72,7 +72,7 @@ class Run {
     await sleep(all.time, 150);
   }
 
-  /** A member of the group, for as long as that process lives. */
+  /** Consumes the topic through a shard's process for as long as that process runs. */
   async consume(topic: string, shard: number): Promise<void> {
     const events = this.#world.eventsAt(shard);
     const again = (): void => {
@@ -93,13 +93,13 @@ class Run {
       const isDone = await this.#tried(() =>
         this.#anywhere.settleEncoded(deliveryId, { ok: true }),
       );
-      // A delivery that was sent before may still be on its way.
+      // A delivery sent before the acknowledgement may still be in flight.
       if (isDone) await sleep(time, 10).then(() => this.acknowledged.add(id));
     });
     return true;
   }
 
-  /** A call of a process that is killed is never answered. */
+  /** Reports whether a call succeeded, allowing for killed processes, which never reply. */
   async #tried(call: () => Promise<unknown>): Promise<boolean> {
     const answered = Promise.resolve().then(call);
     const late = sleep(this.#world.all.time, 3_000).then(() => false);

@@ -1,24 +1,24 @@
 /**
- * What a database holds after some commands, modelled by maps, and random commands for it. Each
- * command says how a RESP client and, if there is a way, a function of db.transact() run it, and
- * what it does to the model: it throws Refused where the database must refuse.
+ * A reference model of a database built from maps, and a generator of random commands. Each command
+ * has a RESP form, an optional db.transact() form, and its effect on the model, which throws
+ * Refused wherever the database must reject the command.
  */
 import type { CoreScope } from "../../src/engine/library/database-api.ts";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
 
 export interface ModelKey {
   readonly value: string | ReadonlyMap<string, string>;
-  /** Unix ms; 0: none. */
+  /** The expiry time in Unix milliseconds, or 0 for no expiry. */
   readonly expiry: number;
 }
 
-/** A namespace. */
+/** The modelled contents of one namespace. */
 export interface Space {
   readonly keys: Map<string, ModelKey>;
   readonly zmap: Map<string, string>;
-  /** When events that wait are due, by id. */
+  /** The due time of each pending event, by id. */
   readonly events: Map<string, number>;
-  /** Ids of all events that were ever published: with the first one came the topic. */
+  /** The ids of all events ever published. The topic exists once this set is not empty. */
   readonly ids: Set<string>;
 }
 
@@ -26,7 +26,7 @@ export class Refused extends Error {}
 
 export interface Command {
   readonly words: readonly string[];
-  /** "event": at COMMIT if there is one; "apart": at once, even between BEGIN and COMMIT. */
+  /** In a transaction, an "event" command applies at COMMIT and an "apart" command immediately. */
   readonly kind?: "event" | "apart";
   readonly apply: (space: Space, now: number) => void;
   readonly call?: (tx: CoreScope, namespace: string) => unknown;
@@ -48,13 +48,13 @@ export function copySpace({ keys, zmap, events, ids }: Space): Space {
 const int64Max = 2n ** 63n - 1n;
 const names = ["a", "b", "c", "d", "long".repeat(250)];
 const fieldNames = ["f", "g", "h", "1", "long".repeat(250)];
-/** A time at which no test is. */
+/** A time far enough in the future that no test reaches it. */
 const FAR = Date.UTC(2050, 0, 1);
 
-/** Draws commands: good ones, and such as are refused for every reason there is. */
+/** Generates random commands, both valid ones and ones that fail for each possible reason. */
 export class RandomCommands {
   readonly #random: SeededRandom;
-  /** Bytes of the largest values: some of them fill a transaction. */
+  /** The maximum size of a value. A few values of this size fill a transaction. */
   readonly #valueBytesMax: number;
 
   constructor(random: SeededRandom, valueBytesMax: number) {
@@ -107,7 +107,7 @@ export class RandomCommands {
     };
   }
 
-  /** A value that is none. */
+  /** Returns a command that tries to store an invalid value. */
   #setBadValue(): Command {
     const value = this.#one([Number.NaN, undefined, null, {}, { length: 3 }]) as unknown as string;
     const key = this.#one(names);
@@ -290,7 +290,7 @@ function keyAt(keys: Space["keys"], key: string, now: number): ModelKey | undefi
   return found === undefined || (found.expiry !== 0 && found.expiry <= now) ? undefined : found;
 }
 
-/** A copy of the hash; an empty one if there is no key. */
+/** Returns a copy of the hash, or an empty hash if the key does not exist. */
 function hashAt(
   keys: Space["keys"],
   key: string,

@@ -1,8 +1,7 @@
 /**
- * Transactions of random commands, of which some are refused, against a model: inside MULTI, BEGIN
- * and db.transact(), with errors that are caught, a log that fails and processes that are killed.
- * Each command is whole or nothing, each transaction too: after each the database is the model, its
- * counts included.
+ * Runs random valid and invalid commands in MULTI, BEGIN and db.transact(), with caught errors, log
+ * failures and kills. Commands and transactions must be atomic: after each transaction, the
+ * database and its counts must match the model.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,18 +15,18 @@ import { replayable, rounds, seeds } from "../support/torture.ts";
 import { copySpace, emptySpace, RandomCommands, Refused } from "./transaction-model.ts";
 import type { Command, Space } from "./transaction-model.ts";
 
-/** Small, so that a few commands fill a transaction: it may write half of it. */
+/** A small record limit, so that a few commands fill a transaction, which may use half of it. */
 const RECORD_BYTES_MAX = 32 * 1024;
 const VALUE_BYTES_MAX = 6 * 1024;
 const COMMANDS_MAX = 12;
 const spaces = ["global", "other"];
-/** After that a log that has failed can be used again, and what expired meanwhile is removed. */
+/** The time after which a failed log is usable again and expired keys have been removed. */
 const RECOVERY_MS = 3000;
 
 const tooLarge = /must write at most/;
-/** What may keep a transaction from being committed. */
+/** The errors with which a commit is allowed to fail. */
 const excusable = /NOT_COMMITTED|MISCONF|Disk is full|read-only/;
-/** The same when it has cancelled or moved events: which ids are taken shows at COMMIT. */
+/** Commit errors that are allowed after a cancel or reschedule, which is resolved at COMMIT. */
 const excusableAfterChange = /DUPLICATE|NOT_COMMITTED|MISCONF|Disk is full|read-only/;
 
 class Run {
@@ -45,7 +44,7 @@ class Run {
     this.#client = new LocalRespClient(fixture.engine, fixture.clock);
   }
 
-  /** One transaction and what comes between two. */
+  /** Runs one random transaction and the faults that follow it. */
   async step(): Promise<void> {
     const name = spaces[this.#random.below(spaces.length)] as string;
     const commands = Array.from({ length: 1 + this.#random.below(COMMANDS_MAX) }, () => {
@@ -61,7 +60,7 @@ class Run {
       const after = await kinds[kind].call(this, name, commands);
       if (after !== undefined) this.#model.set(name, after);
       if (fails) {
-        // Nothing may have been written.
+        // Clear the pending fault, in case the transaction wrote nothing.
         this.#fixture.log.failNext(undefined);
         await this.#fixture.advance(RECOVERY_MS);
       }
@@ -114,7 +113,7 @@ class Run {
     if (isGivenUp) return undefined;
     if (answer === "OK" && isRight) return space;
     if (!isRight) assert.notEqual(answer, "OK");
-    // A block of events that is changed is written again: how large that is shows at COMMIT.
+    // Changing an event rewrites its block, whose size is only known at COMMIT.
     else if (later.length === 0 || !tooLarge.test(String(answer))) {
       const isChanged = later.some(({ words }) => words[0] !== "EVENT.PUBLISH");
       assert.match(String(answer), isChanged ? excusableAfterChange : excusable);
@@ -148,7 +147,7 @@ class Run {
     }
   }
 
-  /** Does to the model what the command did: all of it, or nothing if it was refused. */
+  /** Applies a command to the model, unless the database rejected it. */
   #follow(space: Space, command: Command, answer: unknown): void {
     const words = command.words.map((word) => (word.length > 20 ? `<${word.length}>` : word));
     const isRefused = typeof answer === "string" && /^-[A-Z]/.test(answer);
@@ -210,7 +209,7 @@ function textsOf({ field, value }: { field: Buffer; value: Buffer }): readonly [
   return [String(field), String(value)];
 }
 
-test("transactions are whole, and so is each command in them", async (t) => {
+test("transactions are atomic, and so is each command in them", async (t) => {
   for (const seed of seeds(6, 20)) {
     await replayable(seed, async () => {
       const fixture = await EngineFixture.start(t, { recordBytesMax: RECORD_BYTES_MAX });

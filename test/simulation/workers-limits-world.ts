@@ -1,6 +1,6 @@
 /**
- * Workers of a group with limits, in the database's process and over our client, in simulated time.
- * Each handler checks when it starts that the limits allow that, and that its job is not done.
+ * Simulates embedded and remote workers of a group with limits. Each handler checks at its start
+ * that the limits allow it to run and that its job has not been acknowledged.
  */
 import assert from "node:assert/strict";
 import { RemoteAcks } from "../../src/client/remote-acks.ts";
@@ -20,19 +20,19 @@ export const group = "g";
 export const day = 86_400_000;
 const ackTimeoutMs = 2000;
 const stepMs = 100;
-/** A handler starts so much later at most than the server decided it: messages take turns. */
+/** The maximum delay between the server's dispatch of an event and the start of its handler. */
 const travelMs = 2 * stepMs;
 const never = new Promise<never>(() => {});
 const nothing = (): void => {};
 
-/** One version of an event: each publish has its own, which is also the payload. */
+/** One version of an event. Each publish creates a job, whose number is the payload. */
 export interface Job {
   readonly id: string;
   readonly key: string;
   starts: number;
-  /** An ack() of it has resolved. */
+  /** Whether an ack() of the job has resolved. */
   isAcknowledged: boolean;
-  /** It was cancelled or replaced. */
+  /** Whether the job was cancelled or replaced. */
   isWithdrawn: boolean;
 }
 
@@ -43,7 +43,7 @@ interface Run {
   isRunning: boolean;
 }
 
-/** A process with a worker. Its clock stands still when it is gone. */
+/** A simulated worker process. Its clock stops when the process dies. */
 interface Process {
   readonly name: string;
   readonly clock: SimulatedClock;
@@ -97,7 +97,7 @@ export class LimitsWorld {
     this.#network.up(this.#db.events);
   }
 
-  /** Mostly the limits of before; sometimes with other numbers. */
+  /** Declares the group's limits. By default they are usually unchanged, and sometimes varied. */
   async declare(limits = this.#nextLimits()): Promise<void> {
     const before = this.#declared.at(-1);
     this.#declared.push({ limits, until: Number.POSITIVE_INFINITY });
@@ -124,7 +124,7 @@ export class LimitsWorld {
     if ((await this.db.events.cancel({ topic, ids: [job.id] })) > 0) job.isWithdrawn = true;
   }
 
-  /** A worker process starts: it declares the limits, like all before it. */
+  /** Starts a worker process, which first declares the limits, as every worker does. */
   async addWorker(limits?: GroupLimits): Promise<void> {
     await this.declare(limits);
     const isLocal = this.random.below(3) === 0;
@@ -144,7 +144,7 @@ export class LimitsWorld {
     this.#processes.push(process);
   }
 
-  /** A worker closes, crashes, or loses its connection. */
+  /** Closes, crashes or disconnects a random worker. */
   disturbWorker(): void {
     const process = this.#pick(this.#processes);
     if (process === undefined) return;
@@ -157,7 +157,7 @@ export class LimitsWorld {
     }
   }
 
-  /** The database's process ends, possibly in the middle of a write, and starts again. */
+  /** Kills the database, possibly in the middle of a write, and restarts it. */
   async kill(): Promise<void> {
     await quiet(this.random.below(8));
     this.#db = undefined;
@@ -174,7 +174,7 @@ export class LimitsWorld {
     for (let left = ms; left > 0; left -= stepMs) await this.#step(stepMs);
   }
 
-  /** Days pass in one step. The clocks move one after the other, so nothing may run meanwhile. */
+  /** Skips days in one step. The group is paused meanwhile, as the clocks jump one at a time. */
   async skip(ms: number): Promise<void> {
     await this.db.events.pauseGroup(group, topic, true);
     do await this.advance(2 * travelMs);
@@ -191,7 +191,7 @@ export class LimitsWorld {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** False: the id is that of a finished event, so nothing was stored. */
+  /** Publishes or replaces an event. Returns false if the id belongs to a finished event. */
   async #publish(id: string, key: string, delayMs: number): Promise<boolean> {
     const job = { id, key, starts: 0, isAcknowledged: false, isWithdrawn: false };
     const payload = String(this.jobs.push(job) - 1);
@@ -214,7 +214,7 @@ export class LimitsWorld {
     } catch (error) {
       this.#failure ??= error;
     }
-    // Handlers ignore their signals, and some take longer than the time to acknowledge.
+    // Handlers ignore their signals, and some run longer than the ack timeout.
     const workMs = this.random.below(this.#pick([100, 1000, 6000]));
     await new Promise<void>((resolve) => process.clock.after(workMs, resolve));
     run.isRunning = false;
@@ -245,7 +245,7 @@ export class LimitsWorld {
     for (const run of this.runs) if (run.by === process) run.isRunning = false;
   }
 
-  /** Often one that is running. */
+  /** Picks a random job, preferring one that is running. */
   #someJob(): Job | undefined {
     const running = this.runs.filter(({ isRunning }) => isRunning).map(({ job }) => job);
     const among = running.length > 0 && this.random.below(3) > 0 ? running : this.jobs;
@@ -275,7 +275,7 @@ export class LimitsWorld {
   }
 }
 
-/** The last of the runs is allowed by one of the limits that were in force when it was sent. */
+/** Asserts that the last run is allowed by some limit that was in force when it was dispatched. */
 function checkLimits(runs: readonly Run[], inForce: readonly Limits[]): void {
   const { from } = runs.at(-1) as Run;
   const running = runs.filter(({ isRunning }) => isRunning);

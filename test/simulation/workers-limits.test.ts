@@ -1,14 +1,14 @@
 /**
- * Never more starts than a rate allows, never more handlers than a concurrency allows, and no job
- * again after its ack() has resolved: under repeated declarations, replace, cancel and kills, for
- * 60 days. LimitsWorld checks each start.
+ * Simulates 60 days of repeated declarations, replacements, cancellations and kills. Rate and
+ * concurrency limits must always hold, and no job may start after its ack() has resolved.
+ * LimitsWorld checks each start.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 import { day, group, LimitsWorld } from "./workers-limits-world.ts";
 
-/** Times of activity, with days between them. */
+/** The number of active periods, which are days apart. */
 const PHASES = 4;
 
 async function run(seed: number): Promise<void> {
@@ -19,7 +19,7 @@ async function run(seed: number): Promise<void> {
   for (let phase = 1; phase <= PHASES; phase++) {
     await world.publish(6);
     for (let step = 0; step < rounds(10, 30); step++) await act(world);
-    // Also less than the period of a long rate.
+    // Some gaps are shorter than the window of a long rate limit.
     const someMs = world.random.below(world.random.below(2) === 0 ? 2 * day : 15 * day);
     await world.skip(phase === PHASES ? end - world.now : someMs);
   }
@@ -42,7 +42,7 @@ async function act(world: LimitsWorld): Promise<void> {
   await world.advance(random.below(2) * random.below(2000));
 }
 
-/** Without limits, the rest is done soon. */
+/** Removes the limits and waits for the remaining jobs to finish. */
 async function finish(world: LimitsWorld): Promise<void> {
   await world.declare({});
   await world.skip(40 * day);

@@ -1,8 +1,8 @@
 /**
- * Workers of every kind on a database in simulated time: in its process, over our client, and
- * clients of others, whose handlers are quick, slow, throw, hang, or take their process with them.
+ * Simulates embedded, remote and third-party workers whose handlers are fast or slow, throw, hang,
+ * or crash their process.
  *
- * Each event has a kind that decides what its handlers do, and a log of the handlers that had it.
+ * Each event has a kind that determines what its handlers do, and a history of its handler runs.
  */
 import assert from "node:assert/strict";
 import { RemoteAcks } from "../../src/client/remote-acks.ts";
@@ -25,51 +25,49 @@ export const topic = "t";
 export const group = "g";
 export const ackTimeoutMs = 2000;
 export const maxAttempts = 3;
-/** Of our workers. */
+/** The handler timeout of embedded and remote workers. */
 const handlerTimeoutMs = 12_000;
-/** Longest pause of our client before it tries to connect again, and some time to do so. */
+/** The client's longest reconnect backoff, plus some time to connect. */
 const reconnectMsMax = 6000;
-/** A handler has had its event so long when there is a lease, written as simulated time steps. */
+/** The simulated time after which a running handler's lease is certain to be stored. */
 const leaseAfterMs = 200;
 const stepMs = 50;
 const never = new Promise<never>(() => {});
 
-/** What the handlers of an event do. */
+/** The possible handler behaviours. Repeated entries are picked more often. */
 export const kinds = [
   "quick",
   "quick",
   "quick",
-  /** It takes longer than the time to acknowledge. */
+  /** The handler runs longer than the ack timeout. */
   "slow",
-  /** It throws the first time. */
+  /** The handler throws on the first attempt. */
   "flaky",
   "throwing",
   "hanging",
-  /** The handler's process ends. */
+  /** The handler crashes its process. */
   "deadly",
 ] as const;
 export type Kind = (typeof kinds)[number];
 const survivable = kinds.filter((kind) => kind !== "deadly");
 
-/** A handler that had an event. */
+/** One run of a handler on an event. */
 export interface Run {
   readonly attempt: number;
   readonly from: number;
   readonly by: string;
-  /**
-   * It is not notified when its event is revoked, so two may have it, as with third-party clients.
-   */
+  /** Whether the consumer ignores revocations, like third-party clients, so runs may overlap. */
   readonly isDeaf: boolean;
-  /** Its process is the database's. */
+  /** Whether the handler runs in the database's process. */
   readonly isLocal: boolean;
   to: number | undefined;
-  /** Its consumer knows that the event is not its any more, or is gone itself. */
+  /** Whether the consumer has died or knows that it no longer owns the event. */
   isGivenUp: boolean;
-  /** When its process ended, because of it or of another event. */
+  /** The time at which the handler's process died, because of this event or another. */
   killedAt: number | undefined;
-  /** The database may not have known that, as its own process ended, too. */
+  /** Whether the database may have missed the run's outcome because it was killed too. */
   isUnnoticed: boolean;
-  /** It was so young when the database was killed that there was no lease yet. */
+  /** Whether the database was killed so soon after the start that no lease was stored. */
   isUnleased: boolean;
 }
 
@@ -80,19 +78,19 @@ export interface WorkedEvent {
   isAcknowledged: boolean;
 }
 
-/** A process with handlers. Its clock stands still when it is gone. */
+/** A simulated process that runs handlers. Its clock stops when the process dies. */
 interface Consumer {
   readonly name: string;
   readonly clock: SimulatedClock;
   readonly isDeaf: boolean;
   readonly runs: Set<Run>;
-  /** Its process ended. */
+  /** Whether the process has died. */
   isGone: boolean;
-  /** Resolves when its handlers are done. */
+  /** Closes the consumer and resolves when its handlers have finished. */
   close(): Promise<void>;
-  /** Its connection breaks. */
+  /** Breaks the connection. The consumer reconnects. */
   cut(): void;
-  /** Its connection breaks for good. */
+  /** Breaks the connection permanently. */
   end(): void;
 }
 
@@ -100,14 +98,14 @@ export class WorkersWorld {
   readonly random: SeededRandom;
   readonly node: SimulatedNode;
   readonly events = new Map<string, WorkedEvent>();
-  /** Some consumers are clients of others: what their handlers do can only be concluded. */
+  /** Whether the run has third-party consumers, whose activity the server can only infer. */
   readonly hasForeign: boolean;
-  /** What keeps the database's process alive, if anything does. */
+  /** The restriction that keeps the database from being killed in this run, if any. */
   readonly #calm: "no consumers in it" | "no deadly events" | undefined;
   readonly #network = new LoopbackNetwork();
   #db: Engine | undefined;
   #consumers: Consumer[] = [];
-  /** Their handlers are not done yet. */
+  /** The consumers that are closing but still have running handlers. */
   readonly #closing = new Set<Consumer>();
   #names = 0;
   /** When the database was started, or is to be started, after the last kill. */
@@ -166,7 +164,7 @@ export class WorkersWorld {
     else this.#consumers.push(this.#foreign(name, concurrency));
   }
 
-  /** A consumer ends as it should: its handlers are done first. */
+  /** Closes a random consumer gracefully, letting its handlers finish. */
   closeConsumer(): void {
     const consumer = this.#pickConsumer();
     if (consumer === undefined) return;
@@ -179,12 +177,12 @@ export class WorkersWorld {
     this.#pickConsumer()?.cut();
   }
 
-  /** The database's process ends at once, and with it the handlers in it. */
+  /** Kills the database's process, including its embedded workers. */
   kill(): void {
     if (this.#calm !== undefined) return;
     this.#db = undefined;
     this.#network.down();
-    // The last answers of consumers over the network may be lost, so their outcome is unknown.
+    // The latest acks and nacks of remote consumers may be lost, so their outcome is unknown.
     const runs = [...this.events.values()].flatMap((event) => event.runs);
     for (const run of runs) {
       const end = run.to ?? run.killedAt ?? this.now;
@@ -305,14 +303,14 @@ export class WorkersWorld {
     if (kind === "hanging" || kind === "deadly") await never;
   }
 
-  /** The process of a consumer ends at once. */
+  /** Kills the process of a consumer. */
   #die(consumer: Consumer): void {
     if (consumer.clock === this.node.clock) return this.kill();
     this.#forget(consumer);
     consumer.end();
   }
 
-  /** Consumers over the network may not have found the database again after a kill. */
+  /** Reports whether remote consumers may still be reconnecting after the last kill. */
   #isAway(): boolean {
     return this.now < this.#startAt + reconnectMsMax;
   }
@@ -345,7 +343,7 @@ export class WorkersWorld {
   }
 }
 
-/** No other handler has the event, as far as its consumer could know. */
+/** Asserts that no other running handler believes that it owns the event. */
 function checkAlone({ id, kind, runs }: WorkedEvent, run: Run): void {
   if (run.isDeaf) return;
   const other = runs.find(({ to, isGivenUp, isDeaf, isUnleased }) => {

@@ -1,13 +1,11 @@
-/**
- * Every job is done, once, whatever workers there are and whatever becomes of them.
- */
+/** Every job must be completed once, with any mix of workers and worker failures. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 import { group, maxAttempts, topic, WorkersWorld } from "./workers-world.ts";
 import type { WorkedEvent } from "./workers-world.ts";
 
-/** Simulated time after which everything must be done: a minute of work for each event. */
+/** The simulated time allowed per event for all work to finish. */
 const patienceMs = 60_000;
 
 async function run(seed: number): Promise<void> {
@@ -36,7 +34,7 @@ async function run(seed: number): Promise<void> {
   await world.db.close();
 }
 
-/** Lets workers go on, and come anew when none is left, until nothing is to do. */
+/** Runs until all events are finished, starting new workers whenever none is left. */
 async function finish(world: WorkersWorld): Promise<void> {
   const until = world.now + patienceMs * (1 + world.events.size);
   for (;;) {
@@ -61,8 +59,8 @@ function check(
 ): void {
   const log = `${id} (${kind}): ${JSON.stringify(end)} after ${JSON.stringify(runs)}`;
   const isFatal = kind === "throwing" || kind === "hanging" || kind === "deadly";
-  // Which event ended a process that had several is not known, nor what a third-party client had
-  // fetched and not begun.
+  // The server cannot tell which of several events crashed a process, or which events a third-party
+  // client had only buffered.
   const killed = runs.filter(({ killedAt }) => killedAt !== undefined).length;
   const begun = new Set(runs.map(({ attempt }) => attempt)).size;
   const unseen = end.hasForeign ? maxAttempts - begun : 0;
@@ -76,6 +74,6 @@ function check(
   assert.ok(noticed <= maxAttempts && maxAttempts <= runs.length, log);
 }
 
-test("every event is done, or dead after as many handlers as it may have", async () => {
+test("every event is completed, or becomes a dead letter after its last attempt", async () => {
   for (const seed of seeds(10, 1000)) await replayable(seed, () => run(seed));
 });

@@ -1,7 +1,7 @@
 /**
- * Three nodes on three nats-servers, as processes that are killed, paused, cut off, slowed down and
- * run out of disk, while clients use all of them: what the clients saw must be explained by one
- * database that loses nothing and never goes back.
+ * Runs three nodes and three NATS servers that are killed, paused, isolated, slowed down and run
+ * out of disk while clients use all nodes. The clients' observations must be consistent with a
+ * single database that loses nothing and never goes back in time.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -42,7 +42,7 @@ class Run {
     this.faults = new Faults(world, random);
   }
 
-  /** Rejects with the first thing that a client finds wrong. */
+  /** Runs clients and faults for `ms`. Rejects with the first violation that a client detects. */
   async run(ms: number): Promise<void> {
     const healing = new AbortController();
     const failing = this.faults.run(healing.signal);
@@ -84,14 +84,14 @@ class Run {
     });
   }
 
-  /** When all has healed, the cluster goes on by itself. */
+  /** Checks that the cluster recovers by itself once all faults have healed. */
   async #end(): Promise<void> {
     const { cluster } = this.#world;
     const { ports } = await cluster.settled();
-    // A retry waits until the clock of the leader says what that of another node said before.
+    // A retry scheduled by one node can be delayed by the clock skew of the next leader.
     const apartMs = Math.max(...this.#world.offsetsMs) - Math.min(...this.#world.offsetsMs);
     await this.events.drained(() => connectTo(ports.resp), settleMsMax + apartMs);
-    // On a busy machine even now another node may take over.
+    // Retry, because a busy machine can cause another failover even now.
     await until(() => this.#readAll(), { timeoutMs: settleMsMax });
   }
 

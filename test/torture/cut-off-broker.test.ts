@@ -1,4 +1,4 @@
-/** In the long tier, because it waits for the elections of real NATS servers. */
+/** This test is in the long tier because it waits for elections among real NATS servers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -8,7 +8,7 @@ import { NetworkLink } from "../support/network-link.ts";
 import { requireServer } from "../support/real-server.ts";
 import { until } from "../support/until.ts";
 
-test("a node leaves the NATS server on its machine when that is cut off", async (t) => {
+test("a node switches away from its local NATS server when that server is isolated", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const nowhere = await NetworkLink.to(0);

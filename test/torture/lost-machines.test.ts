@@ -29,7 +29,7 @@ const flags = [
 ];
 const valueOf = (key: string): string => key.padEnd(20_000, "x");
 
-/** For each stream, the servers with a current copy. */
+/** Returns the servers that have a current copy of each stream. */
 async function currentCopies({ addresses: servers }: NatsCluster): Promise<string[][]> {
   const connection = await connectNats(servers);
   const place = { servers, shard: "0", shardCount: () => SHARDS };
@@ -56,7 +56,7 @@ function clientOf(node: NodeProcess): Redis {
   return new Redis(node.ports.resp, "127.0.0.1", { commandTimeout: 30_000 }).on("error", () => {});
 }
 
-test("two of five machines are lost one after the other, and no acknowledged write", async (t) => {
+test("losing two of five machines one after the other loses no acknowledged write", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const nats = await NatsCluster.start(program, { serverCount: 5 });
@@ -103,7 +103,7 @@ test("two of five machines are lost one after the other, and no acknowledged wri
   }
   run.isOver = true;
   await Promise.all([writing, transferring]);
-  // Its directory must still belong to the streams, which have moved.
+  // The survivor's directory must still match the streams after they have moved.
   await survivor.stop();
   await survivor.start();
   await healed(cluster);

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { fuzzResp } from "../support/resp-fuzzer.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 
-/** What a million inputs may leave behind: room for the collector to be lazy in. */
+/** The memory growth allowed after a million inputs, with slack for delayed garbage collection. */
 const growthBytesMax = 256 * 1024 * 1024;
 
-test("a million random and mutated requests crash nothing and take no memory", async () => {
+test("a million random and mutated requests cause no crash and no memory leak", async () => {
   for (const seed of seeds(1, 1)) {
     await replayable(seed, () => fuzzResp(seed, rounds(500, 20_000)));
     const before = process.memoryUsage();

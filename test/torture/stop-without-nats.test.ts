@@ -1,4 +1,4 @@
-/** In the long tier, because it measures real time with the default deadlines. */
+/** This test is in the long tier because it measures real time with the default deadlines. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -8,7 +8,7 @@ import { openNatsAccount } from "../support/nats-account.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
-/** Docker kills a process so long after SIGTERM. */
+/** Docker kills a process this long after SIGTERM. */
 const STOP_MS_MAX = 10_000;
 
 test("nodes that have just lost the NATS servers stop in time", async (t) => {
@@ -40,7 +40,7 @@ test("nodes that have just lost the NATS servers stop in time", async (t) => {
       t.diagnostic(`${node.name}, ${role}, stopped after ${ms} ms`);
       assert.equal(code, 0, stderr);
       assert.doesNotMatch(stderr, /Rows are not all on disk/);
-      // A follower has less to ask, and may be done before it gives up.
+      // A follower needs fewer NATS requests to stop, so it may finish without this warning.
       if (role === "leading") assert.match(stderr, /shuts down without them/);
       assert.ok(ms < STOP_MS_MAX, stderr);
     };

@@ -1,6 +1,6 @@
 /**
- * Indexes with a collation, with texts that the first version of folding got wrong, and a look at
- * whether they agree with comparisons. What is written once never changes: see contents.ts.
+ * Writes and checks collated indexes with strings that the first version of folding got wrong. The
+ * written data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
 import type { AnyDocument, Database, Filter } from "../../src/index.ts";
@@ -11,7 +11,7 @@ const danish = { locale: "da", strength: 1 };
 const croatian = { locale: "hr", strength: 1 };
 const japanese = { locale: "ja", strength: 1 };
 
-/** The stored texts are equal to `asked`, except `other`. */
+/** Under each collation, the strings in `equal` match `asked`, and `other` does not. */
 const cases = [
   {
     collation: { locale: "en", strength: 2, numericOrdering: true },
@@ -47,12 +47,12 @@ export async function writeCollations(db: Pick<Database, "bucket">): Promise<voi
   await members.createIndex({ name: 1 }, { name: "name", unique: true, collation: danish });
   await members.createIndex({ name: -1 }, { name: "bytes" });
   const names = Array.from({ length: MEMBERS }, (_, at) => `member ${at}`);
-  // The first two are equal, but had different keys.
+  // The first two names are equal under the collation, but used to have different index keys.
   const all = ["A\u0323\u030ase", "Åse", ...names];
   await members.insertMany(all.map((name, _id) => ({ _id, name })));
 }
 
-/** Begins at once, so that some of it meets indexes that are being rebuilt. */
+/** Checks the indexes without waiting, so that some queries run while they are being rebuilt. */
 export async function checkCollations(db: Pick<Database, "bucket">): Promise<void> {
   await checkQueries(db);
   const members = db.bucket("members");
@@ -60,7 +60,7 @@ export async function checkCollations(db: Pick<Database, "bucket">): Promise<voi
     await assert.rejects(members.insert({ name }), { code: "ALREADY_EXISTS" });
   }
   await members.insert({ name: "new member" });
-  // Creating an index that is there waits until it is ready.
+  // Creating an existing index waits until it is ready.
   await members.createIndex({ name: 1 }, { name: "name", unique: true, collation: danish });
   for (const [at, { collation }] of cases.entries()) {
     await db.bucket(`texts${at}`).createIndex({ text: 1 }, { name: "single", collation });

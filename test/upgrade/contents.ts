@@ -1,9 +1,9 @@
 /**
- * Something of everything that a data directory can hold, and a look at whether it is there.
+ * Writes a sample of every basic kind of data, and checks that it survives an upgrade.
  *
- * `write()` uses only what the first released version had, so that that version can run it;
- * `writeMore()` adds what later ones have. What is written once never changes here: directories
- * with it are kept, and must open in all later versions.
+ * `write()` uses only features of the first release, so that this release can run it. `writeMore()`
+ * adds later features. The written data must never change, because archived directories contain it
+ * and must open in all later versions.
  */
 import assert from "node:assert/strict";
 import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
@@ -37,12 +37,12 @@ export async function write(db: CoreDatabase): Promise<void> {
   await db.zmap().set("order:1", "ann");
 }
 
-/** The last thing before the process is killed: it is in the log alone. */
+/** Makes the final write before the process is killed, so that it exists only in the log. */
 export async function writeLast(db: CoreDatabase): Promise<void> {
   await db.keys.set("last", "value");
 }
 
-/** What the first released version did not have. */
+/** Writes data for features that the first release did not have. */
 export async function writeMore(db: CoreDatabase): Promise<void> {
   await db.events.publish({ topic: "mail", id: "urgent", at: 1, payload: "p", priority: 5 });
   await db.events.createGroup("senders", "mail");

@@ -1,6 +1,6 @@
 /**
- * Documents of every kind of row, and a look at whether they are there and work. What is written
- * once never changes: see contents.ts.
+ * Writes and checks documents that cover every kind of row in the documents model. The written data
+ * must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
 import { parseExtendedDocument, printExtendedJson } from "../../src/bson/extended-json.ts";

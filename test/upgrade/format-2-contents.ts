@@ -1,6 +1,6 @@
 /**
- * All kinds of data, written through the client of commit ae29316c, and a look at whether they are
- * there. What is written once never changes: see contents.ts.
+ * Writes all kinds of data through the client of commit ae29316c, and checks them after an upgrade.
+ * The written data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
 import type { RespLink } from "../../src/cli/transfer/resp-link.ts";
@@ -11,10 +11,10 @@ import { check, checkMore, write, writeLast, writeMore } from "./contents.ts";
 import { checkTypes, writeTypes } from "./type-contents.ts";
 
 const FAR = new Date(Date.UTC(2090, 0, 1));
-/** More than the smallest head holds, so that some are sealed into blocks. */
+/** More points than the smallest head holds, so that some are sealed into blocks. */
 const POINTS = 600;
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
-/** Enough for every shard to have some. */
+/** Enough keys for every shard to have some. */
 const keys = range(20).map((n) => `key:${n}`);
 
 const places = range(12).map((n) => ({
@@ -65,14 +65,14 @@ export async function writeFormat2(db: CoreDatabase): Promise<void> {
   await writeLast(db);
 }
 
-/** What the client has no calls for. */
+/** Writes, over RESP, the data for which the typed client has no methods. */
 export async function writeCommands(link: RespLink): Promise<void> {
   const vector = '{"$vector": {"field": "e", "dimensions": 2, "distance": "cosine"}}';
   const notes = ['{"n": "sea", "e": [1, 0]}', '{"n": "sky", "e": [0, 1]}'];
   const commands = [
     ["BUCKET.CREATE", "notes", "INDEXES", vector],
     ["BUCKET.INSERT", "notes", "DOCS", ...notes],
-    // Its indexes, and its queries, have the collation of the bucket.
+    // The indexes and queries of this bucket inherit its collation.
     ["BUCKET.CREATE", "streets", "COLLATION", '{"locale": "da", "strength": 1}'],
     ["BUCKET.INDEX", "CREATE", "streets", '{"name": {"bson_type": "string", "unique": true}}'],
     ["BUCKET.INSERT", "streets", "DOCS", '{"name": "Aaboulevard"}', '{"name": "Aa\u0301gade"}'],
@@ -125,7 +125,7 @@ async function checkPlaces(db: CoreDatabase): Promise<void> {
   await assert.rejects(bucket.insert({ code: "c3" }), { code: "ALREADY_EXISTS" });
 }
 
-/** `ask` sends a command, and resolves with its reply as text. */
+/** Checks the data of writeCommands(). `ask` sends a command and returns its reply as text. */
 export async function checkCommands(ask: (...words: string[]) => Promise<string>): Promise<void> {
   assert.match(await ask("BUCKET.VECTOR", "notes", "e", "[0, 1]", "TOP", "1"), /sky/);
   assert.equal(await ask("AUTH", "ann", "secret"), "OK");

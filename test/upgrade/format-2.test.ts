@@ -1,6 +1,6 @@
 /**
- * ae29316c.tar.gz has what servers of that commit left: see server-directories.ts. Its indexes with
- * a collation have the first version of folding, so they are rebuilt.
+ * Opens the directories in ae29316c.tar.gz, which servers of that commit wrote (see
+ * server-directories.ts). Their collated indexes use the first version of folding and are rebuilt.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -52,7 +52,7 @@ async function rebuilt({ documents }: Engine): Promise<void> {
 }
 
 for (const name of ["closed", "killed", "closed.backup"]) {
-  test(`format 2 opens whole, and its collations are rebuilt: ${name}`, async (t) => {
+  test(`format 2 opens with all data, and its collations are rebuilt: ${name}`, async (t) => {
     const { path } = unpack(t, name);
     const warnings = await checkDirectory(name.endsWith(".backup") ? await restored(path) : path);
     const [rebuilding = "", searches = "", duplicates = "", ...others] = warnings;
@@ -63,7 +63,7 @@ for (const name of ["closed", "killed", "closed.backup"]) {
   });
 }
 
-test("format 2 opens whole, and its collations are rebuilt: shards", async (t) => {
+test("format 2 opens with all data, and its collations are rebuilt: shards", async (t) => {
   const servers = unpack(t, "shards");
   const server = await servers.start([], servers.path);
   const db = await connect(String(server.ready.grpc));

@@ -68,7 +68,7 @@ async function withClients(
   }
 }
 
-/** `program` is the path of the release's command. */
+/** Writes the directories into `parent`. `program` is the path of the release's `cronosdb`. */
 export async function writeFormat3(parent: string, program: string, release: Release) {
   // The stack of a stored error would contain paths of the machine that makes the archive.
   Error.stackTraceLimit = 0;

@@ -7,7 +7,7 @@ import { untilEqual } from "../support/until.ts";
 /** The package of the release that runs the code. */
 export type Release = typeof cronosdb;
 
-/** Nothing may expire or wake up while the archive is in use. */
+/** A duration long enough that nothing expires or wakes up while the archive is in use. */
 export const KEPT_MS = 30 * 365 * 86_400_000;
 const runStates = {
   finished: "completed",

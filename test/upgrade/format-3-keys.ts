@@ -38,7 +38,7 @@ export async function writeKeys(ask: Ask): Promise<void> {
   await ask("FUNCTION", "LOAD", library);
 }
 
-/** Also changes the collections, which needs their counts and indexes. */
+/** Checks the keys, and modifies the collections to exercise their counts and indexes. */
 export async function checkKeys(ask: Ask): Promise<void> {
   const replies: Readonly<Record<string, unknown>> = {
     "LRANGE list 0 -1": [numbers.slice(2, 300), "inserted", numbers.slice(300)],

@@ -1,4 +1,4 @@
-/** 6e47689f.tar.gz has what servers of release 0.2.0 left: see format-3-contents.ts. */
+/** Opens the directories in 6e47689f.tar.gz, written by release 0.2.0. See format-3-contents.ts. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { checkFormat3, checkPlacement, mongoFlags } from "./format-3-contents.ts
 const archive = join(projectRoot, "test/upgrade/6e47689f.tar.gz");
 
 for (const name of ["killed", "shards", "shards.backup"]) {
-  test(`format 3 opens whole, and its unfinished work continues: ${name}`, async (t) => {
+  test(`format 3 opens with all data, and its unfinished work continues: ${name}`, async (t) => {
     const { folder, dataDir, start } = shardedServers(t);
     execFileSync("tar", ["xzf", archive, "-C", folder, name]);
     const isBackup = name.endsWith(".backup");

@@ -1,12 +1,15 @@
 /**
- * Packs a data directory that a build of CronosDB writes and is killed in, for upgrade.test.ts:
+ * Creates an archive for the upgrade tests. The build in PROJECT writes a data directory and is
+ * then killed:
  *
  *   node dist/test/upgrade/make-directory.js PROJECT ARCHIVE.tar.gz [VERSION]
  *
- * VERSION `first`: PROJECT is the first release, which has less to write; `series`: definitions
- * of time series alone; `documents`, `searches` and `types`: those alone; `operator`: what
- * operators leave, and a backup beside it; `format-2`: everything, by servers
- * (server-directories.ts); `format-3`: what that format added (format-3-contents.ts).
+ * VERSION selects the contents:
+ * - `first`: only the data that the first release supports.
+ * - `series`, `documents`, `searches` or `types`: only that kind of data.
+ * - `operator`: administrative state, and a backup next to the directory.
+ * - `format-2`: all kinds of data, written by servers (server-directories.ts).
+ * - `format-3`: the data that format 3 added (format-3-contents.ts).
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -53,7 +56,7 @@ if (version === "format-2" || version === "format-3") {
   rmSync(parent, { recursive: true });
 } else {
   const db = await open(directory);
-  // What is opened is the engine, with all of its members.
+  // At run time, open() returns the full engine, so these casts are safe.
   if (version === "documents") await writeDocuments(db as unknown as Engine);
   else if (version === "operator") await writeOperator(db as unknown as Engine);
   else if (version === "searches") await writeSearches(db as unknown as Engine);

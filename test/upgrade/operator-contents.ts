@@ -1,6 +1,6 @@
 /**
- * What operators and their tools leave in a database: histories, jobs, webhooks, past runs, limits,
- * sessions and changes. What is written once never changes: see contents.ts.
+ * Writes and checks administrative state: histories, jobs, webhooks, past runs, limits, sessions
+ * and the audit log. The written data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
 import type { Engine } from "../../src/engine/engine.ts";
@@ -29,7 +29,7 @@ export async function writeOperator(engine: Engine): Promise<void> {
   await engine.keys.set("token", (await users.logins.begin("default", undefined)).token);
 }
 
-/** The engine's clock shows the time of writing: much of this is kept only for days. */
+/** Checks the state. The clock must be at the time of writing, as much of it expires in days. */
 export async function checkOperator(engine: Engine): Promise<void> {
   const { webhooks, limits, users, clock } = engine;
   const monitor = engine.monitors.of("global");

@@ -1,6 +1,6 @@
 /**
- * Text and geo indexes of a version that stored no entries for them, over documents of which they
- * refuse some today. What is written once never changes: see contents.ts.
+ * Writes and checks text and geo indexes from a version that stored no entries for them. Today
+ * these indexes would reject some of the documents. The data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
 import type { Engine } from "../../src/engine/engine.ts";
@@ -39,7 +39,7 @@ export async function writeSearches(engine: Engine): Promise<void> {
   ]);
 }
 
-/** Holds while the indexes are being built, and afterwards. */
+/** Checks the search results, which must be correct both during and after the index builds. */
 export async function checkSearches(engine: Engine): Promise<void> {
   const { documents } = engine;
   const session = engine.openSession();

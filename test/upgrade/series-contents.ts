@@ -1,6 +1,6 @@
 /**
- * Queries that stay, as versions stored them before these went on in the name of a user, and a look
- * at whether they go on. What is written once never changes: see contents.ts.
+ * Writes standing queries as they were stored before they had an owning user, and checks that they
+ * keep running. The written data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
 import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
@@ -18,7 +18,7 @@ export async function writeSeries(db: CoreDatabase): Promise<void> {
   await home.write("cpu v=1 1000000000");
 }
 
-/** `sent`: lines that the subscription sent. */
+/** Checks that the standing queries run. `sent` collects the lines that the subscription sends. */
 export async function checkSeries(db: CoreDatabase, sent: readonly string[]): Promise<void> {
   const home = db.series("home");
   await home.write("cpu v=2 120000000000");

@@ -1,10 +1,10 @@
 /**
- * Has servers of an earlier version write the same contents in each way that data can be left:
+ * Runs servers of an earlier version to write the same contents in each of these forms:
  *
- *   closed           a server that was stopped, with rows in its base tree and sealed points
- *   closed.backup    a backup that was made while it ran
- *   killed           a server that was killed before it flushed: all is in the log alone
- *   shards           as "closed", with three shards
+ *   closed           a stopped server, with rows in its base tree and sealed points
+ *   closed.backup    a backup that was made while that server ran
+ *   killed           a server that was killed before it flushed, so all data is in the log
+ *   shards           like "closed", with three shards
  */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
@@ -14,12 +14,12 @@ import { ServerProcess } from "../support/server-process.ts";
 import { writeCommands, writeFormat2 } from "./format-2-contents.ts";
 
 export interface EarlierVersion {
-  /** The path of its command. */
+  /** The path of that version's `cronosdb` program. */
   readonly program: string;
   readonly connect: typeof connect;
 }
 
-/** With the defaults so little data would stay in the log, even when the server is stopped. */
+/** Flags that force flushes. By default this little data would stay in the log, even on a stop. */
 const flushing = ["--memtable-size", "32KB", "--series-head-size", "16KB"];
 
 const directories = [

@@ -1,7 +1,7 @@
 /**
- * shards.tar.gz is a directory of three shards whose processes were killed while clients counted
- * the keys a, b and c up together. Each key is on another shard; the last transaction is
- * prepared. It also has the user ann, and the hash h in the namespace shop.
+ * shards.tar.gz has three shards that were killed while clients atomically incremented the keys a,
+ * b and c. Each key is on a different shard, and the last transaction is still prepared. The
+ * archive also has the user ann, and the hash h in the namespace shop.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -10,7 +10,7 @@ import { test } from "node:test";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 
-test("a directory of several shards opens whole", async (t) => {
+test("a directory with several shards opens with all its data", async (t) => {
   const { folder, start, connect } = shardedServers(t);
   execFileSync("tar", ["xzf", join(projectRoot, "test/upgrade/shards.tar.gz"), "-C", folder]);
   const server = await start();

@@ -1,11 +1,11 @@
 /**
- * Fields whose type differs between shard groups, and one whose type was set. What is written once
- * never changes: see contents.ts.
+ * Writes and checks fields whose type differs between shard groups or was set explicitly. The
+ * written data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
 import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 
-/** Seconds of two shard groups. */
+/** Two timestamps, in seconds, that fall into different shard groups. */
 const first = 1_767_225_600;
 const second = 1_768_435_200;
 
@@ -40,7 +40,7 @@ export async function checkTypes(db: CoreDatabase): Promise<void> {
   await assert.rejects(conflict, /is type float, already exists as type integer dropped=1/);
 }
 
-/** The database of series-contents.ts, from before a type could differ. */
+/** Checks the data of series-contents.ts, which predates per-shard-group field types. */
 export async function checkOldTypes(db: CoreDatabase): Promise<void> {
   const home = db.series("home");
   const before = await home.query("SELECT * FROM cpu");

@@ -1,7 +1,7 @@
 /**
- * Clients that publish events and handle them, through any node. None may be lost, handed out
- * before it is due by the clock of any node, or handed out to somebody who asks after its
- * acknowledgement was answered.
+ * Clients that publish and handle events through any node. No event may be lost, be delivered
+ * before the fastest node clock reaches its due time, or be returned to a request that was sent
+ * after the event's acknowledgement was confirmed.
  */
 import assert from "node:assert/strict";
 import type { Redis } from "ioredis";
@@ -16,14 +16,14 @@ const restMsMax = 15;
 const dueMsMax = 3_000;
 const blockMs = 500;
 const takenMax = 5;
-/** Of so many events one is left to be delivered again. */
+/** One in this many deliveries is ignored, so that it has to be redelivered. */
 const ignoredOf = 20;
 
 interface Published {
-  /** Unix ms by the clock of this process. */
+  /** The due time, in Unix milliseconds. */
   readonly at: number;
   isStored: boolean;
-  /** Place in the order of all requests for events and acknowledgements; Infinity: not done. */
+  /** The logical time at which the acknowledgement was confirmed, or Infinity until then. */
   doneAt: number;
 }
 
@@ -35,7 +35,7 @@ export class EventClients {
   #moment = 0;
   readonly counts = { published: 0, delivered: 0, acknowledged: 0 };
 
-  /** By how much the clocks of the nodes are ahead of that of this process. */
+  /** `offsetsMs` gives how far each node's clock is ahead of this process's clock. */
   constructor(offsetsMs: readonly number[]) {
     this.#offsetsMs = offsetsMs;
   }
@@ -43,7 +43,7 @@ export class EventClients {
   async publish(redis: Redis, random: SeededRandom): Promise<void> {
     for (let calls = random.below(callsOfVisitMax); calls >= 0; calls--) {
       const id = `e${this.#events.size}`;
-      // Soon also for the slowest clock, which may have to fire it.
+      // Make the event due soon even on the slowest clock, whose node may have to fire it.
       const at = Date.now() + Math.min(...this.#offsetsMs) + random.below(dueMsMax);
       const event: Published = { at, isStored: false, doneAt: Infinity };
       this.#events.set(id, event);
@@ -62,13 +62,13 @@ export class EventClients {
     }
   }
 
-  /** Events that were stored, and whose end is not known. */
+  /** The ids of stored events that are not known to be acknowledged. */
   get open(): readonly string[] {
     const stored = [...this.#events].filter(([, { isStored }]) => isStored);
     return stored.filter(([, { doneAt }]) => doneAt === Infinity).map(([id]) => id);
   }
 
-  /** Waits until each stored event is done; handlers must go on meanwhile. */
+  /** Waits until every stored event is acknowledged. Handlers must keep running meanwhile. */
   async drained(connect: () => Redis, msMax: number): Promise<void> {
     let redis = connect();
     const states = new Map<string, unknown>();
@@ -85,7 +85,7 @@ export class EventClients {
           }
           const state = outcome?.reply;
           const event = this.#events.get(id);
-          // Its acknowledgement may have been stored, though nobody was told.
+          // The acknowledgement may have been stored even though its reply was lost.
           if (event !== undefined && state === "acknowledged") event.doneAt = this.#moment++;
           if (outcome !== undefined) assert.notEqual(state, null, `${id} is lost`);
           states.set(id, state);
@@ -114,7 +114,7 @@ export class EventClients {
     return true;
   }
 
-  /** Looks at an event that came for a request. */
+  /** Validates an event that was delivered to a request sent at logical time `askedAt`. */
   #check(id: string, askedAt: number): Published {
     const event = this.#events.get(id);
     assert.ok(event !== undefined, `${id} was never published`);

@@ -1,16 +1,16 @@
-/** What fails in a cluster, chosen at random, and how it heals. */
+/** Injects random faults into a real cluster and heals them after a random time. */
 import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import type { LinkState } from "../../support/network-link.ts";
 import type { NodeProcess } from "../../support/node-process.ts";
 import { scenarioPause } from "../../support/scenario-pause.ts";
 import type { FragileCluster } from "./fragile-cluster.ts";
 
-/** Some faults are over before anybody notices, others outlive the lease and the next leader. */
+/** Short faults end before they are detected. Long ones outlast the lease and cause a failover. */
 const shortMsMax = 1_500;
 const longMsMin = 4_000;
 const longMsMax = 12_000;
 const restMsMax = 3_000;
-/** At a time. */
+/** The maximum number of concurrent faults. */
 const faultsMax = 2;
 const delayMsMax = 150;
 const startsMax = 10;
@@ -19,9 +19,9 @@ type Heal = () => Promise<void> | void;
 
 interface Fault {
   readonly name: string;
-  /** Processes that no other fault may stop meanwhile. */
+  /** The processes, disks or links that no other fault may affect at the same time. */
   readonly victims: readonly string[];
-  /** undefined: it cannot be done on this machine. */
+  /** Starts the fault and returns its heal function, or undefined if it is unsupported here. */
   begin(): Promise<Heal | undefined>;
 }
 
@@ -38,15 +38,15 @@ export class Faults {
     this.#random = random;
   }
 
-  /** What failed and when, for the message of a failing run. */
+  /** The timeline of faults, for the message of a failed run. */
   get told(): string {
     return this.#told.join("\n");
   }
 
-  /** Lets things fail until the signal comes, and resolves when all have healed. */
+  /** Injects faults until the signal aborts, and resolves when all of them have healed. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      // Most faults come while the cluster works, and some upon others.
+      // Most faults hit a working cluster, but some hit one that is still recovering.
       const isWorking = (): boolean => this.#leader !== undefined;
       if (this.#random.below(4) > 0) {
         await this.#world.cluster.until(() => isWorking() || signal.aborted);
@@ -130,7 +130,7 @@ export class Faults {
     return { name: `kill ${victims.join(" and ")}`, victims, begin };
   }
 
-  /** Not waited for: a broker is healthy only when those are that it needs. */
+  /** Restarts a broker. Callers do not wait, because its health depends on the other brokers. */
   async #restart(broker: string): Promise<void> {
     const { nats } = this.#world.cluster;
     for (let starts = 0; starts < startsMax; starts++) {
@@ -138,7 +138,7 @@ export class Faults {
         () => true,
         () => false,
       );
-      // One that another fault has ended, or the end of the run, is not there to be killed.
+      // If the kill fails, another fault or the end of the run has already stopped the broker.
       const hasFailed =
         !isUp &&
         (await nats.kill(broker).then(
@@ -162,7 +162,7 @@ export class Faults {
     return { name: `full disk of ${node.name}`, victims: [`disk ${node.name}`], begin };
   }
 
-  /** From all others, or from one of them. */
+  /** Returns a fault that isolates a process from all other processes or from one of them. */
   #cut(process: string): Fault {
     const links = this.#linksOf(process);
     const state: LinkState = this.#random.below(3) === 0 ? "refused" : "silent";

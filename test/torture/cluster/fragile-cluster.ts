@@ -1,8 +1,7 @@
 /**
- * A cluster of three nodes on three nats-servers in which everything can fail: there is a link
- * between any two processes, each node has a small disk of its own if the machine lets us mount
- * one, and the clocks can be minutes apart. A node whose process ends is started again, as by an
- * operator's service manager.
+ * A real cluster of three nodes and three NATS servers, prepared for fault injection. Every
+ * connection goes through a NetworkLink, each node has a small private disk if mounting is allowed,
+ * and clocks can be minutes apart. Nodes that exit are restarted, as a service manager would do.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
@@ -20,7 +19,7 @@ const diskBytes = 96 * 1024 * 1024;
 const superviseMs = 200;
 const logCharactersMax = 6_000;
 
-/** Short times, so that a run sees many of them; small memtables, so that rows reach the disks. */
+/** Short timeouts make retries frequent, and small memtables force rows to disk. */
 const flags = [
   "--memtable-size=64kB",
   "--ack-timeout=3s",
@@ -28,7 +27,7 @@ const flags = [
   "--max-retries=1000",
 ];
 
-/** Two processes, "node n1" and "broker n2", and what is between them. */
+/** The link between two processes, which are named like "node n1" and "broker n2". */
 interface Between {
   readonly from: string;
   readonly to: string;
@@ -40,9 +39,9 @@ type Parts = Pick<FragileCluster, "cluster" | "links" | "offsetsMs">;
 export class FragileCluster {
   readonly cluster: ServerCluster;
   readonly links: readonly Between[];
-  /** By how much the clocks of the nodes are ahead of this process. */
+  /** How far each node's clock is ahead of this process's clock. */
   readonly offsetsMs: readonly number[];
-  /** Nodes that are not to be started now. */
+  /** The nodes that must not be restarted for now. */
   readonly down = new Set<NodeProcess>();
   readonly #disks: Disks;
   readonly #supervising: Promise<void>;
@@ -56,7 +55,7 @@ export class FragileCluster {
     this.#supervising = this.#supervise();
   }
 
-  /** `program` is nats-server; `offsetsMs` of n1, n2 and n3 count only where there is faketime. */
+  /** Starts the cluster with the nats-server at `program`. `offsetsMs` needs faketime installed. */
   static async start(program: string, offsetsMs: readonly number[]): Promise<FragileCluster> {
     const links: Between[] = [];
     const between = async (from: string, to: string, address: string): Promise<string> => {
@@ -68,7 +67,7 @@ export class FragileCluster {
     nowhere.state = "refused";
     const nats = await NatsCluster.start(program, {
       between: {
-        // One of two connects to the other, so that there is one link.
+        // Only one broker of each pair connects to the other, so that they share a single link.
         route: async (from, to, address) => {
           return from < to ? between(`broker ${from}`, `broker ${to}`, address) : nowhere.address;
         },
@@ -99,7 +98,9 @@ export class FragileCluster {
     }
   }
 
-  /** Takes all space that a node's disk has left; undefined where disks are not small. */
+  /**
+   * Fills a node's disk and returns a function that frees it, or undefined without private disks.
+   */
   async fillDisk({ name }: NodeProcess): Promise<(() => Promise<void>) | undefined> {
     if (!this.#disks.areOwn) return undefined;
     const path = join(this.#disks.directory, name, "others");
@@ -107,7 +108,7 @@ export class FragileCluster {
     return () => rm(path);
   }
 
-  /** Ends the nodes; resolves with a hash of the rows of each. */
+  /** Kills the nodes and returns a hash of each node's rows. */
   async endRows(): Promise<readonly string[]> {
     const { nodes, nats } = this.cluster;
     for (const node of nodes) this.down.add(node);
@@ -118,7 +119,7 @@ export class FragileCluster {
     );
   }
 
-  /** The ends of what all processes have logged. */
+  /** Returns the tail of every process's log. */
   async logs(): Promise<string> {
     const { nodes, nats } = this.cluster;
     const all = nodes.map(({ name, log }) => [`node ${name}`, log]);
@@ -137,14 +138,14 @@ export class FragileCluster {
   async #supervise(): Promise<void> {
     for (; !this.#isClosed; await scenarioPause(superviseMs)) {
       for (const node of this.cluster.nodes) {
-        // One that cannot start is tried again, and its log tells why.
+        // A failed start is retried, and the node's log has the reason.
         if (!node.isRunning && !this.down.has(node)) node.start().catch(() => undefined);
       }
     }
   }
 }
 
-/** The last lines, without those that brokers repeat many times a second. */
+/** Returns the tail of a log, without the lines that brokers repeat many times a second. */
 function endOfLog(log: string): string {
   const noise = /Healthcheck failed|Error trying|Router? connection/;
   const lines = log.split("\n").filter((line) => !noise.test(line));
@@ -156,7 +157,7 @@ interface Disks {
   readonly areOwn: boolean;
 }
 
-/** A directory for each node, on a small disk of its own if one may mount it. */
+/** Creates a directory for each node, on a small tmpfs if mounting is allowed. */
 async function makeDisks(): Promise<Disks> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-torture-"));
   let areOwn = true;
@@ -171,13 +172,13 @@ async function makeDisks(): Promise<Disks> {
 
 async function removeDisks({ directory, areOwn }: Disks): Promise<void> {
   for (const name of areOwn ? readdirSync(directory) : []) {
-    // Lazily: after a failure something may still have a file open, which must not hide why.
+    // Unmount lazily, so that a file left open by a failure does not mask that failure.
     spawnSync("umount", ["-l", join(directory, name)]);
   }
   await rm(directory, { recursive: true });
 }
 
-/** The library of Debian's package faketime, which sets the clock of one process. */
+/** Finds the library of Debian's faketime package, which shifts the clock of one process. */
 function fakeTimeLibrary(): string | undefined {
   const folders = existsSync("/usr/lib") ? readdirSync("/usr/lib") : [];
   const paths = folders.map((name) => `/usr/lib/${name}/faketime/libfaketimeMT.so.1`);

@@ -4,7 +4,7 @@ import { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import { findStale } from "./register-checker.ts";
 import type { RegisterOperation } from "./register-checker.ts";
 
-/** [sent, answered, saw, wrote] */
+/** An operation as a tuple of request time, reply time, value read and value written. */
 type Row = readonly [number, number, (string | null | undefined)?, string?];
 
 function check(...rows: readonly Row[]): string | undefined {
@@ -18,7 +18,7 @@ function check(...rows: readonly Row[]): string | undefined {
 const write = (from: number, to: number, value: string): Row => [from, to, undefined, value];
 const never = Infinity;
 
-test("findStale() accepts what some order explains", () => {
+test("findStale() accepts linearizable histories", () => {
   assert.equal(check(write(1, 2, "a"), [3, 4, "a"]), undefined);
   assert.equal(check(write(1, 4, "a"), [2, 3, null]), undefined, "a read during a write");
   assert.equal(check(write(1, 6, "a"), write(2, 5, "b"), [7, 8, "a"]), undefined);
@@ -27,7 +27,7 @@ test("findStale() accepts what some order explains", () => {
   assert.equal(check([1, never, undefined, "a"], [3, 4, null]), undefined, "no effect");
 });
 
-test("findStale() finds old, lost and doubled values", () => {
+test("findStale() finds stale, lost and duplicated values", () => {
   const wrong: readonly (readonly Row[])[] = [
     [write(1, 2, "a"), [3, 4, null]],
     [write(1, 2, "a"), write(3, 4, "b"), [5, 6, "a"]],
@@ -42,7 +42,7 @@ test("findStale() finds old, lost and doubled values", () => {
   for (const rows of wrong) assert.ok(check(...rows), JSON.stringify(rows));
 });
 
-/** Random operations on a true register, each at some moment between its request and answer. */
+/** Generates a valid history, in which each operation applies between its request and reply. */
 function honest(random: SeededRandom, count: number): RegisterOperation[] {
   let value: string | null = null;
   const times = Array.from({ length: count }, (_, at) => at * 10 + random.below(10));
@@ -58,7 +58,7 @@ function honest(random: SeededRandom, count: number): RegisterOperation[] {
   });
 }
 
-test("findStale() accepts any history of a true register, and is quick with long ones", () => {
+test("findStale() accepts any history of a correct register, and is fast on long ones", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const found = findStale(honest(new SeededRandom(seed), 2_000));
     assert.equal(found, undefined, `seed ${seed}`);

@@ -1,35 +1,35 @@
 /**
- * Checks that the history of one register is linearizable: there is an order of its operations in
- * which each saw what the one before it left, and no operation comes before one that had been
- * answered when it was sent.
+ * Checks that the history of one register is linearizable: its operations can be ordered so that
+ * each sees the value left by the previous one, and none precedes an operation that had completed
+ * before it was sent.
  *
- * It goes through the history in time, with all states that the register may be in (after Lowe,
- * "Testing for linearizability", 2017). An operation is put into the order only when its answer
- * comes, together with those in progress that it needs. So the work depends on how many there are
- * at a time, and not on the length of the history.
+ * The checker walks the history in time order and tracks all possible states of the register (Lowe,
+ * "Testing for linearizability", 2017). An operation is linearized only when its reply arrives,
+ * together with the concurrent operations that it depends on. The cost of each step therefore
+ * depends on the concurrency and not on the length of the history.
  */
 
 export interface RegisterOperation {
   readonly name: string;
-  /** Places in the order of all requests and answers; Infinity: no answer came. */
+  /** The logical times of the request and its reply. The reply time is Infinity if it was lost. */
   readonly sentAt: number;
   readonly answeredAt: number;
-  /** What it found; null: nothing was there; undefined: it is not known. */
+  /** The value read, null if the register was empty, or undefined if it is not known. */
   readonly saw?: string | null | undefined;
-  /** What it left, which no other operation writes; undefined: what was there. */
+  /** The unique value written, or undefined for a read. */
   readonly wrote?: string | undefined;
 }
 
-/** The register after some operations, with those of them that are still in progress. */
+/** A possible state: the register's value and the in-progress operations already linearized. */
 interface Possibility {
   readonly value: string | null;
   readonly done: ReadonlySet<number>;
 }
 
-/** What is wrong, in words; undefined: the history is linearizable. */
+/** Describes the first violation, or returns undefined if the history is linearizable. */
 export function findStale(history: readonly RegisterOperation[]): string | undefined {
   const seen = new Set(history.map(({ saw }) => saw));
-  // What got no answer and was seen by nobody may not have happened.
+  // Drop operations without a reply whose value was never read, as they may not have happened.
   const operations = history.filter(({ answeredAt, wrote }) => {
     return answeredAt !== Infinity || (wrote !== undefined && seen.has(wrote));
   });
@@ -50,7 +50,7 @@ export function findStale(history: readonly RegisterOperation[]): string | undef
     inProgress.delete(at);
     const [first] = possible;
     if (first === undefined) return explain(operations[at], before);
-    // Those without an answer are over when they must have happened.
+    // An operation without a reply is complete once every possible state includes it.
     for (const each of first.done) {
       if (operations[each]?.answeredAt !== Infinity) continue;
       if (!possible.every(({ done }) => done.has(each))) continue;
@@ -67,7 +67,7 @@ interface Search {
   readonly from: readonly Possibility[];
 }
 
-/** All possibilities in which the operation has happened. */
+/** Returns all reachable states in which the operation `wanted` has been linearized. */
 function reach(wanted: number, { operations, inProgress, from }: Search): readonly Possibility[] {
   const reached: Possibility[] = [];
   const known = new Set(from.map(keyOf));
@@ -91,7 +91,7 @@ function reach(wanted: number, { operations, inProgress, from }: Search): readon
   return reached;
 }
 
-/** The same without an operation that is over; those that are equal then are one. */
+/** Removes a completed operation from all states, and merges states that become equal. */
 function forget(over: number, possible: readonly Possibility[]): readonly Possibility[] {
   const left = possible.map(({ value, done }): readonly [string, Possibility] => {
     const each = { value, done: new Set([...done].filter((at) => at !== over)) };

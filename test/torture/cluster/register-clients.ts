@@ -1,6 +1,6 @@
 /**
- * Clients that read, write and exchange a few registers through any node: GET, SET, SET with GET,
- * and changes of what was read under WATCH. What they saw must be linearizable.
+ * Clients that access a few registers through any node, using GET, SET, SET with GET, and
+ * compare-and-set with WATCH. Their history must be linearizable.
  */
 import type { Redis } from "ioredis";
 import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
@@ -25,7 +25,7 @@ export class RegisterClients {
     return all.filter(({ answeredAt }) => answeredAt !== Infinity).length;
   }
 
-  /** Uses a connection until something goes wrong with it. */
+  /** Runs a random number of operations on a connection, stopping early if one fails. */
   async visit(redis: Redis, random: SeededRandom): Promise<void> {
     for (let calls = random.below(callsOfVisitMax); calls >= 0; calls--) {
       const key = keys[random.below(keys.length)] ?? "";
@@ -34,13 +34,13 @@ export class RegisterClients {
     }
   }
 
-  /** Reads all registers: what every operation before has left. False: no answer came. */
+  /** Reads the final value of every register. Returns false if a reply was lost. */
   async readAll(redis: Redis): Promise<boolean> {
     for (const key of keys) if (!(await this.#act(redis, key, 0))) return false;
     return true;
   }
 
-  /** What is wrong with the history; undefined: nothing. */
+  /** Describes an anomaly in the history, or returns undefined if there is none. */
   anomaly(): string | undefined {
     for (const [key, history] of this.#histories) {
       const found = findStale(history);
@@ -49,7 +49,7 @@ export class RegisterClients {
     return undefined;
   }
 
-  /** False: no answer came. */
+  /** Runs one operation of the given kind. Returns false if a reply was lost. */
   async #act(redis: Redis, key: string, kind: number): Promise<boolean> {
     const wrote = `v${this.#next++}`;
     switch (kind) {
@@ -80,7 +80,7 @@ export class RegisterClients {
     return found;
   }
 
-  /** Writes only if the register still has what was read. */
+  /** Reads the register under WATCH and writes it only if it has not changed. */
   async #change(redis: Redis, key: string, wrote: string): Promise<boolean> {
     if ((await outcomeOf(redis.watch(key))) === undefined) return false;
     const found = await this.#read(redis, key);
@@ -93,7 +93,7 @@ export class RegisterClients {
     });
   }
 
-  /** Notes an operation with what `run` found: undefined if no answer came. */
+  /** Records an operation in the history. `run` returns undefined if the reply was lost. */
   async #note(
     key: string,
     wrote: string | undefined,

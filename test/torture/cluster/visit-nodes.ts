@@ -1,11 +1,11 @@
-/** Connections of clients that go from node to node, as those of an application that reconnects. */
+/** Connects clients to one random node after another, like an application that reconnects. */
 import { Redis } from "ioredis";
 import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import type { NodeProcess } from "../../support/node-process.ts";
 import { isExcusable, isReplyError } from "../../support/redis-errors.ts";
 import { scenarioPause } from "../../support/scenario-pause.ts";
 
-/** How long an answer is waited for; what was asked may have been done. */
+/** The command timeout. A command that times out may still have been executed. */
 const answerMsMax = 2_000;
 const restMs = 20;
 
@@ -15,7 +15,7 @@ export interface Visitor {
   readonly signal: AbortSignal;
 }
 
-/** Gives `use` one connection after the other, each to some node, until the signal comes. */
+/** Calls `use` with a new connection to a random node, repeatedly, until the signal aborts. */
 export async function visitNodes(
   { nodes, random, signal }: Visitor,
   use: (redis: Redis) => Promise<void>,
@@ -31,7 +31,7 @@ export async function visitNodes(
   }
 }
 
-/** A connection that ends with the first thing that goes wrong. */
+/** Opens a connection that does not reconnect after a failure. */
 export function connectTo(port: number): Redis {
   const redis = new Redis({
     port,
@@ -45,10 +45,10 @@ export function connectTo(port: number): Redis {
   return redis;
 }
 
-/** What a request came to: an answer, or nothing that is known. */
+/** The reply to a request, or undefined if its outcome is unknown. */
 export type Outcome = { readonly reply: unknown } | undefined;
 
-/** Errors that a client must expect while nodes change or a disk is full; others are thrown. */
+/** Awaits a reply. Returns undefined for connection and transient errors, and throws all others. */
 export async function outcomeOf(asking: Promise<unknown>): Promise<Outcome> {
   try {
     return { reply: await asking };
