@@ -7,7 +7,7 @@ const badOffset = "-ERR bit offset is not an integer or out of range";
 
 export const bitConversations: readonly Conversation[] = [
   {
-    name: "SETBIT grows the string, GETBIT reads zeros behind it",
+    name: "SETBIT grows the string, GETBIT reads zeros past its end",
     steps: [
       ["SETBIT k 15 1", ":0"],
       ["GET k", "$\0\u0001"],

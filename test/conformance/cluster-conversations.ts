@@ -3,7 +3,7 @@ import type { Conversation } from "./conversation.ts";
 
 export const clusterConversations: readonly Conversation[] = [
   {
-    name: "CLUSTER tells slots and has no links",
+    name: "CLUSTER reports slots and has no links",
     steps: [
       ["CLUSTER KEYSLOT foo", ":12182"],
       ["CLUSTER KEYSLOT {foo}bar", ":12182"],
@@ -22,7 +22,7 @@ export const clusterConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "KR.ADMIN knows that the cluster is there",
+    name: "KR.ADMIN reports an initialized cluster",
     steps: [
       ["KR.ADMIN INITIALIZE-CLUSTER", "-ERR cluster has already been initialized"],
       ["KR.ADMIN LIST-SILENT-MEMBERS", []],

@@ -7,7 +7,7 @@ const mayNot = "this user has no permissions to";
 
 export const connectionConversations: readonly Conversation[] = [
   {
-    name: "CLIENT tells and finds connections",
+    name: "CLIENT names and finds connections",
     steps: [
       ["CLIENT SETNAME worker", "+OK"],
       ["CLIENT GETNAME", "$worker"],
@@ -25,7 +25,7 @@ export const connectionConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "ACL says who may do what",
+    name: "ACL manages and enforces permissions",
     steps: [
       ["ACL WHOAMI", "$default"],
       ["ACL GETUSER nobody", "nil"],

@@ -24,7 +24,7 @@ export const eventConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "events of a transaction that is rolled back never were",
+    name: "events of a transaction are discarded on rollback",
     steps: [
       ["BEGIN", "+OK"],
       publish("a"),
@@ -62,7 +62,7 @@ export const eventConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "what is asked wrongly is refused",
+    name: "invalid event commands are refused",
     steps: [
       ["EVENT.PUBLISH t", arity("EVENT.PUBLISH")],
       ["EVENT.PUBLISH t a SOON 1 x", "-ERR syntax error"],

@@ -49,7 +49,7 @@ export const hashConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "the last field takes the key with it",
+    name: "deleting the last field deletes the key",
     steps: [
       ["HSET h a 1 b 2", ":2"],
       ["EXPIRE h 100", ":1"],
@@ -111,7 +111,7 @@ export const hashConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "strings are no hashes",
+    name: "hash commands reject string keys",
     steps: [
       ["SET k v", "+OK"],
       ["HGET k f", wrongType],

@@ -65,7 +65,7 @@ export const keyConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "RENAME takes everything along",
+    name: "RENAME keeps the value and the expiry",
     steps: [
       ["RENAME missing k", "-ERR no such key"],
       ["RENAMENX missing k", "-ERR no such key"],
@@ -132,7 +132,7 @@ export const keyConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "OBJECT tells how keys are held",
+    name: "OBJECT reports the encoding of keys",
     steps: [
       ["MSET int 12 short text", "+OK"],
       [["SET", "long", "x".repeat(45)], "+OK"],

@@ -69,7 +69,7 @@ export const stringConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "SETNX, SETEX, PSETEX, GETSET and GETDEL are SET in other words",
+    name: "SETNX, SETEX, PSETEX, GETSET and GETDEL behave as variants of SET",
     steps: [
       ["SETNX k one", ":1"],
       ["SETNX k two", ":0"],

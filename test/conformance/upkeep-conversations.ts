@@ -96,7 +96,7 @@ export const upkeepConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "BITFIELD SET of a negative number where there is no sign",
+    name: "BITFIELD SET of a negative number in an unsigned field",
     steps: [
       ["BITFIELD k OVERFLOW SAT SET u8 0 -200", [":0"]],
       ["BITFIELD k GET u8 0", [":255"]],

@@ -102,7 +102,7 @@ export const zmapConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "ZDELRANGE leaves its end",
+    name: "ZDELRANGE excludes the end of the range",
     steps: [
       ...fiveLetters,
       ["ZDELRANGE b d", "+OK"],
@@ -153,7 +153,7 @@ export const zmapConversations: readonly Conversation[] = [
     ],
   },
   {
-    name: "integers of 64 bits do not wrap, and text is none",
+    name: "integers of 64 bits do not wrap, and text is rejected",
     steps: [
       ["ZGET.I64 n", "nil"],
       ["ZINC.I64 n 5", "+OK"],

@@ -158,7 +158,7 @@ export function baseTreeContract(
     await tree.close();
   });
 
-  test(`${name}: snapshots tell what they pin`, async (context) => {
+  test(`${name}: snapshots report their pinned bytes`, async (context) => {
     const tree = await (await place(context))();
     const rows = Array.from({ length: 300 }, (_, n) => put(`k${100 + n}`, "x".repeat(1000)));
     await tree.write(rows, logIndex(1));

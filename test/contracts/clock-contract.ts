@@ -36,7 +36,7 @@ export function clockContract(name: string, open: () => ClockUnderTest): void {
     assert.deepEqual(fired, [3, 3, 6, 9, 12.5]);
   });
 
-  test(`${name}: at() with a time that has passed fires in a later turn`, async () => {
+  test(`${name}: at() with a time that has passed fires in a later tick`, async () => {
     const { clock } = open();
     let fired = false;
     await new Promise<void>((resolve) => {
@@ -132,7 +132,7 @@ export function clockContract(name: string, open: () => ClockUnderTest): void {
     );
   });
 
-  test(`${name}: onSetBack() tells of each step back, and of nothing else`, async () => {
+  test(`${name}: onSetBack() reports each backward step and nothing else`, async () => {
     const { clock, pass, step } = open();
     const notices: string[] = [];
     const watch = clock.onSetBack(() => notices.push("watch"));

@@ -27,7 +27,7 @@ export function diskContract(
     await file.close();
   });
 
-  test(`${name}: a write behind the end leaves zeros between`, async (context) => {
+  test(`${name}: a write past the end leaves zeros between`, async (context) => {
     const { disk, directory } = await open(context);
     const file = await disk.open(`${directory}/a`, { mode: "write" });
     await file.write([bytes("x")], 3);
@@ -114,7 +114,7 @@ export function diskContract(
     await assert.rejects(disk.list(`${directory}/none`), { code: "ENOENT" });
   });
 
-  test(`${name}: a removed file lives on for those who have it open`, async (context) => {
+  test(`${name}: a removed file stays readable through open handles`, async (context) => {
     const { disk, directory } = await open(context);
     await create(disk, `${directory}/a`, "a");
     const file = await disk.open(`${directory}/a`, { mode: "read" });
@@ -160,14 +160,14 @@ export function diskContract(
     }
   });
 
-  test(`${name}: freeBytes and totalBytes tell numbers`, async (context) => {
+  test(`${name}: freeBytes and totalBytes are plausible`, async (context) => {
     const { disk, directory } = await open(context);
     const free = await disk.freeBytes(directory);
     assert.ok(free > 1_000_000);
     assert.ok((await disk.totalBytes(directory)) >= free);
   });
 
-  test(`${name}: lockDirectory is exclusive until it is given back`, async (context) => {
+  test(`${name}: lockDirectory is exclusive until it is released`, async (context) => {
     const { disk, directory } = await open(context);
     const unlock = await disk.lockDirectory(directory);
     await assert.rejects(disk.lockDirectory(directory), (error) => isCronosError(error, "LOCKED"));

@@ -117,7 +117,7 @@ function testAppend(name: string, open: OpenHarness): void {
     await log.close();
   });
 
-  test(`${name}: onSync() tells each time appends became durable`, async (context) => {
+  test(`${name}: onSync() reports when appends become durable`, async (context) => {
     const log = (await open(context)).log();
     const durations: number[] = [];
     log.onSync((durationMs) => durations.push(durationMs));
@@ -130,7 +130,7 @@ function testAppend(name: string, open: OpenHarness): void {
     assert.ok(stats.syncCount <= durations.length);
   });
 
-  test(`${name}: a closed log refuses`, async (context) => {
+  test(`${name}: a closed log refuses appends`, async (context) => {
     const log = (await open(context)).log();
     await log.close();
     await log.close();
@@ -178,7 +178,7 @@ function testRead(name: string, open: OpenHarness): void {
     await log.close();
   });
 
-  test(`${name}: read() goes on beside appends and other readers`, async (context) => {
+  test(`${name}: read() runs alongside appends and other readers`, async (context) => {
     const log = (await open(context)).log();
     await fill(log, 1, 40);
     const readers = Promise.all([collect(log, 1), collect(log, 20), collect(log, 40)]);
@@ -246,7 +246,7 @@ function testTrim(name: string, open: OpenHarness): void {
 }
 
 function testFailure(name: string, open: OpenHarness): void {
-  test(`${name}: a failed append fails those behind it until recover()`, async (context) => {
+  test(`${name}: a failed append fails later appends until recover()`, async (context) => {
     const harness = await open(context);
     const { breakAppends, heal } = harness;
     if (breakAppends === undefined || heal === undefined) return context.skip("cannot fail");

@@ -1,6 +1,6 @@
 /*
- * Loaded into a server (LD_PRELOAD), it makes writes of the meta page of the base tree fail for as
- * long as the file FAIL_WHILE is there: what LMDB takes for the end of its environment.
+ * When preloaded into a server (LD_PRELOAD), this library fails writes to the meta page of the
+ * base tree while the file FAIL_WHILE exists. LMDB treats that as fatal for its environment.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
