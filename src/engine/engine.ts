@@ -1,35 +1,28 @@
 /**
- * One open database: a shard, the models on top of it, and the services that protocols call.
+ * One open database, as protocols and the library see it.
  *
- * open.ts creates the engine and chooses its dependencies (files or memory, real or simulated
- * time).
+ * open.ts chooses its dependencies (files or memory, real or simulated time), and
+ * parts/engine-services.ts creates and connects its services.
  */
 import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
-import { StillClock } from "../ports/still-clock.ts";
-import { FollowedLog, FollowingShard } from "../shard/following-shard.ts";
-import { Shard } from "../shard/shard.ts";
+import { FollowingShard } from "../shard/following-shard.ts";
+import type { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
-import { Documents } from "./documents/documents.ts";
+import type { Documents } from "./documents/documents.ts";
 import type { ScopedEvents } from "./events/events-service.ts";
 import type { AsyncTransact } from "./library/async-transaction.ts";
 import type { EmbeddedDatabase } from "./library/checked-database.ts";
-import type { NamespaceKeysOptions } from "./library/namespace-keys.ts";
 import { RunningTransactions } from "./library/running-transactions.ts";
-import { transactionScope } from "./library/transaction-scope.ts";
-import { bindingRequests, workRefusal } from "./operations/binding-rights.ts";
-import { callWrites } from "./operations/document-operations.ts";
-import { SeriesAccess } from "./operations/series-access.ts";
-import { SeriesKeys } from "./series/access/series-keys.ts";
-import { SeriesUsers } from "./series/access/series-users.ts";
-import { Users } from "./auth/users.ts";
-import { WorkRights } from "./operations/work-rights.ts";
-import { AdminService } from "./admin/admin-service.ts";
+import type { SeriesAccess } from "./operations/series-access.ts";
+import type { SeriesKeys } from "./series/access/series-keys.ts";
+import type { SeriesUsers } from "./series/access/series-users.ts";
+import type { Users } from "./auth/users.ts";
+import type { AdminService } from "./admin/admin-service.ts";
 import type { EngineParts, FollowingParts } from "./parts/engine-parts.ts";
-import { DocumentBindings } from "./documents/bindings/document-bindings.ts";
+import type { DocumentBindings } from "./documents/bindings/document-bindings.ts";
 import type { BucketApi } from "./documents/library/bucket-api.ts";
 import type { AnyDocument } from "./documents/library/document-types.ts";
-import { BucketsLibrary } from "./documents/library/buckets-library.ts";
 import type { DocumentSource } from "./documents/library/document-source.ts";
 import { Conversation } from "./library/conversation.ts";
 import { closeTimeoutMs } from "./library/close-options.ts";
@@ -43,61 +36,40 @@ import type { EventsScope } from "./events/events-scope-api.ts";
 import { MachineClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
 import { checkEvent, eventsScope } from "./events/events-scope.ts";
-import { EventsService } from "./events/events-service.ts";
-import { FireLag } from "./events/fire-lag.ts";
 import type { EngineStats, StatsSource } from "./common/metrics.ts";
 import { localWaits, namespaceKeys } from "./library/namespace-keys.ts";
 import type { KeysApi } from "./keys/keys-api.ts";
-import { KeysShared } from "./keys/keys-shared.ts";
-import { KeyspaceEvents } from "./keys/keyspace-events.ts";
-import { NamespacesService } from "./keys/namespaces-service.ts";
-import { PubSub } from "./keys/pubsub.ts";
+import type { KeyspaceEvents } from "./keys/keyspace-events.ts";
+import type { NamespacesService } from "./keys/namespaces-service.ts";
+import type { PubSub } from "./keys/pubsub.ts";
 import { globalNamespace } from "./common/session-namespace.ts";
-import { tellIfBehind } from "./parts/tell-if-behind.ts";
-import { RareWarnings } from "./common/rare-warnings.ts";
-import { Scripts } from "./scripts/scripts.ts";
-import { Session } from "./sessions/session.ts";
-import { QueryMemory } from "./series/results/query-memory.ts";
+import type { Scripts } from "./scripts/scripts.ts";
+import type { Session } from "./sessions/session.ts";
 import type { QueryService } from "./series/statements/query-service.ts";
-import { RetentionKeeper } from "./series/statements/retention-keeper.ts";
 import { localSeries } from "./series/statements/local-series.ts";
 import { seriesApi } from "./series/statements/series-api.ts";
 import type { SeriesApi } from "./series/statements/series-api.ts";
-import { SeriesWork } from "./series/standing/series-work.ts";
+import type { SeriesWork } from "./series/standing/series-work.ts";
 import type { SeriesModels } from "./series/state/series-models.ts";
-import { SeriesWriteService } from "./series/results/write-service.ts";
-import { queryLimits, seriesMaxima, topicDefaults } from "./common/settings.ts";
+import type { SeriesWriteService } from "./series/results/write-service.ts";
 import type { EngineSettings } from "./common/settings.ts";
 import type { NamespacesApi } from "./keys/namespaces-api.ts";
-import { Transactor } from "./library/transact.ts";
+import type { Transactor } from "./library/transact.ts";
 import type { ZMapApi } from "./keys/zmap-api.ts";
 import { namespaceZMap } from "./library/namespace-zmap.ts";
-import { ZMapWatches } from "./keys/zmap-watches.ts";
-import { Monitors } from "./monitor/monitors.ts";
-import { Limits } from "./limits/limits.ts";
-import { closeParts, openEvents, shardOptions } from "./parts/open-parts.ts";
-import { protectPrepared } from "./layout/protect-prepared.ts";
-import { StartingLease } from "./parts/starting-lease.ts";
-import type { MonitorsParts } from "./monitor/monitors.ts";
-import { Webhooks } from "./webhooks/webhooks.ts";
-import type { WebhooksParts } from "./webhooks/webhooks.ts";
-import { openQueries } from "./parts/open-queries.ts";
-import { openSeries } from "./parts/open-series.ts";
+import type { Monitors } from "./monitor/monitors.ts";
+import type { Limits } from "./limits/limits.ts";
+import type { Webhooks } from "./webhooks/webhooks.ts";
 import { shardFigures } from "./parts/shard-figures.ts";
 import type { OtherShards } from "./parts/other-shards.ts";
+import { EngineServices } from "./parts/engine-services.ts";
+import { followShard, startShard } from "./parts/start-shard.ts";
+import type { RunningParts } from "./parts/start-shard.ts";
 
 export type { EngineParts, FollowingParts } from "./parts/engine-parts.ts";
 
 /** The state to refresh on a follower. "logins" is like "keys", but bypasses the rate limit. */
 export type RefreshedPart = "keys" | "logins" | "all";
-
-interface RunningParts {
-  readonly shard: Shard;
-  readonly model: EventsModel;
-  readonly fireLag: FireLag;
-  /** A follower's separate view of the shard for keys, ordered maps, namespaces and users. */
-  readonly keysShard?: Shard;
-}
 
 export class Engine implements EmbeddedDatabase, StatsSource {
   readonly clock: DatabaseClock;
@@ -105,9 +77,9 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   /** The user accounts and their permissions. */
   readonly users: Users;
   readonly scripts: Scripts;
-  readonly pubsub = new PubSub();
+  readonly pubsub: PubSub;
   /** Publishes notifications when the keys model reports a change. */
-  readonly keyspaceEvents = new KeyspaceEvents(this.pubsub);
+  readonly keyspaceEvents: KeyspaceEvents;
   /** The state shared by the time-series services. */
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
@@ -120,7 +92,6 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly seriesWork: SeriesWork;
   /** The document service, which callers use through a session. */
   readonly documents: Documents;
-  readonly #buckets: BucketsLibrary;
   /** Runs the bindings that turn a topic's events into document writes. */
   readonly documentBindings: DocumentBindings;
   /** Provides backlogs, event searches and bulk jobs for operators. */
@@ -137,219 +108,56 @@ export class Engine implements EmbeddedDatabase, StatsSource {
    * they may depend on remote clients.
    */
   closeListeners: (() => Promise<void>) | undefined;
-  readonly #retention: RetentionKeeper;
-  readonly #namespaces: NamespacesService;
-  readonly #zmapWatches: ZMapWatches;
-  readonly #events: EventsService;
-  readonly #keys: KeysShared;
+  readonly #services: EngineServices;
   readonly #transactor: Transactor;
   readonly #transactions: RunningTransactions;
   readonly #parts: EngineParts;
   readonly #shard: Shard;
-  /**
-   * The same as #shard on a leader. On a follower it is a separate view that is refreshed more
-   * often.
-   */
-  readonly #keysShard: Shard;
   readonly #model: EventsModel;
-  readonly #warnings: RareWarnings;
-  readonly #queryMemory: QueryMemory;
   /** The keys API of the global namespace, cached because every call asks for it. */
   #globalKeys: KeysApi | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor(parts: EngineParts, running: RunningParts) {
     this.#parts = parts;
+    this.#shard = running.shard;
+    this.#model = running.model;
     this.commandItemsMax = parts.settings.commandItemsMax;
-    this.#warnings = new RareWarnings(parts);
     this.clock = new MachineClock(parts.clock);
     this.#transactions = new RunningTransactions(parts.clock, this);
-    this.#shard = running.shard;
-    this.#keysShard = running.keysShard ?? running.shard;
-    this.#model = running.model;
-    this.#namespaces = this.#openNamespaces();
-    this.#queryMemory = new QueryMemory(parts.settings.queryMemoryBytes);
-    this.documents = new Documents({
-      ...parts,
-      memory: this.#queryMemory,
-      shard: this.#keysShard,
-      namespaceName: (id) => this.#namespaces.pathOf(id),
-    });
-    this.#zmapWatches = new ZMapWatches(this.#keysShard);
-    this.users = new Users(this.#keysShard, parts.random, parts.queryClock ?? parts.clock);
-    this.scripts = new Scripts(this.#keysShard, parts);
-    this.#keys = new KeysShared({
-      ...parts,
-      shard: this.#keysShard,
-      events: this.keyspaceEvents,
-      current: (namespace) => this.#namespaces.current(namespace),
-    });
-    this.#events = EventsService.start({
-      ...parts,
-      ...running,
-      namespaceName: (id) => this.#namespaces.pathOf(id),
-      bindings: {
-        isOfSeries: (id, name) => this.seriesModels.bindings.get(id, name) !== undefined,
-        isOfDocuments: (id, name) => this.documentBindings.has(id, name),
-      },
-    });
-    const scopeOf = (tx: Transaction): CoreScope => {
-      const model = this.#model;
-      const buckets = this.#buckets;
-      const series = this.seriesWrites;
-      return transactionScope(tx, { keys: this.#keyParts, model, buckets, series });
-    };
-    this.#transactor = new Transactor({ ...parts, shard: running.shard, scopeOf });
-    this.#buckets = new BucketsLibrary({
-      documents: this.documents,
-      openSession: () => this.openSession(),
-      checkOutside: () => this.#transactor.checkOutside(),
-      writes: callWrites,
-    });
-    const { clock, warn } = parts;
-    this.seriesModels = openSeries(running.shard, parts);
-    const models = this.seriesModels;
-    const max = seriesMaxima(parts.settings);
-    this.seriesWrites = new SeriesWriteService({ shard: running.shard, clock, models, max });
-    const { catalog: series } = this.seriesModels;
-    this.seriesUsers = new SeriesUsers(this.users, series);
-    this.seriesKeys = new SeriesKeys({ ...parts, shard: this.#shard, models: this.seriesModels });
-    const { users, seriesKeys: keys } = this;
-    this.seriesAccess = new SeriesAccess({ users, keys, catalog: series, clock });
-    this.seriesWork = this.#openSeriesWork(running, this.#queryMemory);
-    const { shard } = running;
-    const onPolicies = (): void => this.#retention.changed();
-    this.queries = openQueries(this, { ...parts, shard, memory: this.#queryMemory, onPolicies });
-    this.documentBindings = this.#openBindings(running);
-    this.monitors = new Monitors(this.#eventParts(running));
-    this.webhooks = new Webhooks(this.#eventParts(running));
-    this.limits = this.#openLimits();
-    if (!(shard instanceof FollowingShard)) this.#startWork();
-    this.#retention = new RetentionKeeper({ shard, clock, models: this.seriesModels, warn });
-    this.admin = new AdminService({ ...parts, shard: this.#keysShard, flush: () => shard.flush() });
-  }
-
-  /** Starts the background work, which runs only on the leader. */
-  #startWork(): void {
-    // Limits start first, so that quotas apply to work that became due while the database was
-    // closed.
-    if (this.#parts.ignoresQuotas !== true) this.limits.start();
-    this.seriesWork.start();
-    protectPrepared(this.shardParts.shard);
-    this.documents.start();
-    this.documentBindings.start();
-    this.monitors.start();
-  }
-
-  #eventParts(running: RunningParts): MonitorsParts & WebhooksParts {
-    return {
-      ...this.#parts,
-      ...running,
-      users: this.users,
-      warnings: this.#warnings,
-      series: (database) => this.series(database),
-      eventsOf: (namespace) => this.eventsOf(namespace),
-      namespaceName: (id) => this.#namespaces.pathOf(id),
-      namespaceId: (name) => this.#namespaces.find(this.#keysShard.tip, name).id,
-      allKeys: () => this.shards?.allKeys,
-      keysOf: (id) => {
-        const name = this.#namespaces.pathOf(id);
-        if (name === undefined) return undefined;
-        const space = this.#keys.spaceOf({ id, name });
-        return { space, now: this.#parts.clock.now(), watcher: this.#keys };
-      },
-    };
-  }
-
-  #openLimits(): Limits {
-    const { users, seriesModels: series, seriesWrites } = this;
-    const { queryClock: clock = this.#parts.clock } = this.#parts;
-    const own = { shard: this.#keysShard, model: this.#model, namespaces: this.#namespaces };
-    return new Limits({ ...own, clock, users, series, seriesWrites, warnings: this.#warnings });
-  }
-
-  #openNamespaces(): NamespacesService {
-    const purge = (tx: Transaction, id: number): void => {
-      this.#model.catalog.removeNamespace(tx, id);
-      this.documents.purgeNamespace(tx, id);
-    };
-    const { tracking } = this.keyspaceEvents;
-    return new NamespacesService(this.#keysShard, purge, () => tracking.allChanged());
-  }
-
-  #openSeriesWork({ shard, model }: RunningParts, queryMemory: QueryMemory): SeriesWork {
-    const { seriesModels: models, users } = this;
-    return new SeriesWork({
-      ...this.#parts,
-      queryMemory,
-      shard,
-      models,
-      writes: this.seriesWrites,
-      checkRoom: (database) => this.limits.checkRoom(database),
-      events: model,
-      sendPoints: this.#parts.sendPoints,
-      rights: new WorkRights(users, models.catalog),
-    });
-  }
-
-  #openBindings(running: RunningParts): DocumentBindings {
-    return new DocumentBindings({
-      ...this.#parts,
-      ...running,
-      users: this.users,
-      refusal: (user, places) => workRefusal(this.users, user, bindingRequests(places)),
-      documents: this.documents,
-      openSession: () => this.openSession(),
-      namespaceName: (id) => this.#namespaces.pathOf(id),
-    });
+    const services = new EngineServices(parts, running, this);
+    this.#services = services;
+    this.#transactor = services.transactor;
+    this.admin = services.admin;
+    this.users = services.users;
+    this.scripts = services.scripts;
+    this.pubsub = services.pubsub;
+    this.keyspaceEvents = services.keyspaceEvents;
+    this.seriesModels = services.seriesModels;
+    this.seriesWrites = services.seriesWrites;
+    this.seriesUsers = services.seriesUsers;
+    this.seriesKeys = services.seriesKeys;
+    this.seriesAccess = services.seriesAccess;
+    this.queries = services.queries;
+    this.seriesWork = services.seriesWork;
+    this.documents = services.documents;
+    this.documentBindings = services.documentBindings;
+    this.monitors = services.monitors;
+    this.webhooks = services.webhooks;
+    this.limits = services.limits;
+    // This comes last, because background work calls back into the engine.
+    services.start();
   }
 
   /** Opens the shard and everything built on it. If that fails, `parts` are closed. */
-  static async start(parts: EngineParts): Promise<Engine> {
-    try {
-      return await startEngine(parts);
-    } catch (error) {
-      await closeParts(parts);
-      throw error;
-    }
-
-    async function startEngine({ metrics, clock, leading }: EngineParts): Promise<Engine> {
-      tellIfBehind(parts);
-      const started = clock.monotonic();
-      const leadership = leading && new StartingLease(leading.leadership);
-      const shard = await Shard.open({ ...shardOptions(parts), leadership });
-      metrics.observe("recovery", clock.monotonic() - started);
-      try {
-        return leadership?.during(() => startOn(shard, parts)) ?? startOn(shard, parts);
-      } catch (error) {
-        // The replica outlives this engine and goes on to follow another leader.
-        if (leading !== undefined) await shard.close();
-        throw error;
-      }
-    }
-
-    function startOn(shard: Shard, { metrics }: EngineParts): Engine {
-      parts.log.onSync((durationMs) => metrics.observe("logSync", durationMs));
-      const fireLag = new FireLag();
-      const model = openEvents(shard, parts, fireLag);
-      model.start();
-      return new Engine(parts, { shard, model, fireLag });
-    }
+  static start(parts: EngineParts): Promise<Engine> {
+    return startShard(parts, (running) => new Engine(parts, running));
   }
 
   /** Opens a follower's data read-only. Call refresh() to see records replicated since. */
-  static follow({ rows, clock: queryClock, ...given }: FollowingParts): Engine {
-    const clock = new StillClock(queryClock);
-    const log = new FollowedLog(rows);
-    const release = async (): Promise<void> => {};
-    const none = { release, freeBytes: async () => 0 };
-    const parts = { ...given, ...none, clock, queryClock, log, isBaseLent: true };
-    const shard = FollowingShard.follow(rows, clock);
-    const fireLag = new FireLag();
-    const model = openEvents(shard, parts, fireLag);
-    model.rebuild(shard.tip);
-    const keysShard = FollowingShard.follow(rows, clock);
-    return new Engine(parts, { shard, model, fireLag, keysShard });
+  static follow(given: FollowingParts): Engine {
+    const { parts, running } = followShard(given);
+    return new Engine(parts, running);
   }
 
   /**
@@ -357,7 +165,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
    * The state of events and time series is rebuilt completely, so ask for "all" only when needed.
    */
   refresh(what: RefreshedPart = "all"): void {
-    for (const shard of [this.#keysShard, what === "all" ? this.#shard : undefined]) {
+    for (const shard of [this.#services.keysShard, what === "all" ? this.#shard : undefined]) {
       if (shard instanceof FollowingShard) shard.refresh(what === "logins");
     }
   }
@@ -372,18 +180,12 @@ export class Engine implements EmbeddedDatabase, StatsSource {
    */
   changeSettings(settings: EngineSettings): void {
     this.commandItemsMax = settings.commandItemsMax;
-    this.#queryMemory.limitTo(settings.queryMemoryBytes);
-    this.documents.changeSettings(settings);
-    this.scripts.changeSettings(settings);
-    this.queries.changeLimits(queryLimits(settings));
-    this.seriesWrites.changeMaxima(seriesMaxima(settings));
-    this.#model.catalog.defaults = topicDefaults(settings);
-    this.#model.consumers.creditsMax = settings.maxCredits;
+    this.#services.changeSettings(settings);
   }
 
   get events(): ScopedEvents {
     this.#transactor.checkOutside();
-    return this.shards?.topics.events ?? this.#events;
+    return this.shards?.topics.events ?? this.#services.events;
   }
 
   /** The events service, under the name that protocols use for its protobuf interface. */
@@ -400,33 +202,22 @@ export class Engine implements EmbeddedDatabase, StatsSource {
    * Returns the namespaces API restricted to a user's permissions. See NamespacesService.apiFor().
    */
   namespacesFor(...args: Parameters<NamespacesService["apiFor"]>): NamespacesApi {
-    return this.#namespaces.apiFor(...args);
+    return this.#services.namespaces.apiFor(...args);
   }
 
   /** Opens a client session, which has its own read view, transaction and current namespace. */
   openSession(): Session {
-    const { clock, metrics } = this.#parts;
-    return new Session({
-      shard: this.#keysShard,
-      clock,
-      metrics,
-      keys: this.#keys,
-      namespaces: this.#namespaces,
-      zmapWatches: this.#zmapWatches,
-      warnings: this.#warnings,
-    });
+    return this.#services.openSession();
   }
 
   /** Opens a session that is driven through the library's operations. */
   converse(): Conversation {
-    const shard = this.#keysShard;
-    const namespaces = this.#namespaces;
-    const watches = this.#zmapWatches;
+    const { keysShard: shard, namespaces, zmapWatches: watches } = this.#services;
     const session = this.openSession();
     return new Conversation({
       session,
       spread: this.shards?.spread(session),
-      keys: this.#keyParts,
+      keys: this.#services.keyParts,
       zmap: { shard, namespaces, watches },
       documents: this.documents,
       series: this.seriesWrites,
@@ -437,12 +228,12 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   get namespaces(): NamespacesApi {
     this.#transactor.checkOutside();
-    return this.#namespaces.api;
+    return this.#services.namespaces.api;
   }
 
   /** Lazily yields the full names of all namespaces. */
   namespaceNames(): Iterable<string> {
-    return this.#namespaces.names();
+    return this.#services.namespaces.names();
   }
 
   namespace(name: string): CoreNamespace {
@@ -451,24 +242,25 @@ export class Engine implements EmbeddedDatabase, StatsSource {
       events: this.eventsOf(name),
       keys: this.#keysOf(name),
       zmap: this.zmap(name),
-      bucket: <T extends object>(bucket: string) => this.#buckets.bucket<T>(name, bucket),
+      bucket: <T extends object>(bucket: string) => this.#services.buckets.bucket<T>(name, bucket),
     };
   }
 
   /** Returns a handle to a bucket of documents, which need not exist yet. */
   bucket<T extends object = AnyDocument>(name: string): BucketApi<T> {
-    return this.#buckets.bucket<T>(globalNamespace.name, name);
+    return this.#services.buckets.bucket<T>(globalNamespace.name, name);
   }
 
   /** Returns access to a namespace's documents for one remote library client. */
   documentsIn(namespace: string): DocumentSource {
-    return this.#buckets.sourceIn(namespace);
+    return this.#services.buckets.sourceIn(namespace);
   }
 
   /** Returns the events service of a namespace. */
   eventsOf(name: string): ScopedEvents {
     if (name === globalNamespace.name) return this.events;
-    return this.events.inNamespace(() => this.#namespaces.find(this.#keysShard.tip, name).id);
+    const { namespaces, keysShard } = this.#services;
+    return this.events.inNamespace(() => namespaces.find(keysShard.tip, name).id);
   }
 
   get keys(): KeysApi {
@@ -479,9 +271,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   zmap(name: string = globalNamespace.name): ZMapApi {
     this.#transactor.checkOutside();
-    const shard = this.#keysShard;
-    const namespaces = this.#namespaces;
-    const watches = this.#zmapWatches;
+    const { keysShard: shard, namespaces, zmapWatches: watches } = this.#services;
     const own = { shard, namespaces, watches, namespace: name };
     return this.shards?.zmapOf(name) ?? namespaceZMap(own);
   }
@@ -555,37 +345,30 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   /** The internals that sharding/ needs to run this engine as one of several shards. */
   get shardParts() {
     const { random, warn, log, metrics, clock, queryClock = clock } = this.#parts;
-    const own = { zmapWatches: this.#zmapWatches, openSession: () => this.openSession() };
+    const own = { zmapWatches: this.#services.zmapWatches, openSession: () => this.openSession() };
     const { seriesModels: models, seriesWrites: writes, seriesWork, monitors } = this;
     const rights = { users: this.users, access: this.seriesAccess };
     const shard = this.#shard;
-    const memory = this.#queryMemory;
+    const memory = this.#services.queryMemory;
     const series = { shard, models, writes, rights, bypass: seriesWork.bypass, memory };
     const model = this.#model;
-    const events = this.#events;
+    const events = this.#services.events;
     const { webhooks } = this;
     const topics = { shard, model, events, monitors, webhooks, metrics };
     const more = { random, warn, log, queryClock, series, topics };
-    return { ...this.#keyParts, ...own, shard: this.#keysShard, ...more };
-  }
-
-  get #keyParts(): NamespaceKeysOptions {
-    const shard = this.#keysShard;
-    const keys = this.#keys;
-    const namespaces = this.#namespaces;
-    return { shard, keys, namespaces, clock: this.#parts.clock };
+    return { ...this.#services.keyParts, ...own, shard: this.#services.keysShard, ...more };
   }
 
   #keysOf(namespace: string): KeysApi {
     this.#transactor.checkOutside();
     if (this.shards !== undefined) return this.shards.keysOf(namespace);
-    const parts = this.#keyParts;
+    const parts = this.#services.keyParts;
     return namespaceKeys({ namespace, waits: localWaits(this.#shard, parts), ...parts });
   }
 
   async stats(): Promise<EngineStats> {
     const own = await shardFigures(this.#shard, this.#parts);
-    const events = (await this.shards?.topics.counts()) ?? this.#events.counts();
+    const events = (await this.shards?.topics.counts()) ?? this.#services.events.counts();
     const models = { ...events, ...(await this.documents.countsOfAll()) };
     return { ...models, ...own, ...this.seriesWork.figures() };
   }
@@ -600,29 +383,14 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   async #close(timeoutMs: number): Promise<void> {
     // Running handlers and transactions may use any service, so they must finish first.
-    const busy = [this.#events.stopWorkers(timeoutMs), this.#transactions.finished(timeoutMs)];
+    const busy = [
+      this.#services.events.stopWorkers(timeoutMs),
+      this.#transactions.finished(timeoutMs),
+    ];
     if (busy.some((each) => each !== undefined)) await Promise.all(busy);
     if (this.closeListeners !== undefined) await this.closeListeners();
-    // These close first, so that reads fail promptly even if the remaining steps are slow.
+    // Routing closes first, so that reads fail promptly even if the remaining steps are slow.
     this.shards?.close();
-    this.seriesModels.spread.close();
-    this.#buckets.close();
-    this.limits.close();
-    await this.webhooks.close();
-    await this.monitors.close();
-    await this.documentBindings.close();
-    await this.seriesWork.close();
-    await this.documents.close();
-    await this.#shard.finishWrites();
-    await this.#events.close(timeoutMs);
-    this.#keys.close();
-    this.#model.close();
-    await this.#model.reads.close();
-    this.queries.close();
-    await this.#retention.close();
-    await this.seriesModels.storage.close();
-    if (this.#keysShard !== this.#shard) await this.#keysShard.close();
-    await this.#shard.close();
-    await closeParts(this.#parts);
+    await this.#services.close(timeoutMs);
   }
 }

@@ -1,0 +1,301 @@
+/**
+ * Creates the services of an open database, connects them to each other, and starts and closes them
+ * in dependency order. Engine exposes them to protocols and the library.
+ */
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { FollowingShard } from "../../shard/following-shard.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { Documents } from "../documents/documents.ts";
+import type { ScopedEvents } from "../events/events-service.ts";
+import type { NamespaceKeysOptions } from "../library/namespace-keys.ts";
+import { transactionScope } from "../library/transaction-scope.ts";
+import { bindingRequests, workRefusal } from "../operations/binding-rights.ts";
+import { callWrites } from "../operations/document-operations.ts";
+import { SeriesAccess } from "../operations/series-access.ts";
+import { SeriesKeys } from "../series/access/series-keys.ts";
+import { SeriesUsers } from "../series/access/series-users.ts";
+import { Users } from "../auth/users.ts";
+import { WorkRights } from "../operations/work-rights.ts";
+import { AdminService } from "../admin/admin-service.ts";
+import type { EngineParts } from "./engine-parts.ts";
+import { DocumentBindings } from "../documents/bindings/document-bindings.ts";
+import { BucketsLibrary } from "../documents/library/buckets-library.ts";
+import type { CoreScope } from "../library/database-api.ts";
+import { EventsService } from "../events/events-service.ts";
+import { KeysShared } from "../keys/keys-shared.ts";
+import { KeyspaceEvents } from "../keys/keyspace-events.ts";
+import { NamespacesService } from "../keys/namespaces-service.ts";
+import { PubSub } from "../keys/pubsub.ts";
+import { RareWarnings } from "../common/rare-warnings.ts";
+import { Scripts } from "../scripts/scripts.ts";
+import { Session } from "../sessions/session.ts";
+import { QueryMemory } from "../series/results/query-memory.ts";
+import type { QueryService } from "../series/statements/query-service.ts";
+import { RetentionKeeper } from "../series/statements/retention-keeper.ts";
+import type { SeriesApi } from "../series/statements/series-api.ts";
+import { SeriesWork } from "../series/standing/series-work.ts";
+import type { SeriesModels } from "../series/state/series-models.ts";
+import { SeriesWriteService } from "../series/results/write-service.ts";
+import { queryLimits, seriesMaxima, topicDefaults } from "../common/settings.ts";
+import type { EngineSettings } from "../common/settings.ts";
+import { Transactor } from "../library/transact.ts";
+import { ZMapWatches } from "../keys/zmap-watches.ts";
+import { Monitors } from "../monitor/monitors.ts";
+import { Limits } from "../limits/limits.ts";
+import { closeParts } from "./open-parts.ts";
+import { protectPrepared } from "../layout/protect-prepared.ts";
+import type { MonitorsParts } from "../monitor/monitors.ts";
+import { Webhooks } from "../webhooks/webhooks.ts";
+import type { WebhooksParts } from "../webhooks/webhooks.ts";
+import { openQueries } from "./open-queries.ts";
+import { openSeries } from "./open-series.ts";
+import type { OtherShards } from "./other-shards.ts";
+import type { RunningParts } from "./start-shard.ts";
+
+/** The Engine members that background work uses. They must not be called during construction. */
+interface ServicesHost {
+  readonly shards: OtherShards | undefined;
+  series(database: string): SeriesApi;
+  eventsOf(namespace: string): ScopedEvents;
+}
+
+export class EngineServices {
+  readonly admin: AdminService;
+  readonly users: Users;
+  readonly scripts: Scripts;
+  readonly pubsub = new PubSub();
+  readonly keyspaceEvents = new KeyspaceEvents(this.pubsub);
+  readonly seriesModels: SeriesModels;
+  readonly seriesWrites: SeriesWriteService;
+  readonly seriesUsers: SeriesUsers;
+  readonly seriesKeys: SeriesKeys;
+  readonly seriesAccess: SeriesAccess;
+  readonly queries: QueryService;
+  readonly seriesWork: SeriesWork;
+  readonly documents: Documents;
+  readonly buckets: BucketsLibrary;
+  readonly documentBindings: DocumentBindings;
+  readonly monitors: Monitors;
+  readonly webhooks: Webhooks;
+  readonly limits: Limits;
+  #retention: RetentionKeeper | undefined;
+  readonly namespaces: NamespacesService;
+  readonly zmapWatches: ZMapWatches;
+  readonly events: EventsService;
+  readonly #keys: KeysShared;
+  readonly transactor: Transactor;
+  readonly #parts: EngineParts;
+  readonly #shard: Shard;
+  /**
+   * The same as #shard on a leader. On a follower it is a separate view that is refreshed more
+   * often.
+   */
+  readonly keysShard: Shard;
+  readonly #model: EventsModel;
+  readonly #warnings: RareWarnings;
+  readonly queryMemory: QueryMemory;
+
+  constructor(parts: EngineParts, running: RunningParts, host: ServicesHost) {
+    this.#parts = parts;
+    this.#warnings = new RareWarnings(parts);
+    this.#shard = running.shard;
+    this.keysShard = running.keysShard ?? running.shard;
+    this.#model = running.model;
+    this.namespaces = this.#openNamespaces();
+    this.queryMemory = new QueryMemory(parts.settings.queryMemoryBytes);
+    this.documents = new Documents({
+      ...parts,
+      memory: this.queryMemory,
+      shard: this.keysShard,
+      namespaceName: (id) => this.namespaces.pathOf(id),
+    });
+    this.zmapWatches = new ZMapWatches(this.keysShard);
+    this.users = new Users(this.keysShard, parts.random, parts.queryClock ?? parts.clock);
+    this.scripts = new Scripts(this.keysShard, parts);
+    this.#keys = new KeysShared({
+      ...parts,
+      shard: this.keysShard,
+      events: this.keyspaceEvents,
+      current: (namespace) => this.namespaces.current(namespace),
+    });
+    this.events = EventsService.start({
+      ...parts,
+      ...running,
+      namespaceName: (id) => this.namespaces.pathOf(id),
+      bindings: {
+        isOfSeries: (id, name) => this.seriesModels.bindings.get(id, name) !== undefined,
+        isOfDocuments: (id, name) => this.documentBindings.has(id, name),
+      },
+    });
+    const scopeOf = (tx: Transaction): CoreScope => {
+      const model = this.#model;
+      const buckets = this.buckets;
+      const series = this.seriesWrites;
+      return transactionScope(tx, { keys: this.keyParts, model, buckets, series });
+    };
+    this.transactor = new Transactor({ ...parts, shard: running.shard, scopeOf });
+    this.buckets = new BucketsLibrary({
+      documents: this.documents,
+      openSession: () => this.openSession(),
+      checkOutside: () => this.transactor.checkOutside(),
+      writes: callWrites,
+    });
+    const { clock } = parts;
+    this.seriesModels = openSeries(running.shard, parts);
+    const models = this.seriesModels;
+    const max = seriesMaxima(parts.settings);
+    this.seriesWrites = new SeriesWriteService({ shard: running.shard, clock, models, max });
+    const { catalog: series } = this.seriesModels;
+    this.seriesUsers = new SeriesUsers(this.users, series);
+    this.seriesKeys = new SeriesKeys({ ...parts, shard: this.#shard, models: this.seriesModels });
+    const { users, seriesKeys: keys } = this;
+    this.seriesAccess = new SeriesAccess({ users, keys, catalog: series, clock });
+    this.seriesWork = this.#openSeriesWork(running, this.queryMemory);
+    const { shard } = running;
+    const onPolicies = (): void => this.#retention?.changed();
+    this.queries = openQueries(this, { ...parts, shard, memory: this.queryMemory, onPolicies });
+    this.documentBindings = this.#openBindings(running);
+    this.monitors = new Monitors(this.#eventParts(running, host));
+    this.webhooks = new Webhooks(this.#eventParts(running, host));
+    this.limits = this.#openLimits();
+    this.admin = new AdminService({ ...parts, shard: this.keysShard, flush: () => shard.flush() });
+  }
+
+  /** Starts the services. From now on they may call the host. */
+  start(): void {
+    const { clock, warn } = this.#parts;
+    const shard = this.#shard;
+    if (!(shard instanceof FollowingShard)) this.#startWork();
+    this.#retention = new RetentionKeeper({ shard, clock, models: this.seriesModels, warn });
+  }
+
+  /** Starts the background work, which runs only on the leader. */
+  #startWork(): void {
+    // Limits start first, so that quotas apply to work that became due while the database was
+    // closed.
+    if (this.#parts.ignoresQuotas !== true) this.limits.start();
+    this.seriesWork.start();
+    protectPrepared(this.keysShard);
+    this.documents.start();
+    this.documentBindings.start();
+    this.monitors.start();
+  }
+
+  #eventParts(running: RunningParts, host: ServicesHost): MonitorsParts & WebhooksParts {
+    return {
+      ...this.#parts,
+      ...running,
+      users: this.users,
+      warnings: this.#warnings,
+      series: (database) => host.series(database),
+      eventsOf: (namespace) => host.eventsOf(namespace),
+      namespaceName: (id) => this.namespaces.pathOf(id),
+      namespaceId: (name) => this.namespaces.find(this.keysShard.tip, name).id,
+      allKeys: () => host.shards?.allKeys,
+      keysOf: (id) => {
+        const name = this.namespaces.pathOf(id);
+        if (name === undefined) return undefined;
+        const space = this.#keys.spaceOf({ id, name });
+        return { space, now: this.#parts.clock.now(), watcher: this.#keys };
+      },
+    };
+  }
+
+  #openLimits(): Limits {
+    const { users, seriesModels: series, seriesWrites } = this;
+    const { queryClock: clock = this.#parts.clock } = this.#parts;
+    const own = { shard: this.keysShard, model: this.#model, namespaces: this.namespaces };
+    return new Limits({ ...own, clock, users, series, seriesWrites, warnings: this.#warnings });
+  }
+
+  #openNamespaces(): NamespacesService {
+    const purge = (tx: Transaction, id: number): void => {
+      this.#model.catalog.removeNamespace(tx, id);
+      this.documents.purgeNamespace(tx, id);
+    };
+    const { tracking } = this.keyspaceEvents;
+    return new NamespacesService(this.keysShard, purge, () => tracking.allChanged());
+  }
+
+  #openSeriesWork({ shard, model }: RunningParts, queryMemory: QueryMemory): SeriesWork {
+    const { seriesModels: models, users } = this;
+    return new SeriesWork({
+      ...this.#parts,
+      queryMemory,
+      shard,
+      models,
+      writes: this.seriesWrites,
+      checkRoom: (database) => this.limits.checkRoom(database),
+      events: model,
+      sendPoints: this.#parts.sendPoints,
+      rights: new WorkRights(users, models.catalog),
+    });
+  }
+
+  #openBindings(running: RunningParts): DocumentBindings {
+    return new DocumentBindings({
+      ...this.#parts,
+      ...running,
+      users: this.users,
+      refusal: (user, places) => workRefusal(this.users, user, bindingRequests(places)),
+      documents: this.documents,
+      openSession: () => this.openSession(),
+      namespaceName: (id) => this.namespaces.pathOf(id),
+    });
+  }
+
+  openSession(): Session {
+    const { clock, metrics } = this.#parts;
+    return new Session({
+      shard: this.keysShard,
+      clock,
+      metrics,
+      keys: this.#keys,
+      namespaces: this.namespaces,
+      zmapWatches: this.zmapWatches,
+      warnings: this.#warnings,
+    });
+  }
+
+  get keyParts(): NamespaceKeysOptions {
+    const shard = this.keysShard;
+    const keys = this.#keys;
+    const namespaces = this.namespaces;
+    return { shard, keys, namespaces, clock: this.#parts.clock };
+  }
+
+  changeSettings(settings: EngineSettings): void {
+    this.queryMemory.limitTo(settings.queryMemoryBytes);
+    this.documents.changeSettings(settings);
+    this.scripts.changeSettings(settings);
+    this.queries.changeLimits(queryLimits(settings));
+    this.seriesWrites.changeMaxima(seriesMaxima(settings));
+    this.#model.catalog.defaults = topicDefaults(settings);
+    this.#model.consumers.creditsMax = settings.maxCredits;
+  }
+
+  /** Closes the services, then the shard, the log and the base tree. */
+  async close(timeoutMs: number): Promise<void> {
+    // These close first, so that reads fail promptly even if the remaining steps are slow.
+    this.seriesModels.spread.close();
+    this.buckets.close();
+    this.limits.close();
+    await this.webhooks.close();
+    await this.monitors.close();
+    await this.documentBindings.close();
+    await this.seriesWork.close();
+    await this.documents.close();
+    await this.#shard.finishWrites();
+    await this.events.close(timeoutMs);
+    this.#keys.close();
+    this.#model.close();
+    await this.#model.reads.close();
+    this.queries.close();
+    await this.#retention?.close();
+    await this.seriesModels.storage.close();
+    if (this.keysShard !== this.#shard) await this.keysShard.close();
+    await this.#shard.close();
+    await closeParts(this.#parts);
+  }
+}

@@ -1,0 +1,78 @@
+/** Starts the shard and the events model on which an engine runs, as a writer or as a follower. */
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { StillClock } from "../../ports/still-clock.ts";
+import { FollowedLog, FollowingShard } from "../../shard/following-shard.ts";
+import { Shard } from "../../shard/shard.ts";
+import type { EngineParts, FollowingParts } from "./engine-parts.ts";
+import { FireLag } from "../events/fire-lag.ts";
+import { tellIfBehind } from "./tell-if-behind.ts";
+import { closeParts, openEvents, shardOptions } from "./open-parts.ts";
+import { StartingLease } from "./starting-lease.ts";
+
+export interface RunningParts {
+  readonly shard: Shard;
+  readonly model: EventsModel;
+  readonly fireLag: FireLag;
+  /** A follower's separate view of the shard for keys, ordered maps, namespaces and users. */
+  readonly keysShard?: Shard;
+}
+
+/**
+ * Recovers the shard, starts the events model, and returns the result of `build`. `build` must be
+ * synchronous; see StartingLease. If any step fails, `parts` are closed.
+ */
+export async function startShard<T>(
+  parts: EngineParts,
+  build: (running: RunningParts) => T,
+): Promise<T> {
+  try {
+    return await recoverAndBuild(parts, build);
+  } catch (error) {
+    await closeParts(parts);
+    throw error;
+  }
+}
+
+async function recoverAndBuild<T>(
+  parts: EngineParts,
+  build: (running: RunningParts) => T,
+): Promise<T> {
+  const { metrics, clock, leading } = parts;
+  tellIfBehind(parts);
+  const started = clock.monotonic();
+  const leadership = leading && new StartingLease(leading.leadership);
+  const shard = await Shard.open({ ...shardOptions(parts), leadership });
+  metrics.observe("recovery", clock.monotonic() - started);
+  const start = (): T => {
+    parts.log.onSync((durationMs) => metrics.observe("logSync", durationMs));
+    const fireLag = new FireLag();
+    const model = openEvents(shard, parts, fireLag);
+    model.start();
+    return build({ shard, model, fireLag });
+  };
+  try {
+    return leadership === undefined ? start() : leadership.during(start);
+  } catch (error) {
+    // The replica outlives this engine and goes on to follow another leader.
+    if (leading !== undefined) await shard.close();
+    throw error;
+  }
+}
+
+/** Opens read-only views of a follower's rows, with a clock that fires no timers. */
+export function followShard({ rows, clock: queryClock, ...given }: FollowingParts): {
+  parts: EngineParts;
+  running: RunningParts;
+} {
+  const clock = new StillClock(queryClock);
+  const log = new FollowedLog(rows);
+  const release = async (): Promise<void> => {};
+  const none = { release, freeBytes: async () => 0 };
+  const parts = { ...given, ...none, clock, queryClock, log, isBaseLent: true };
+  const shard = FollowingShard.follow(rows, clock);
+  const fireLag = new FireLag();
+  const model = openEvents(shard, parts, fireLag);
+  model.rebuild(shard.tip);
+  const keysShard = FollowingShard.follow(rows, clock);
+  return { parts, running: { shard, model, fireLag, keysShard } };
+}
