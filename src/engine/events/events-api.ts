@@ -17,8 +17,30 @@ import type {
   PublishOptions,
 } from "./publish-api.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
+import type { MissedPolicy, OverlapPolicy, Schedule, ScheduleInput } from "./schedules-api.ts";
+import type {
+  GroupInfo,
+  GroupLimits,
+  PartitionInfo,
+  RateLimit,
+  SchedulerStatus,
+  SeekPosition,
+  TopicInfo,
+  TopicSettings,
+} from "./topics-api.ts";
 
 export type { AnyEventInput, DelayedEventInput, EventInput, Page, PublishOptions };
+export type { MissedPolicy, OverlapPolicy, Schedule, ScheduleInput };
+export type {
+  GroupInfo,
+  GroupLimits,
+  PartitionInfo,
+  RateLimit,
+  SchedulerStatus,
+  SeekPosition,
+  TopicInfo,
+  TopicSettings,
+};
 
 /** An event as it is stored and delivered. */
 export interface StoredEvent {
@@ -265,59 +287,6 @@ export interface ReplayOptions {
   readonly speed?: number;
 }
 
-/** Whether a schedule publishes while its last event is neither acknowledged nor dead. */
-export type OverlapPolicy = "allow" | "skip";
-
-/** What happens to occurrences that were missed while the database was not running. */
-export type MissedPolicy = "skip" | "fire-once" | "fire-all";
-
-/** A recurring schedule to create or replace. */
-export interface ScheduleInput {
-  readonly topic: string;
-  /** Name, unique within the topic; 1 to 100 characters. */
-  readonly name: string;
-  /** A cron expression of five fields (six with seconds first), or an interval: "@every 90m". */
-  readonly cron: string;
-  /** IANA time zone; default UTC. */
-  readonly timeZone?: string;
-  readonly payload: Uint8Array | string | number | bigint;
-  readonly meta?: Readonly<Record<string, string | number | bigint>>;
-  /** Occurrences fall between `startAt` (inclusive) and `endAt` (exclusive). */
-  readonly startAt?: number;
-  readonly endAt?: number;
-  /** Each event is delayed by a random 0 … jitterMs. */
-  readonly jitterMs?: number;
-  /** How missed occurrences are handled. Default "fire-once". */
-  readonly missed?: MissedPolicy;
-  /** Whether to publish while the previous event is unfinished. Default "allow". */
-  readonly overlap?: OverlapPolicy;
-  /** The priority of the schedule's events; see EventInput. */
-  readonly priority?: number;
-}
-
-/** A recurring schedule in its present state. */
-export interface Schedule {
-  readonly topic: string;
-  readonly name: string;
-  readonly cron: string;
-  readonly timeZone: string;
-  readonly payload: Uint8Array;
-  readonly meta: Readonly<Record<string, string>>;
-  readonly startAt?: number;
-  readonly endAt?: number;
-  readonly jitterMs: number;
-  readonly missed: MissedPolicy;
-  /** The overlap policy, omitted if it is "allow". */
-  readonly overlap?: OverlapPolicy;
-  /** The priority of the schedule's events, omitted if it is 0. */
-  readonly priority?: number;
-  readonly paused: boolean;
-  /** The next occurrence; absent when there are no more. */
-  readonly nextAt?: number;
-  /** The number of events published so far. */
-  readonly runs: number;
-}
-
 /** An event that a group gave up on after its last failed attempt. */
 export interface DeadLetter extends StoredEvent {
   readonly group: string;
@@ -343,113 +312,6 @@ export interface DeadLetterQuery {
   readonly limit?: number;
   readonly after?: string;
 }
-
-/** Settings of a topic. Settings that are absent keep the database's defaults. */
-export interface TopicSettings {
-  /** The number of partitions, 1 to 1024. It is fixed when the topic is created. */
-  readonly partitions: number;
-  /** Fired and acknowledged events older than this are removed; 0 = keep. */
-  readonly retentionMs: number;
-  /** Oldest fired and acknowledged events are removed above this size; 0 = no bound. */
-  readonly retentionBytes: number;
-  /** Deduplication window: how long an id is remembered after its event finishes; 0 = off. */
-  readonly dedupTtlMs: number;
-  /** The number of attempts that a group makes before an event becomes a dead letter. */
-  readonly maxAttempts: number;
-  readonly ackTimeoutMs: number;
-  /** The delay before the first retry. It doubles with each retry, up to 1 h. */
-  readonly retryBackoffMs: number;
-}
-
-/** A topic and its settings. */
-export interface TopicInfo extends TopicSettings {
-  readonly topic: string;
-  readonly createdAt: number;
-  /** True if deliveries are paused by pauseTopic(). */
-  readonly paused: boolean;
-  /** The number of events that are not due yet. */
-  readonly pending: number;
-}
-
-/** At most `events` are delivered within any `perMs`. */
-export interface RateLimit {
-  readonly events: number;
-  readonly perMs: number;
-}
-
-/** Limits shared by all members of a group. An omitted field means no limit. */
-export interface GroupLimits {
-  /** Maximum number of events being processed at the same time. */
-  readonly concurrency?: number;
-  readonly rate?: RateLimit;
-  /**
-   * Limits for each value of a meta tag. A value that reaches its limit does not block events with
-   * other values. Events without the tag count only towards the group's limits.
-   */
-  readonly perKey?: {
-    readonly tag: string;
-    /** Events of a key run one at a time in due-time order, and wait for each other's retries. */
-    readonly ordered?: boolean;
-    /** Whether a dead letter blocks later events of its key, if `ordered`. Default "block". */
-    readonly onDead?: "block" | "continue";
-    readonly concurrency?: number;
-    readonly rate?: RateLimit;
-  };
-}
-
-/** A consumer group of a topic, and its position. */
-export interface GroupInfo {
-  readonly group: string;
-  readonly topic: string;
-  readonly partitions: readonly number[];
-  /** For each partition, the offset up to which all events are finished, in firing order. */
-  readonly committedOffsets: ReadonlyMap<number, number>;
-  /** Per member (subscription id): one past the highest offset delivered to it. */
-  readonly memberOffsets: ReadonlyMap<string, number>;
-  /** When a member last joined or left. */
-  readonly lastRebalanceAt: number;
-  /** The number of due but unfinished events in each partition. */
-  readonly lag: ReadonlyMap<number, number>;
-  /** True if deliveries are paused by pauseGroup(). */
-  readonly paused: boolean;
-  readonly limits: GroupLimits;
-}
-
-/** A partition of a topic, and its size. */
-export interface PartitionInfo {
-  readonly topic: string;
-  /** Partition number. Events with a priority use extra partitions after the configured ones. */
-  readonly partition: number;
-  /** Events with a smaller offset are durable. */
-  readonly highWatermark: number;
-  /** Oldest stored offset. */
-  readonly firstOffset: number;
-  /** Newest stored offset, or -1 if the partition has never had an event. */
-  readonly lastOffset: number;
-  /** The total size of the stored events. */
-  readonly bytes: number;
-}
-
-/** The number of waiting events, and how late events fire. */
-export interface SchedulerStatus {
-  /** The number of events that are not due yet. */
-  readonly pending: number;
-  /** The number of due events that are waiting for a consumer. */
-  readonly ready: number;
-  /** Average delay of first deliveries after their due time, since the database started. */
-  readonly delayMsAverage: number;
-  readonly delayMsMax: number;
-}
-
-/**
- * A group's new position: the start, the end, an offset (see StartPosition) or a due time. Stored
- * events before that position count as acknowledged.
- */
-export type SeekPosition =
-  | "earliest"
-  | "latest"
-  | { readonly offset: number }
-  | { readonly time: number };
 
 /** Events that fire on time: publishing, delivery and administration. */
 export interface EventsApi extends ResultsApi {
