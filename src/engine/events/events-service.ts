@@ -7,7 +7,6 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import type { FailurePolicy, Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { Shard } from "../../shard/shard.ts";
 import type { BatchView } from "./batch-queries.ts";
 import { batchChildren, batchInfo } from "./batch-queries.ts";
 import type {
@@ -58,80 +57,20 @@ import type {
   WorkOptions,
 } from "./events-api.ts";
 import type { BatchChildrenQuery, BatchInfo, ResultOptions } from "./results-api.ts";
-import { ResultsService } from "./results-service.ts";
 import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { InNamespace, TopicRef } from "../../models/events/messages/topic-ref.ts";
-import { unanswered } from "../../models/events/groups/unanswered.ts";
-import type { KnownBindings } from "./bound-groups.ts";
 import { checkDelay } from "./check-delay.ts";
-import { DeadLetterAdmin } from "./dead-letter-admin.ts";
-import type { FireLag } from "./fire-lag.ts";
-import { GroupAdmin } from "./group-admin.ts";
-import { EventPublishing } from "./event-publishing.ts";
-import { HandlerTurns } from "./handler-turns.ts";
-import { EventQueries } from "./event-queries.ts";
-import { EventReplays } from "./event-replays.ts";
 import { EventTake, nothingTaken, TAKE_COUNT_MAX } from "./event-take.ts";
 import type { EncodedTake, EventTakes, TakeOptions } from "./event-take.ts";
-import type { EngineMetrics } from "../common/metrics.ts";
 import { inSendSpan } from "./event-spans.ts";
-import { SchedulesService } from "./schedules-service.ts";
-import { SentPosition, resumeTarget } from "./sent-position.ts";
 import { checkRange, CREDITS_MAX, subscribeRequest } from "./subscribe-request.ts";
-import { LocalSubscription } from "./subscription.ts";
-import { TopicAdmin } from "./topic-admin.ts";
+import type { LocalSubscription } from "./subscription.ts";
 import type { IsVisible } from "./topic-admin.ts";
-import { Worker } from "./worker.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
-
-/** The default credits of an in-process subscription, which prefetches only as much as it needs. */
-const CREDITS_DEFAULT = 1000;
-
-export interface EventsServiceOptions {
-  readonly shard: Shard;
-  readonly model: EventsModel;
-  readonly metrics: EngineMetrics;
-  readonly clock: Clock;
-  readonly fireLag: FireLag;
-  readonly warn: (message: string) => void;
-  /** Returns a namespace's full name, or undefined if it has been removed. */
-  readonly namespaceName: (id: number) => string | undefined;
-  /** Checks whether a binding exists. If omitted, there are no bindings. */
-  readonly bindings?: KnownBindings;
-}
-
-/** The state shared by the event services of all namespaces. */
-export class EventsParts {
-  readonly schedules: SchedulesService;
-  readonly topics: TopicAdmin;
-  readonly groups: GroupAdmin;
-  readonly deadLetters: DeadLetterAdmin;
-  readonly publishing: EventPublishing;
-  readonly queries: EventQueries;
-  readonly replays: EventReplays;
-  readonly results: ResultsService;
-  readonly subscriptions = new Set<LocalSubscription>();
-  readonly workers = new Set<Worker>();
-  /** While closing, running handlers may still use the database, but no new handlers start. */
-  isClosing = false;
-  isClosed = false;
-  readonly turns: HandlerTurns;
-  readonly options: EventsServiceOptions;
-
-  constructor(options: EventsServiceOptions) {
-    this.options = options;
-    this.turns = new HandlerTurns(options.clock);
-    this.schedules = new SchedulesService(options);
-    this.topics = new TopicAdmin(options);
-    this.groups = new GroupAdmin(options);
-    this.deadLetters = new DeadLetterAdmin(options);
-    this.publishing = new EventPublishing(options);
-    this.queries = new EventQueries(options);
-    this.replays = new EventReplays(options);
-    this.results = new ResultsService(options);
-  }
-}
+import { encodedSubscribeRequest, encodedSubscription } from "./encoded-subscription.ts";
+import { EventsParts } from "./events-parts.ts";
+import type { EventsServiceOptions } from "./events-parts.ts";
 
 /** The namespace and the visible topics that an events service is restricted to. */
 export interface ServiceScope {
@@ -172,7 +111,7 @@ export class EventsService implements ScopedEvents {
     this.#parts = parts;
     this.#isVisible = isVisible;
     this.#namespaceId = () => {
-      if (parts.isClosed) throw isClosed();
+      if (parts.isClosed) throw new CronosError("CLOSED", "Database is closed");
       return namespaceId();
     };
   }
@@ -280,73 +219,26 @@ export class EventsService implements ScopedEvents {
   }
 
   work(options: WorkOptions, handler: WorkHandler): EventWorker {
-    const { workers, isClosing } = this.#parts;
-    if (isClosing) throw isClosed();
-    const worker = new Worker(options, handler, {
-      clock: this.#clock,
-      warn: this.#parts.options.warn,
-      subscribe: (wanted) => this.#subscribe(wanted),
-      onClosed: (closed) => workers.delete(closed),
-    });
-    workers.add(worker);
-    return worker;
+    return this.#parts.localConsumers.work(options, handler, (wanted) => this.#subscribe(wanted));
   }
 
   #subscribe(options: SubscribeOptions): LocalSubscription {
     const warning = this.#parts.topics.mistyped(this.#topic(options.topic));
     if (warning !== undefined) this.#parts.options.warn(warning);
-    const credits = options.credits ?? CREDITS_DEFAULT;
-    const request = subscribeRequest(this.#within({ ...options, credits, batchSize: 1 }));
-    const subscription: LocalSubscription = new LocalSubscription(this.#model, {
-      clock: this.#clock,
-      turns: this.#parts.turns,
-      request,
-      onClosed: () => this.#parts.subscriptions.delete(subscription),
-    });
-    this.#parts.subscriptions.add(subscription);
-    return subscription;
+    return this.#parts.localConsumers.subscribe(this.#within(options));
   }
 
   async subscribeEncoded(
     options: EncodedSubscribeOptions,
     subscriber: EncodedSubscriber,
   ): Promise<EncodedSubscription> {
-    const { consumers, dispatcher } = this.#model;
-    const { handlers = 1 } = options;
+    const { handlers = 1, occupied = 0 } = options;
     checkRange("Subscription handlers", handlers, CREDITS_MAX);
-    const { heldIds, moved, privateGroup, resumeId, occupied = 0 } = options;
-    const asked = subscribeRequest(this.#within(options));
-    const isResumed = asked.group === undefined && resumeId !== undefined;
-    const from = isResumed ? resumeTarget(this.#model, resumeId, asked) : asked.from;
-    const warning = this.#parts.topics.mistyped(asked.topic, this.#isVisible);
-    const takesByPriority = options.takesByPriority === true;
-    const request = { ...asked, from, handlers, heldIds, moved, privateGroup, takesByPriority };
-    const member = await consumers.subscribe(request, subscriber);
-    if (occupied > 0) dispatcher.occupy(member, occupied);
-    const sent = member.group.ephemeral ? new SentPosition(this.#model, member) : undefined;
-    return {
-      subscriptionId: member.id,
-      heldIds: Array.from(member.deliveries, ({ deliveryId }) => deliveryId),
-      ...(warning === undefined ? {} : { warning }),
-      ack: (deliveryId) => consumers.settle(deliveryId, { ok: true }),
-      nack: (deliveryId, error) => consumers.settle(deliveryId, { ok: false, error }),
-      resume: () => consumers.resume(member),
-      allow: (credits) => consumers.allow(member, credits),
-      occupied: (count) => dispatcher.occupy(member, count),
-      close: (error: string = unanswered.gone, held?: readonly string[]) => {
-        if (held !== undefined) dispatcher.keepOnly(member, new Set(held));
-        return consumers.leave(member, { kind: "gone", error });
-      },
-      brokeOn: (deliveryId, error) => {
-        const brokeOn = dispatcher.open.find(deliveryId);
-        const isKnown = brokeOn?.member === member;
-        const ending = isKnown ? { error, brokeOn } : { error: unanswered.gone };
-        return consumers.leave(member, { kind: "gone", ...ending });
-      },
-      release: () => consumers.leave(member, { kind: "closed" }),
-      giveBack: (deliveryIds) => dispatcher.turnDown(member, deliveryIds),
-      resumeId: (deliveryId) => sent?.behind(deliveryId),
-    };
+    const request = encodedSubscribeRequest(this.#model, this.#within(options), handlers);
+    const warning = this.#parts.topics.mistyped(request.topic, this.#isVisible);
+    const member = await this.#model.consumers.subscribe(request, subscriber);
+    if (occupied > 0) this.#model.dispatcher.occupy(member, occupied);
+    return encodedSubscription(this.#model, member, warning);
   }
 
   takeEncoded({ topic, group, count, waitMs }: TakeOptions): EncodedTake {
@@ -512,17 +404,13 @@ export class EventsService implements ScopedEvents {
 
   /** Starts no further handlers. Returns a promise only if some are still running. */
   stopWorkers(timeoutMs: number): Promise<unknown> | undefined {
-    const workers = [...this.#parts.workers];
-    this.#parts.isClosing = true;
-    const closed = Promise.all(workers.map((worker) => worker.close({ timeoutMs })));
-    return workers.some(({ running }) => running > 0) ? closed : undefined;
+    return this.#parts.localConsumers.stopWorkers(timeoutMs);
   }
 
   /** Waits up to `timeoutMs` for running handlers, then ends all subscriptions without an error. */
   async close(timeoutMs: number): Promise<void> {
-    this.#parts.isClosing = true;
-    await Promise.all(Array.from(this.#parts.workers, (worker) => worker.close({ timeoutMs })));
-    for (const subscription of this.#parts.subscriptions) subscription.finish();
+    await this.#parts.localConsumers.closeWorkers(timeoutMs);
+    this.#parts.localConsumers.finishSubscriptions();
     this.#parts.replays.close();
     this.#parts.isClosed = true;
   }
@@ -555,8 +443,4 @@ export class EventsService implements ScopedEvents {
   #optionalTopic(name: string | undefined): TopicRef | undefined {
     return name === undefined ? undefined : this.#topic(name);
   }
-}
-
-function isClosed(): CronosError {
-  return new CronosError("CLOSED", "Database is closed");
 }

@@ -1,0 +1,56 @@
+/** Connects a protocol's subscription to a group member of the events model. */
+import type { Member } from "../../models/events/groups/group.ts";
+import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import type { EncodedSubscribeOptions, EncodedSubscription } from "./encoded-events.ts";
+import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
+import { unanswered } from "../../models/events/groups/unanswered.ts";
+import { SentPosition, resumeTarget } from "./sent-position.ts";
+import { subscribeRequest } from "./subscribe-request.ts";
+
+/** Validates the options and converts them for the model, resolving a resume id if there is one. */
+export function encodedSubscribeRequest(
+  model: EventsModel,
+  options: InNamespace<EncodedSubscribeOptions>,
+  handlers: number,
+): SubscribeRequest {
+  const { heldIds, moved, privateGroup, resumeId } = options;
+  const request = subscribeRequest(options);
+  const isResumed = request.group === undefined && resumeId !== undefined;
+  const from = isResumed ? resumeTarget(model, resumeId, request) : request.from;
+  const takesByPriority = options.takesByPriority === true;
+  return { ...request, from, handlers, heldIds, moved, privateGroup, takesByPriority };
+}
+
+/** Returns the handle through which a protocol controls a member that has just joined. */
+export function encodedSubscription(
+  model: EventsModel,
+  member: Member,
+  warning: string | undefined,
+): EncodedSubscription {
+  const { consumers, dispatcher } = model;
+  const sent = member.group.ephemeral ? new SentPosition(model, member) : undefined;
+  return {
+    subscriptionId: member.id,
+    heldIds: Array.from(member.deliveries, ({ deliveryId }) => deliveryId),
+    ...(warning === undefined ? {} : { warning }),
+    ack: (deliveryId) => consumers.settle(deliveryId, { ok: true }),
+    nack: (deliveryId, error) => consumers.settle(deliveryId, { ok: false, error }),
+    resume: () => consumers.resume(member),
+    allow: (credits) => consumers.allow(member, credits),
+    occupied: (count) => dispatcher.occupy(member, count),
+    close: (error: string = unanswered.gone, held?: readonly string[]) => {
+      if (held !== undefined) dispatcher.keepOnly(member, new Set(held));
+      return consumers.leave(member, { kind: "gone", error });
+    },
+    brokeOn: (deliveryId, error) => {
+      const brokeOn = dispatcher.open.find(deliveryId);
+      const isKnown = brokeOn?.member === member;
+      const ending = isKnown ? { error, brokeOn } : { error: unanswered.gone };
+      return consumers.leave(member, { kind: "gone", ...ending });
+    },
+    release: () => consumers.leave(member, { kind: "closed" }),
+    giveBack: (deliveryIds) => dispatcher.turnDown(member, deliveryIds),
+    resumeId: (deliveryId) => sent?.behind(deliveryId),
+  };
+}

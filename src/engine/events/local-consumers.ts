@@ -1,0 +1,85 @@
+/**
+ * Starts the workers and subscriptions that run in the database's own process, and stops them when
+ * the database closes.
+ */
+import { CronosError } from "../../base/errors.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { EventWorker, SubscribeOptions, WorkHandler, WorkOptions } from "./events-api.ts";
+import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
+import { HandlerTurns } from "./handler-turns.ts";
+import { subscribeRequest } from "./subscribe-request.ts";
+import { LocalSubscription } from "./subscription.ts";
+import { Worker } from "./worker.ts";
+import type { WorkerParts } from "./worker.ts";
+
+/** The default credits of an in-process subscription, which prefetches only as much as it needs. */
+const CREDITS_DEFAULT = 1000;
+
+interface LocalConsumersParts {
+  readonly model: EventsModel;
+  readonly clock: Clock;
+  readonly warn: (message: string) => void;
+}
+
+export class LocalConsumers {
+  readonly #parts: LocalConsumersParts;
+  readonly #startQueue: HandlerTurns;
+  readonly #subscriptions = new Set<LocalSubscription>();
+  readonly #workers = new Set<Worker>();
+  /** While closing, running handlers may still use the database, but no new handlers start. */
+  #isClosing = false;
+
+  constructor(parts: LocalConsumersParts) {
+    this.#parts = parts;
+    this.#startQueue = new HandlerTurns(parts.clock);
+  }
+
+  /** Starts a worker, which opens its subscriptions with `subscribe`. */
+  work(
+    options: WorkOptions,
+    handler: WorkHandler,
+    subscribe: WorkerParts["subscribe"],
+  ): EventWorker {
+    if (this.#isClosing) throw new CronosError("CLOSED", "Database is closed");
+    const worker = new Worker(options, handler, {
+      clock: this.#parts.clock,
+      warn: this.#parts.warn,
+      subscribe,
+      onClosed: (closed) => this.#workers.delete(closed),
+    });
+    this.#workers.add(worker);
+    return worker;
+  }
+
+  subscribe(options: InNamespace<SubscribeOptions>): LocalSubscription {
+    const credits = options.credits ?? CREDITS_DEFAULT;
+    const request = subscribeRequest({ ...options, credits, batchSize: 1 });
+    const subscription: LocalSubscription = new LocalSubscription(this.#parts.model, {
+      clock: this.#parts.clock,
+      turns: this.#startQueue,
+      request,
+      onClosed: () => this.#subscriptions.delete(subscription),
+    });
+    this.#subscriptions.add(subscription);
+    return subscription;
+  }
+
+  /** Starts no further handlers, and waits up to `timeoutMs` for the running ones. */
+  closeWorkers(timeoutMs: number): Promise<unknown> {
+    this.#isClosing = true;
+    return Promise.all([...this.#workers].map((worker) => worker.close({ timeoutMs })));
+  }
+
+  /** Works like closeWorkers(), but returns a promise only if handlers are still running. */
+  stopWorkers(timeoutMs: number): Promise<unknown> | undefined {
+    const workers = [...this.#workers];
+    const closed = this.closeWorkers(timeoutMs);
+    return workers.some(({ running }) => running > 0) ? closed : undefined;
+  }
+
+  /** Ends all subscriptions without an error. */
+  finishSubscriptions(): void {
+    for (const subscription of this.#subscriptions) subscription.finish();
+  }
+}
