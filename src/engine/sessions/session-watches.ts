@@ -12,11 +12,23 @@ import { findHeader } from "../../models/keys/keys.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { Area } from "../../shard/turns.ts";
-import type { Footprint } from "../../shard/turns.ts";
+import type { Footprint, Turn } from "../../shard/turns.ts";
 import type { RowsWatch, WatchedRange } from "../../shard/watched-rows.ts";
 
 /** The maximum number of keys that a session can watch at a time. */
 const KEYS_MAX = 100_000;
+/** The maximum number of times that WATCH waits for in-flight writes to its keys. */
+const WATCH_WAITS_MAX = 3;
+/**
+ * The retry priority after a failed EXEC ends after this much idle time, because it blocks others.
+ */
+const WATCH_IDLE_MS_MAX = 100;
+
+/** The session state that a WATCH reads again after each wait. */
+interface WatchingSession {
+  readonly context: { readonly isAbandoned: boolean };
+  keys(): KeyContext;
+}
 
 interface WatchedKey {
   readonly space: KeyContext["space"];
@@ -28,6 +40,10 @@ export class SessionWatches {
   readonly #shard: Shard;
   readonly #rows: RowsWatch[] = [];
   #keys: WatchedKey[] = [];
+  /** True if the last EXEC was aborted because a watched key had changed. */
+  #hadConflict = false;
+  /** The retry priority that the session holds until its next EXEC or UNWATCH. */
+  #priority: Turn | undefined;
 
   constructor(shard: Shard) {
     this.#shard = shard;
@@ -36,6 +52,31 @@ export class SessionWatches {
   /** How many keys are watched. */
   get size(): number {
     return this.#keys.length;
+  }
+
+  /**
+   * Returns a promise to await before add(), if needed. Writes to the keys must be durable so that
+   * reads show them; otherwise EXEC could overwrite data that the client has not seen. After an
+   * aborted EXEC, this also acquires retry priority.
+   */
+  prepare(session: WatchingSession, names: readonly Key[]): Promise<void> | undefined {
+    if (!this.#hadConflict && !this.isInFlight(session.keys(), names)) return undefined;
+    return this.#waitForKeys(session, names);
+  }
+
+  async #waitForKeys(session: WatchingSession, names: readonly Key[]): Promise<void> {
+    if (this.#hadConflict) {
+      this.#hadConflict = false;
+      const footprint = this.#footprint(session.keys(), names);
+      const priority = this.#shard.turns.take(footprint, WATCH_IDLE_MS_MAX);
+      const { context } = session;
+      await priority?.begun;
+      if (context.isAbandoned) return priority?.end();
+      this.#priority = priority;
+    }
+    for (let n = 0; n < WATCH_WAITS_MAX && this.isInFlight(session.keys(), names); n++) {
+      await this.#shard.tipDurable().catch(() => {});
+    }
   }
 
   /** Starts watching keys for changes after their newest state. */
@@ -58,7 +99,7 @@ export class SessionWatches {
   }
 
   /** Returns the rows that a transaction watching these keys is assumed to read and write. */
-  footprint(keys: KeyContext, names: readonly Key[]): Footprint {
+  #footprint(keys: KeyContext, names: readonly Key[]): Footprint {
     const area = new Area();
     for (const key of names) {
       for (const { start, end } of rowsOf(keys, key)) area.deleteRange(start, end);
@@ -90,10 +131,26 @@ export class SessionWatches {
     });
   }
 
+  /** Like haveChanged(), but a conflict also gives the session's next WATCH retry priority. */
+  checkConflict(at: Omit<KeyContext, "space">): boolean {
+    this.#hadConflict = this.size > 0 && this.haveChanged(at);
+    return this.#hadConflict;
+  }
+
+  /** Stops watching all keys and releases the retry priority. */
   clear(): void {
-    if (this.#keys.length === 0) return;
-    for (const rows of this.#rows.splice(0)) rows.close();
-    this.#keys = [];
+    if (this.#keys.length > 0) {
+      for (const rows of this.#rows.splice(0)) rows.close();
+      this.#keys = [];
+    }
+    this.#priority?.end();
+    this.#priority = undefined;
+  }
+
+  /** Like clear(), but also forgets an earlier conflict. */
+  reset(): void {
+    this.#hadConflict = false;
+    this.clear();
   }
 }
 

@@ -5,15 +5,8 @@
  * Reads and writes go through a CallContext. A call that can pause takes `context` once, when it
  * starts. Synchronous calls can use the methods of the same names here, which delegate to it.
  */
-import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { WallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
-import {
-  findOutcome,
-  rememberDone,
-  settleOutcome,
-  TOKEN_ROWS_BYTES,
-} from "../../models/commits/commit-tokens.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
@@ -24,8 +17,6 @@ import type { CommitPlace, CommitRunner } from "../../shard/interactive-host.ts"
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { everything } from "../../shard/turns.ts";
-import type { Footprint, Turn } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { liveNamespace } from "../keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
@@ -34,22 +25,15 @@ import type { KeysShared } from "../keys/keys-shared.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { RareWarnings } from "../common/rare-warnings.ts";
-import { rowName } from "../common/row-name.ts";
 import { SessionKeys } from "../keys/session-keys.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { CallContext } from "./call-context.ts";
 import { NamespaceLookup } from "./namespace-lookup.ts";
 import { SessionState } from "./session-state.ts";
+import { SessionTransactions } from "./session-transactions.ts";
 import { SessionWatches } from "./session-watches.ts";
 import type { ZMapWatch, ZMapWatches } from "../keys/zmap-watches.ts";
-
-/** The maximum number of times that WATCH waits for in-flight writes to its keys. */
-const WATCH_WAITS_MAX = 3;
-/**
- * The retry priority after a failed EXEC ends after this much idle time, because it blocks others.
- */
-const WATCH_IDLE_MS_MAX = 100;
 
 /** The engine services that a session depends on. */
 export interface SessionHost {
@@ -74,7 +58,6 @@ export class Session {
   readonly namespaces: NamespacesService;
   readonly #zmapWatches: ZMapWatches;
   readonly #metrics: EngineMetrics;
-  readonly #warnings: RareWarnings;
   /** A description of the session's client, for log messages. */
   owner = "A session";
   /** Set with several shards. Throws unless the namespace's ordered map is on this shard. */
@@ -83,18 +66,13 @@ export class Session {
   #context: CallContext;
   #isClosed = false;
   #zmap = new ZSpace(globalNamespace.id);
-  /** The read and write sets of the last transaction, if it failed with a conflict. */
-  #failed: Footprint | undefined;
-  /** True if the last EXEC was aborted because a watched key had changed. */
-  #watchFailed = false;
-  #watchTurn: Turn | undefined;
+  readonly #transactions: SessionTransactions;
   readonly #watches: SessionWatches;
   #random: Random | undefined;
 
   constructor(host: SessionHost) {
     const { shard, clock, keys, namespaces, zmapWatches, metrics } = host;
     this.#metrics = metrics;
-    this.#warnings = host.warnings;
     this.#zmapWatches = zmapWatches;
     this.#shard = shard;
     this.#watches = new SessionWatches(shard);
@@ -102,6 +80,7 @@ export class Session {
     this.namespaces = namespaces;
     this.#keys = new SessionKeys(keys, globalNamespace);
     this.#state = new SessionState(shard, namespaces);
+    this.#transactions = new SessionTransactions(host, this, this.#state);
     this.#namespace = new NamespaceLookup(this.#state, globalNamespace.name);
     this.#context = this.#contextFor(undefined);
   }
@@ -303,100 +282,25 @@ export class Session {
     return this.#zmapWatches.watch(this.zmap.row(key));
   }
 
-  /**
-   * Begins a transaction on the newest state, replacing any aborted one. If the previous
-   * transaction had a conflict, this one gets retry priority. An exclusive transaction blocks all
-   * other writers. In both cases, the returned promise must be awaited.
-   */
+  /** Begins a transaction. A returned promise must be awaited; see SessionTransactions.begin(). */
   begin(isExclusive = false): Promise<void> | undefined {
-    this.#state.namespaceNames.clear();
-    const failed = isExclusive ? everything : this.#failed;
-    this.#failed = undefined;
-    const turn = failed === undefined ? undefined : this.#shard.turns.take(failed);
-    if (isExclusive && turn !== undefined) turn.onOverdue = (ms) => this.#heldTooLong(ms);
-    if (turn !== undefined) return this.#beginInTurn(turn);
-    if (isExclusive) {
-      throw new CronosError("OVERLOADED", "Transaction cannot be exclusive: too many are waiting");
-    }
-    this.useTransaction(this.#shard.begin({ onTimeout: this.#tellTimeout }));
-    return undefined;
+    return this.#transactions.begin(isExclusive);
   }
 
-  readonly #tellTimeout = (timeoutMs: number): void => {
-    this.#metrics.count("transactionTimeouts");
-    const time = `${timeoutMs / 1_000} s`;
-    this.#warnings.tell("timeout", `Transaction was rolled back: it was idle for ${time}`);
-  };
-
-  #heldTooLong(ms: number): void {
-    const what = `${this.owner} blocked all other writes for ${(ms / 1000).toFixed(1)} s`;
-    this.#warnings.tell("exclusive", `Exclusive transaction exceeded its time limit: ${what}`);
-  }
-
-  async #beginInTurn(turn: Turn): Promise<void> {
-    const { context } = this;
-    await turn.begun;
-    // Writers that were waiting out backpressure run first.
-    await new Promise<void>((resolve) => this.#clock.soon(resolve));
-    try {
-      // Without this check, the transaction of a disconnected client would stay open.
-      if (context.isAbandoned) turn.end();
-      else this.useTransaction(this.#shard.begin({ turn, onTimeout: this.#tellTimeout }));
-    } catch (error) {
-      turn.end();
-      throw error;
-    }
-  }
-
-  /**
-   * Commits the transaction; see InteractiveTransaction.commit(). A CONFLICT error names the
-   * conflicting data in the user's terms. If `token` is given and the transaction wrote anything,
-   * outcomeOf() can later confirm the commit.
-   */
-  async commit(
+  commit(
     transaction: InteractiveTransaction,
     token?: Key,
     through?: CommitRunner,
   ): Promise<CommitPlace | undefined> {
-    this.useTransaction(undefined);
-    try {
-      if (token !== undefined && transaction.hasWrites) {
-        transaction.atCommit((tx) => void rememberDone(tx, token), TOKEN_ROWS_BYTES);
-      }
-      return await transaction.commit(through);
-    } catch (error) {
-      transaction.rollback();
-      if (!isCronosError(error, "CONFLICT")) throw error;
-      this.#metrics.count("transactionConflicts");
-      this.#failed = transaction.failed;
-      this.#state.visibility.reveal();
-      const { key } = error.details;
-      if (typeof key !== "string") throw error;
-      const { namespaceNames } = this.#state;
-      const name = rowName(key, (id) => namespaceNames.get(id) ?? this.namespaces.pathOf(id));
-      throw new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {
-        cause: error,
-        details: { ...error.details, name, isOnlyRead: transaction.hasReadConflict },
-      });
-    }
+    return this.#transactions.commit(transaction, token, through);
   }
 
-  /**
-   * Returns the outcome of the transaction with this token. If it has not committed, it is aborted
-   * for good, even if its COMMIT is still in flight.
-   */
-  async outcomeOf(token: Key): Promise<CommitOutcome> {
-    const shard = this.#shard;
-    // Try a read first, which also works while the database is read-only.
-    const known = findOutcome(shard.current, token, shard.now);
-    return known ?? (await shard.execute((tx) => settleOutcome(tx, token)));
+  outcomeOf(token: Key): Promise<CommitOutcome> {
+    return this.#transactions.outcomeOf(token);
   }
 
-  /** Rolls back the transaction. The reply still waits until the data that it read is durable. */
   rollback(transaction: InteractiveTransaction): void {
-    this.useTransaction(undefined);
-    if (transaction.pending?.state === "pending") this.seeNewest();
-    transaction.rollback();
+    this.#transactions.rollback(transaction);
   }
 
   /** Index of the newest record that the transaction, or a read outside of one, sees. */
@@ -414,31 +318,9 @@ export class Session {
     if (this.transaction !== undefined) this.transaction.snapshotReads = isOn;
   }
 
-  /**
-   * Returns a promise to await before watch(), if needed. Writes to the keys must be durable so
-   * that reads show them; otherwise EXEC could overwrite data that the client has not seen. After
-   * an aborted EXEC, this also acquires retry priority.
-   */
+  /** Returns a promise to await before watch(), if needed. See SessionWatches.prepare(). */
   watchable(keys: readonly Key[]): Promise<void> | undefined {
-    if (!this.#watchFailed && !this.#watches.isInFlight(this.keys(), keys)) return undefined;
-    return this.#keysSettled(keys);
-  }
-
-  async #keysSettled(keys: readonly Key[]): Promise<void> {
-    if (this.#watchFailed) {
-      this.#watchFailed = false;
-      const turn = this.#shard.turns.take(
-        this.#watches.footprint(this.keys(), keys),
-        WATCH_IDLE_MS_MAX,
-      );
-      const { context } = this;
-      await turn?.begun;
-      if (context.isAbandoned) return turn?.end();
-      this.#watchTurn = turn;
-    }
-    for (let n = 0; n < WATCH_WAITS_MAX && this.#watches.isInFlight(this.keys(), keys); n++) {
-      await this.#shard.tipDurable().catch(() => {});
-    }
+    return this.#watches.prepare(this, keys);
   }
 
   /** Starts watching the keys. */
@@ -458,16 +340,13 @@ export class Session {
   watchedChanged(): boolean {
     // keys() is avoided: the current namespace may be removed, or differ from the watched keys'.
     const at = { now: this.#clock.now(), watcher: this.#keys.watcher };
-    const hasChanged = this.#watches.size > 0 && this.#watches.haveChanged(at);
+    const hasChanged = this.#watches.checkConflict(at);
     if (hasChanged) this.#metrics.count("watchConflicts");
-    this.#watchFailed = hasChanged;
     return hasChanged;
   }
 
   unwatch(): void {
     this.#watches.clear();
-    this.#watchTurn?.end();
-    this.#watchTurn = undefined;
   }
 
   room(): Promise<void> | undefined {
@@ -481,10 +360,9 @@ export class Session {
   /** Rolls back the transaction and leaves the namespace. The session can be used again. */
   reset(): void {
     this.#state.resets++;
-    this.#failed = undefined;
-    this.#watchFailed = false;
+    this.#transactions.forgetConflict();
     this.transaction?.rollback();
-    this.unwatch();
+    this.#watches.reset();
     this.assumed = undefined;
     this.#namespace = new NamespaceLookup(this.#state, globalNamespace.name);
     this.useTransaction(undefined);

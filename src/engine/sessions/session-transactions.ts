@@ -1,0 +1,164 @@
+/**
+ * Begins and ends the interactive transactions of one session. After a conflict, it gives the next
+ * transaction retry priority.
+ */
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import {
+  findOutcome,
+  rememberDone,
+  settleOutcome,
+  TOKEN_ROWS_BYTES,
+} from "../../models/commits/commit-tokens.ts";
+import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { CommitPlace, CommitRunner } from "../../shard/interactive-host.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { everything } from "../../shard/turns.ts";
+import type { Footprint, Turn } from "../../shard/turns.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
+import type { NamespacesService } from "../keys/namespaces-service.ts";
+import type { RareWarnings } from "../common/rare-warnings.ts";
+import { rowName } from "../common/row-name.ts";
+import type { CallContext } from "./call-context.ts";
+import type { SessionState } from "./session-state.ts";
+
+interface SessionTransactionsParts {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly namespaces: NamespacesService;
+  readonly metrics: EngineMetrics;
+  readonly warnings: RareWarnings;
+}
+
+/** The members of Session that its transactions use. */
+interface OwningSession {
+  readonly owner: string;
+  readonly context: CallContext;
+  useTransaction(transaction: InteractiveTransaction | undefined): void;
+}
+
+export class SessionTransactions {
+  readonly #parts: SessionTransactionsParts;
+  readonly #session: OwningSession;
+  readonly #state: SessionState;
+  /** The read and write sets of the last transaction, if it failed with a conflict. */
+  #failed: Footprint | undefined;
+
+  constructor(parts: SessionTransactionsParts, session: OwningSession, state: SessionState) {
+    this.#parts = parts;
+    this.#session = session;
+    this.#state = state;
+  }
+
+  /**
+   * Begins a transaction on the newest state, replacing any aborted one. If the previous
+   * transaction had a conflict, this one gets retry priority. An exclusive transaction blocks all
+   * other writers. In both cases, the returned promise must be awaited.
+   */
+  begin(isExclusive: boolean): Promise<void> | undefined {
+    this.#state.namespaceNames.clear();
+    const failed = isExclusive ? everything : this.#failed;
+    this.#failed = undefined;
+    const turn = failed === undefined ? undefined : this.#parts.shard.turns.take(failed);
+    if (isExclusive && turn !== undefined) turn.onOverdue = (ms) => this.#heldTooLong(ms);
+    if (turn !== undefined) return this.#beginInTurn(turn);
+    if (isExclusive) {
+      throw new CronosError("OVERLOADED", "Transaction cannot be exclusive: too many are waiting");
+    }
+    this.#session.useTransaction(this.#parts.shard.begin({ onTimeout: this.#tellTimeout }));
+    return undefined;
+  }
+
+  readonly #tellTimeout = (timeoutMs: number): void => {
+    this.#parts.metrics.count("transactionTimeouts");
+    const time = `${timeoutMs / 1_000} s`;
+    this.#parts.warnings.tell("timeout", `Transaction was rolled back: it was idle for ${time}`);
+  };
+
+  #heldTooLong(ms: number): void {
+    const what = `${this.#session.owner} blocked all other writes for ${(ms / 1000).toFixed(1)} s`;
+    this.#parts.warnings.tell(
+      "exclusive",
+      `Exclusive transaction exceeded its time limit: ${what}`,
+    );
+  }
+
+  async #beginInTurn(turn: Turn): Promise<void> {
+    const { context } = this.#session;
+    await turn.begun;
+    // Writers that were waiting out backpressure run first.
+    await new Promise<void>((resolve) => this.#parts.clock.soon(resolve));
+    try {
+      // Without this check, the transaction of a disconnected client would stay open.
+      if (context.isAbandoned) turn.end();
+      else
+        this.#session.useTransaction(
+          this.#parts.shard.begin({ turn, onTimeout: this.#tellTimeout }),
+        );
+    } catch (error) {
+      turn.end();
+      throw error;
+    }
+  }
+
+  /**
+   * Commits the transaction; see InteractiveTransaction.commit(). A CONFLICT error names the
+   * conflicting data in the user's terms. If `token` is given and the transaction wrote anything,
+   * outcomeOf() can later confirm the commit.
+   */
+  async commit(
+    transaction: InteractiveTransaction,
+    token?: Key,
+    through?: CommitRunner,
+  ): Promise<CommitPlace | undefined> {
+    this.#session.useTransaction(undefined);
+    try {
+      if (token !== undefined && transaction.hasWrites) {
+        transaction.atCommit((tx) => void rememberDone(tx, token), TOKEN_ROWS_BYTES);
+      }
+      return await transaction.commit(through);
+    } catch (error) {
+      transaction.rollback();
+      if (!isCronosError(error, "CONFLICT")) throw error;
+      this.#parts.metrics.count("transactionConflicts");
+      this.#failed = transaction.failed;
+      this.#state.visibility.reveal();
+      const { key } = error.details;
+      if (typeof key !== "string") throw error;
+      const { namespaceNames } = this.#state;
+      const name = rowName(
+        key,
+        (id) => namespaceNames.get(id) ?? this.#parts.namespaces.pathOf(id),
+      );
+      throw new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {
+        cause: error,
+        details: { ...error.details, name, isOnlyRead: transaction.hasReadConflict },
+      });
+    }
+  }
+
+  /**
+   * Returns the outcome of the transaction with this token. If it has not committed, it is aborted
+   * for good, even if its COMMIT is still in flight.
+   */
+  async outcomeOf(token: Key): Promise<CommitOutcome> {
+    const { shard } = this.#parts;
+    // Try a read first, which also works while the database is read-only.
+    const known = findOutcome(shard.current, token, shard.now);
+    return known ?? (await shard.execute((tx) => settleOutcome(tx, token)));
+  }
+
+  /** Rolls back the transaction. The reply still waits until the data that it read is durable. */
+  rollback(transaction: InteractiveTransaction): void {
+    this.#session.useTransaction(undefined);
+    if (transaction.pending?.state === "pending") this.#state.visibility.seeNewest();
+    transaction.rollback();
+  }
+
+  /** Lets the next transaction begin without retry priority. */
+  forgetConflict(): void {
+    this.#failed = undefined;
+  }
+}
