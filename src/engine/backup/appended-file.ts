@@ -69,7 +69,8 @@ export class AppendedFile {
     // The next call reports the error.
     this.#writing.catch(() => {});
     this.#position += this.#filled;
-    [this.#filling, this.#other, this.#filled] = [this.#other, this.#filling, 0];
+    [this.#filling, this.#other] = [this.#other, this.#filling];
+    this.#filled = 0;
   }
 
   /** Yields the file's contents, reading one chunk ahead of the caller. */
@@ -81,7 +82,8 @@ export class AppendedFile {
       const reading = file.read(next, at);
       reading.catch(() => {});
       yield chunk.subarray(0, count);
-      [chunk, next, count] = [next, chunk, await reading];
+      count = await reading;
+      [chunk, next] = [next, chunk];
     }
   }
 }

@@ -141,7 +141,8 @@ function readBlock(file: FileWriter, { path, position, length }: BlockPlace): Bu
 }
 
 function noRoom(path: string, freeBytes: number, keptBytes: number): CronosError {
-  const [free, kept] = [freeBytes, keptBytes].map((bytes) => Math.round(bytes / 2 ** 20));
+  const free = Math.round(freeBytes / 2 ** 20);
+  const kept = Math.round(keptBytes / 2 ** 20);
   return new CronosError(
     "DISK_FULL",
     `Query needs more temporary space in ${path}: ${free} MB are free, and ${kept} MB are ` +

@@ -66,12 +66,12 @@ export async function listKeys(
   }
   const { levels, items } = page;
   if (levels.length + items.length > 0 || query.after !== undefined) return { levels, items };
-  const neighbours = [true, false].map(async (reverse) => {
+  const neighbour = async (reverse: boolean): Promise<Key | undefined> => {
     const isShown = (key: Key): boolean => key.length < LONG_BYTES && isText(key) && isWanted(key);
     const way = { reverse, isWanted: isShown };
     return all === undefined ? neighbourOf(parts.shard.tip, scan, way) : all.neighbour(place, way);
-  });
-  const [before, behind] = await Promise.all(neighbours);
+  };
+  const [before, behind] = await Promise.all([neighbour(true), neighbour(false)]);
   return { levels, items, before, behind };
 }
 

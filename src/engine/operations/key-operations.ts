@@ -79,11 +79,11 @@ function keysIn(args: Arguments, reach: Reach): readonly string[] {
 }
 
 function rangeIn(options: unknown): NonNullable<AccessRequest["ranges"]>[number] {
-  const [begin, end] = ["begin", "end"].map((name) => {
+  const boundOf = (name: string): string | undefined => {
     const bound = fieldOf(options, name);
     return bound === undefined ? undefined : binaryOf(bound);
-  });
-  return { begin, end };
+  };
+  return { begin: boundOf("begin"), end: boundOf("end") };
 }
 
 function binaryOf(key: unknown): string {

@@ -13,7 +13,8 @@ interface BehindParts {
 
 export function tellIfBehind({ log, clock, warn }: BehindParts): void {
   if (log.headTime - clock.now() <= BEHIND_MS_MAX) return;
-  const [newest, now] = [log.headTime, clock.now()].map((ms) => new Date(ms).toISOString());
+  const newest = new Date(log.headTime).toISOString();
+  const now = new Date(clock.now()).toISOString();
   warn(
     `The system time is ${now}, but the newest record was written at ${newest}: one of them is ` +
       'wrong. See "A clock that was wrong" in docs/operations/running.md',

@@ -154,11 +154,13 @@ function fromNamed([fields]: Arguments): Registration {
   }
   const given = `argument given to ${registerName}`;
   if (!fields.keys().every((key) => namedArguments.includes(key))) fail(`unknown ${given}`);
-  const [name, description] = ["function_name", "description"].map((field) => {
+  const textField = (field: string): string | undefined => {
     const value = fields.get(field);
     if (value === undefined) return undefined;
     return toText(value) ?? fail(`${field} ${given} must be a string`);
-  });
+  };
+  const name = textField("function_name");
+  const description = textField("description");
   const callback = fields.get("callback");
   const flags = flagsIn(fields.get("flags"));
   if (name === undefined) fail(`${registerName} must get a function name argument`);

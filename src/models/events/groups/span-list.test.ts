@@ -56,7 +56,10 @@ test("SpanList.find() and pick() see only the events between head and read", () 
 test("a span that has left the list does not keep later spans in memory", () => {
   const spans = hundred();
   const take = () => spans.take(1) ?? assert.fail();
-  const [passed, , kept, merged] = [take(), take(), take(), take()];
+  const passed = take();
+  take();
+  const kept = take();
+  const merged = take();
   for (const span of [passed, kept, merged]) spans.markSettled(span);
   spans.advance();
   assert.deepEqual([passed.next, merged.next], [undefined, undefined]);

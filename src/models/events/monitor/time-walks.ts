@@ -70,7 +70,8 @@ function* pendingOf(view: ReadView, partition: Partition, walk: TimeWalk): Gener
     ? undefined
     : findDueSpan(view, partition, { due: time, offset: Math.min(offset, keyU48Max - 1) });
   const key = dueSpanKey(partition, time, holder?.offset ?? offset);
-  const [start, end] = reverse ? [partition.duesPrefix, key] : [key, partition.duesEnd];
+  const start = reverse ? partition.duesPrefix : key;
+  const end = reverse ? key : partition.duesEnd;
   for (const row of view.range(start, end, { reverse })) {
     const span = dueSpanOf(row);
     const run = { partition, time: span.due, order: span.offset, fired: undefined, ...span };
