@@ -333,8 +333,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   transact<T>(operation: (tx: CoreScope) => T): Promise<T> {
     this.#transactor.checkOutside();
-    const { consumers } = this.#model;
-    return this.#transactor.run((scope) => consumers.strictly(() => operation(scope)));
+    const { responses } = this.#model;
+    return this.#transactor.run((scope) => responses.strictly(() => operation(scope)));
   }
 
   readonly transactAsync: AsyncTransact = (operation, options) => {

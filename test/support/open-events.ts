@@ -14,7 +14,7 @@ export async function openEvents(t: TestContext, settings: Partial<TopicSettings
   };
   const { model, clock } = events;
   const ack = async (deliveryId: string): Promise<void> => {
-    await model.consumers.settle(deliveryId, { ok: true });
+    await model.responses.settle(deliveryId, { ok: true });
     await quiet();
   };
   const pass = async (ms: number): Promise<void> => {

@@ -68,7 +68,7 @@ export class BoundMember {
    */
   settle(delivery: Delivery, outcome: Outcome): void {
     const { model, warn } = this.#options;
-    model.consumers.settle(delivery, outcome).catch((error: unknown) => {
+    model.responses.settle(delivery, outcome).catch((error: unknown) => {
       warn(toCronosError(error).message);
     });
   }

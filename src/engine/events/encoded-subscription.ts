@@ -28,14 +28,14 @@ export function encodedSubscription(
   member: Member,
   warning: string | undefined,
 ): EncodedSubscription {
-  const { consumers, dispatcher } = model;
+  const { consumers, responses, dispatcher } = model;
   const sent = member.group.ephemeral ? new SentPosition(model, member) : undefined;
   return {
     subscriptionId: member.id,
     heldIds: Array.from(member.deliveries, ({ deliveryId }) => deliveryId),
     ...(warning === undefined ? {} : { warning }),
-    ack: (deliveryId) => consumers.settle(deliveryId, { ok: true }),
-    nack: (deliveryId, error) => consumers.settle(deliveryId, { ok: false, error }),
+    ack: (deliveryId) => responses.settle(deliveryId, { ok: true }),
+    nack: (deliveryId, error) => responses.settle(deliveryId, { ok: false, error }),
     resume: () => consumers.resume(member),
     allow: (credits) => consumers.allow(member, credits),
     occupied: (count) => dispatcher.occupy(member, count),

@@ -33,9 +33,9 @@ function scopeOf(
 ): EventsScope {
   const settle = (delivery: DeliveryRef, outcome: Outcome): void => {
     const id = typeof delivery === "string" ? delivery : delivery.deliveryId;
-    const topic = model.consumers.topicOf(id);
+    const topic = model.responses.topicOf(id);
     if (topic !== undefined) check(topic.ref);
-    model.consumers.settleIn(tx, id, outcome);
+    model.responses.settleIn(tx, id, outcome);
   };
   const within = (selector: EventSelector): InNamespace<EventSelector> => {
     const topic = topicRef(namespaceId, selector.topic);

@@ -336,12 +336,12 @@ export class EventsService implements ScopedEvents {
   }
 
   settleEncoded(deliveryId: string, outcome: EncodedOutcome): Promise<number> {
-    return this.#model.consumers.settle(deliveryId, outcome);
+    return this.#model.responses.settle(deliveryId, outcome);
   }
 
   async extendEncoded(deliveryId: string, ms?: number): Promise<number> {
     if (ms !== undefined) checkDelay("Extend ms", ms);
-    return this.#model.consumers.extend(deliveryId, ms);
+    return this.#model.responses.extend(deliveryId, ms);
   }
 
   async schedule(input: ScheduleInput): Promise<Schedule> {
@@ -372,7 +372,7 @@ export class EventsService implements ScopedEvents {
   }
 
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
-    const topic = this.#model.consumers.topicOf(deliveryId);
+    const topic = this.#model.responses.topicOf(deliveryId);
     if (topic === undefined) return undefined;
     const namespace = this.#parts.options.namespaceName(topic.namespaceId) ?? "";
     return { topic: topic.name, namespace };

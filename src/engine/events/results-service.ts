@@ -46,8 +46,8 @@ export class ResultsService {
 
   reportProgress(deliveryId: string, progress: string): Promise<void> {
     checkTextSize("Progress", progress, PROGRESS_BYTES_MAX);
-    const { consumers } = this.#model;
-    return this.#shard.execute((tx) => consumers.reportProgress(tx, deliveryId, progress));
+    const { responses } = this.#model;
+    return this.#shard.execute((tx) => responses.reportProgress(tx, deliveryId, progress));
   }
 
   setFailurePolicy(ref: TopicRef, { retry, deadLetterTopic }: FailurePolicy): Promise<void> {

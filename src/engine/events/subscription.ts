@@ -316,7 +316,7 @@ class LocalEvent implements TakenEvent {
 
   async extend(ms?: number): Promise<void> {
     if (ms !== undefined) checkDelay("Extend ms", ms);
-    this.#model.consumers.extend(this.#delivery, ms);
+    this.#model.responses.extend(this.#delivery, ms);
   }
 
   /**
@@ -325,7 +325,7 @@ class LocalEvent implements TakenEvent {
    */
   hold(): () => void {
     if (this.#delivery.isOut) {
-      this.#model.consumers.extend(this.#delivery, Number.POSITIVE_INFINITY);
+      this.#model.responses.extend(this.#delivery, Number.POSITIVE_INFINITY);
     }
     return () => {};
   }
@@ -335,13 +335,13 @@ class LocalEvent implements TakenEvent {
    */
   async #settle(outcomeOf: () => Outcome): Promise<void> {
     const outcome = outcomeOf();
-    const { consumers } = this.#model;
+    const { responses } = this.#model;
     // Inside a transaction callback, settle() fails the transaction and leaves the event unsettled.
-    if (!consumers.isInTransaction) {
+    if (!responses.isInTransaction) {
       this.#isAnswered = true;
       this.#onAnswered(this.#delivery, outcome);
     }
-    await consumers.settle(this.#delivery, outcome);
+    await responses.settle(this.#delivery, outcome);
   }
 }
 

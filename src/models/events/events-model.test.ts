@@ -82,12 +82,12 @@ test("seek() revokes open deliveries and redelivers their events as first attemp
   const { inbox, member } = await subscribeInbox(model);
   await publish("a");
   await publish("b");
-  await model.consumers.settle(inbox.idOf(0), { ok: true });
+  await model.responses.settle(inbox.idOf(0), { ok: true });
   assert.equal(inbox.take(), "a@1 b@1");
   await model.consumers.seek(member.group, undefined, "earliest");
   await quiet();
   assert.equal(inbox.take(), "a@1 b@1");
-  await assert.rejects(model.consumers.settle(inbox.idOf(1), { ok: true }), hasCode("NOT_FOUND"));
+  await assert.rejects(model.responses.settle(inbox.idOf(1), { ok: true }), hasCode("NOT_FOUND"));
 });
 
 test("members receive the reason why their group ends", async (t) => {
@@ -116,5 +116,5 @@ test("the ids and offsets of a publish that could not be stored are forgotten", 
   assert.equal(await publish("b"), 1);
   // A handler keeps the event that it is running.
   assert.equal(inbox.take(), "a@1 b@1");
-  assert.equal(await model.consumers.settle(inbox.idOf(0), { ok: true }), 1);
+  assert.equal(await model.responses.settle(inbox.idOf(0), { ok: true }), 1);
 });

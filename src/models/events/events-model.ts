@@ -22,6 +22,7 @@ import { EventResults } from "./results/event-results.ts";
 import { Alarm, elapsedTime } from "./timing/alarm.ts";
 import { Catalog } from "./topics/catalog.ts";
 import { Consumers } from "./deliveries/consumers.ts";
+import { DeliveryResponses } from "./deliveries/delivery-responses.ts";
 import { DedupKeeper } from "./dedup/dedup-keeper.ts";
 import type { DispatchListener } from "./deliveries/dispatcher.ts";
 import { Dispatcher } from "./deliveries/dispatcher.ts";
@@ -103,6 +104,7 @@ export class EventsModel implements DerivedState {
   readonly groups: Groups;
   readonly dispatcher: Dispatcher;
   readonly consumers: Consumers;
+  readonly responses: DeliveryResponses;
   readonly leases: Leases;
   readonly inWork: InWork;
   readonly dedup: DedupKeeper;
@@ -189,6 +191,7 @@ export class EventsModel implements DerivedState {
     this.#settler = new Settler({ ...options, ...parts, history, results, onSettled });
     this.leases = new Leases(parts);
     this.inWork = new InWork(options);
+    this.responses = new DeliveryResponses({ ...this, ...parts, settler: this.#settler });
     this.consumers = this.#openConsumers(options, onSettled);
     this.retention = new RetentionRunner({
       shard,
@@ -268,6 +271,7 @@ export class EventsModel implements DerivedState {
       groups,
       dispatcher,
       settler: this.#settler,
+      responses: this.responses,
       results: this.results,
       onGroupRemoved,
     });

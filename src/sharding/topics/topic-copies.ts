@@ -158,7 +158,7 @@ export class TopicCopies {
         if (copy === undefined) throw interrupted();
         return this.#rows.pull(copy, { isFinal });
       },
-      giveTimes: (_from, times) => times.forEach((ms, id) => model.consumers.giveTime(id, ms)),
+      giveTimes: (_from, times) => times.forEach((ms, id) => model.responses.giveTime(id, ms)),
       keep: (...[, whose, topics, moving]) => {
         // A directory of another shard or database is about to be refused, and must not be
         // modified.

@@ -89,10 +89,10 @@ export class BoundTopic {
     await this.#running;
     await this.#member.leave();
     // Leaving the group does not requeue the delivery that was in progress.
-    const { consumers } = this.#options.model;
+    const { responses } = this.#options.model;
     const again = { ok: false, error: "It was stopped", delayMs: 0, isPostponed: true } as const;
     for (let each = this.#waiting.shift(); each !== undefined; each = this.#waiting.shift()) {
-      if (each.isOut && !each.isSettling) await consumers.settle(each, again).catch(() => {});
+      if (each.isOut && !each.isSettling) await responses.settle(each, again).catch(() => {});
     }
   }
 
@@ -166,7 +166,7 @@ export class BoundTopic {
   }
 
   #acknowledge(tx: Transaction, { deliveryId }: Delivery): void {
-    this.#options.model.consumers.settleIn(tx, deliveryId, { ok: true });
+    this.#options.model.responses.settleIn(tx, deliveryId, { ok: true });
   }
 
   /**
@@ -193,7 +193,7 @@ export class BoundTopic {
    */
   async #writeSlowly(first: Delivery, count: number): Promise<void> {
     const { session, model } = this.#options;
-    model.consumers.extend(first, TRANSACTION_MS_MAX);
+    model.responses.extend(first, TRANSACTION_MS_MAX);
     for (let tries = 1; ; tries++) {
       const transactions = this.#options.documents.transactionsOf(session);
       await transactions.begin();

@@ -25,7 +25,7 @@ async function opened(t: TestContext) {
   })();
   for (const { deliveryId, events: handed } of inbox.deliveries) {
     const isDone = Buffer.from(handed[0]?.bytes ?? "").includes("done");
-    await model.consumers.settle(deliveryId, isDone ? { ok: true } : { ok: false, error: "no" });
+    await model.responses.settle(deliveryId, isDone ? { ok: true } : { ok: false, error: "no" });
   }
   await model.consumers.leave(member, { kind: "closed" });
   await db.publish([...events.slice(2), { topic, id: "later", at: at + 5000, payload: "x" }]);

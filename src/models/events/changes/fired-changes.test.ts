@@ -29,7 +29,7 @@ test("a cancelled event is not redelivered with the other events of its delivery
   const counts = await model.changes.changeAll({ topic, ids: ["b"] }, cancel);
   assert.equal(counts.running, 1);
   assert.deepEqual(inbox.revocations, []);
-  await model.consumers.settle(inbox.idOf(0), { ok: false, error: "no" });
+  await model.responses.settle(inbox.idOf(0), { ok: false, error: "no" });
   await pass(200);
   assert.equal(inbox.take(), "a@2 c@2");
 });
@@ -41,7 +41,7 @@ test("a cancelled event is revoked from its consumer, whose response is ignored"
   assert.deepEqual(inbox.revocations, ["Event was cancelled or moved"]);
   for (const ok of [true, false]) {
     const outcome = ok ? { ok } : { ok, error: "no" };
-    await assert.rejects(model.consumers.settle(inbox.idOf(1), outcome), hasCode("NOT_FOUND"));
+    await assert.rejects(model.responses.settle(inbox.idOf(1), outcome), hasCode("NOT_FOUND"));
   }
   await pass(100_000);
   assert.doesNotMatch(inbox.take(), /b/);
@@ -49,7 +49,7 @@ test("a cancelled event is revoked from its consumer, whose response is ignored"
 
 test("an earlier acknowledgement takes effect even if it is not stored yet", async (t) => {
   const { model, inbox } = await handedOut(t, 1);
-  const acknowledged = model.consumers.settle(inbox.idOf(0), { ok: true });
+  const acknowledged = model.responses.settle(inbox.idOf(0), { ok: true });
   const counts = await model.changes.changeAll({ topic, ids: ["a"] }, cancel);
   assert.deepEqual([counts.changed, counts.finished], [0, 1]);
   await acknowledged;
@@ -66,5 +66,5 @@ test("a failed reschedule leaves the event with its consumer", async (t) => {
   await assert.rejects(undone, failure);
   assert.equal(await model.changes.stateOf(topic, "a"), "running");
   assert.deepEqual(inbox.revocations, []);
-  await model.consumers.settle(inbox.idOf(0), { ok: true });
+  await model.responses.settle(inbox.idOf(0), { ok: true });
 });

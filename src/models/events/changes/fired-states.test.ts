@@ -15,12 +15,12 @@ test("with several groups, an event has the state of the group that is most acti
 
   const first = await subscribeInbox(model, { group: "first" });
   assert.equal(await state(), "running");
-  await model.consumers.settle(first.inbox.idOf(0), { ok: true });
+  await model.responses.settle(first.inbox.idOf(0), { ok: true });
   assert.equal(await state(), "acknowledged");
 
   const second = await subscribeInbox(model, { group: "second" });
   assert.equal(await state(), "running");
-  await model.consumers.settle(second.inbox.idOf(0), { ok: false, error: "no" });
+  await model.responses.settle(second.inbox.idOf(0), { ok: false, error: "no" });
   assert.equal(await state(), "dead");
 
   // A private subscription does not change the state.

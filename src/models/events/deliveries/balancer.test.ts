@@ -46,7 +46,7 @@ test("a member that is busy for a long time gets no events that others could han
   await publish("abcdefghij");
   assert.equal(busy.inbox.take(), "a@1 b@1 c@1 d@1");
   await pass(500);
-  model.consumers.extend(busy.inbox.idOf(0), 60_000);
+  model.responses.extend(busy.inbox.idOf(0), 60_000);
   await pass(10_000);
   assert.equal(busy.inbox.take(), "");
   const free = await subscribeInbox(model, { credits: undefined });

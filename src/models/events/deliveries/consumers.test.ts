@@ -24,32 +24,32 @@ async function opened(t: TestContext, settings: Partial<TopicSettings> = {}) {
     await clock.advance(ms);
     await quiet();
   };
-  return { consumers: model.consumers, model, publish, pass };
+  return { consumers: model.consumers, responses: model.responses, model, publish, pass };
 }
 
 test("settle() accepts a delivery id for as long as its event is not settled", async (t) => {
-  const { model, consumers, publish, pass } = await opened(t, { ackTimeoutMs: 500 });
+  const { model, consumers, responses, publish, pass } = await opened(t, { ackTimeoutMs: 500 });
   const { inbox, member } = await subscribeInbox(model);
   await publish("abc");
   await pass(500);
   // This event is waiting for its retry.
-  await consumers.settle(inbox.idOf(0), ok);
+  await responses.settle(inbox.idOf(0), ok);
   await consumers.leave(member, gone);
   // This event is back in the queue, and was never delivered to another consumer.
-  await consumers.settle(inbox.idOf(2), ok);
-  await assert.rejects(consumers.settle(inbox.idOf(2), ok), hasCode("NOT_FOUND"));
-  await assert.rejects(consumers.settle(inbox.idOf(1), failed), hasCode("NOT_FOUND"));
+  await responses.settle(inbox.idOf(2), ok);
+  await assert.rejects(responses.settle(inbox.idOf(2), ok), hasCode("NOT_FOUND"));
+  await assert.rejects(responses.settle(inbox.idOf(1), failed), hasCode("NOT_FOUND"));
   await pass(1000);
   const other = await subscribeInbox(model);
   assert.equal(other.inbox.take(), "b@2");
   // Another consumer has this event, and is notified.
-  await consumers.settle(inbox.idOf(1), ok);
+  await responses.settle(inbox.idOf(1), ok);
   assert.deepEqual(other.inbox.revocations, ["Another consumer acknowledged the event"]);
-  await assert.rejects(consumers.settle(other.inbox.idOf(0), ok), hasCode("NOT_FOUND"));
+  await assert.rejects(responses.settle(other.inbox.idOf(0), ok), hasCode("NOT_FOUND"));
 });
 
 test("a late acknowledgement of the last attempt removes the dead letter", async (t) => {
-  const { model, consumers, publish, pass } = await opened(t, {
+  const { model, responses, publish, pass } = await opened(t, {
     ackTimeoutMs: 500,
     maxAttempts: 1,
   });
@@ -57,28 +57,28 @@ test("a late acknowledgement of the last attempt removes the dead letter", async
   await publish("a");
   await pass(500);
   const group = [...model.allGroups()].find(({ name }) => name === "g");
-  await assert.rejects(consumers.settle(inbox.idOf(0), failed), hasCode("NOT_FOUND"));
+  await assert.rejects(responses.settle(inbox.idOf(0), failed), hasCode("NOT_FOUND"));
   assert.equal(group?.deadLetters, 1);
-  await consumers.settle(inbox.idOf(0), ok);
+  await responses.settle(inbox.idOf(0), ok);
   assert.equal(group?.deadLetters, 0);
-  await assert.rejects(consumers.settle(inbox.idOf(0), ok), hasCode("NOT_FOUND"));
+  await assert.rejects(responses.settle(inbox.idOf(0), ok), hasCode("NOT_FOUND"));
 });
 
 test("an event that a consumer rejected stays rejected", async (t) => {
-  const { model, consumers, publish } = await opened(t, { maxAttempts: 1 });
+  const { model, responses, publish } = await opened(t, { maxAttempts: 1 });
   const { inbox } = await subscribeInbox(model);
   await publish("a");
-  await consumers.settle(inbox.idOf(0), failed);
-  await assert.rejects(consumers.settle(inbox.idOf(0), ok), hasCode("NOT_FOUND"));
+  await responses.settle(inbox.idOf(0), failed);
+  await assert.rejects(responses.settle(inbox.idOf(0), ok), hasCode("NOT_FOUND"));
 });
 
 test("a refused late response does not make a retry run early", async (t) => {
-  const { model, consumers, publish, pass } = await opened(t);
+  const { model, responses, publish, pass } = await opened(t);
   const { inbox } = await subscribeInbox(model);
   await publish("a");
-  await consumers.settle(inbox.idOf(0), { ...failed, delayMs: 500 });
+  await responses.settle(inbox.idOf(0), { ...failed, delayMs: 500 });
   await pass(100);
-  assert.throws(() => consumers.extend(inbox.idOf(0)), hasCode("NOT_FOUND"));
+  assert.throws(() => responses.extend(inbox.idOf(0)), hasCode("NOT_FOUND"));
   await pass(399);
   assert.equal(inbox.take(), "a@1");
   await pass(2);
@@ -86,23 +86,23 @@ test("a refused late response does not make a retry run early", async (t) => {
 });
 
 test("extend() gives the handler more time, counted from now", async (t) => {
-  const { model, consumers, publish, pass } = await opened(t, { ackTimeoutMs: 500 });
+  const { model, responses, publish, pass } = await opened(t, { ackTimeoutMs: 500 });
   const { inbox } = await subscribeInbox(model);
   await publish("a");
   const isOut = (): boolean => model.dispatcher.open.find(inbox.idOf(0)) !== undefined;
-  assert.equal(consumers.extend(inbox.idOf(0), 2000), 2000);
+  assert.equal(responses.extend(inbox.idOf(0), 2000), 2000);
   await pass(1999);
-  assert.equal(consumers.extend(inbox.idOf(0)), 500);
+  assert.equal(responses.extend(inbox.idOf(0)), 500);
   await pass(499);
   assert.equal(isOut(), true);
   await pass(1);
   assert.equal(isOut(), false);
-  assert.throws(() => consumers.extend(inbox.idOf(0)), hasCode("NOT_FOUND"));
-  assert.throws(() => consumers.extend("unknown"), hasCode("NOT_FOUND"));
+  assert.throws(() => responses.extend(inbox.idOf(0)), hasCode("NOT_FOUND"));
+  assert.throws(() => responses.extend("unknown"), hasCode("NOT_FOUND"));
 });
 
 test("a consumer that reconnects keeps only the events that its handlers have", async (t) => {
-  const { model, consumers, publish, pass } = await opened(t, { ackTimeoutMs: 60_000 });
+  const { model, consumers, responses, publish, pass } = await opened(t, { ackTimeoutMs: 60_000 });
   const request = { subscriptionId: "me", handlers: 2, heldIds: [] };
   const first = await subscribeInbox(model, request);
   await publish("abcd");
@@ -115,7 +115,7 @@ test("a consumer that reconnects keeps only the events that its handlers have", 
   const second = await subscribeInbox(model, { ...request, heldIds });
   assert.equal(second.inbox.take() + other.inbox.take(), "b@1", "It did not say that it has b");
   await pass(50_000);
-  await consumers.settle(first.inbox.idOf(0), ok);
+  await responses.settle(first.inbox.idOf(0), ok);
   assert.equal(model.dispatcher.open.find(first.inbox.idOf(0)), undefined);
 });
 
@@ -133,13 +133,13 @@ test("the events in progress fail if their consumer does not reconnect", async (
 });
 
 test("two groups consume the same events independently", async (t) => {
-  const { model, consumers, publish } = await opened(t);
+  const { model, responses, publish } = await opened(t);
   const one = await subscribeInbox(model, { group: "one" });
   const two = await subscribeInbox(model, { group: "two" });
   await publish("a");
-  await consumers.settle(one.inbox.idOf(0), ok);
+  await responses.settle(one.inbox.idOf(0), ok);
   assert.equal(model.dispatcher.inFlightEvents, 1);
-  await consumers.settle(two.inbox.idOf(0), ok);
+  await responses.settle(two.inbox.idOf(0), ok);
   assert.equal(model.dispatcher.inFlightEvents, 0);
 });
 

@@ -1,6 +1,6 @@
 /**
- * Manages the consumers of a shard: opens and ends their subscriptions, and handles their responses
- * to deliveries.
+ * Manages the consumers of a shard: opens and ends their subscriptions, and moves and removes their
+ * groups. Their responses to deliveries are handled in delivery-responses.ts.
  *
  * What happens to the events of a subscription depends on how it ends:
  *
@@ -17,8 +17,6 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventResults } from "../results/event-results.ts";
 import type { Catalog } from "../topics/catalog.ts";
-import { ATTEMPT_MAX, topicIdOf } from "../groups/delivery-id.ts";
-import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { Member } from "../groups/group.ts";
@@ -26,12 +24,10 @@ import type { Delivery, Group, MovedMember, Subscriber } from "../groups/group.t
 import { checkReached } from "../groups/groups.ts";
 import type { Groups, SeekTarget } from "../groups/groups.ts";
 import { newName } from "../groups/new-name.ts";
-import { notFound, takenAway, withAnother } from "./delivery-errors.ts";
+import type { DeliveryResponses } from "./delivery-responses.ts";
 import { RETURN_MS } from "./leases.ts";
-import { groupOf, holderOf, recall } from "./recall.ts";
-import type { RecallParts } from "./recall.ts";
 import { comeBack } from "./returning-member.ts";
-import type { Outcome, Settler } from "./settler.ts";
+import type { Settler } from "./settler.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { movedAway } from "../topics/topic.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -89,6 +85,7 @@ export interface ConsumersOptions {
   readonly groups: Groups;
   readonly dispatcher: Dispatcher;
   readonly settler: Settler;
+  readonly responses: DeliveryResponses;
   readonly results: EventResults;
   /** The maximum credits of a subscription. */
   readonly creditsMax: number;
@@ -116,10 +113,6 @@ export class Consumers {
   readonly #settler: Settler;
   /** Ephemeral groups whose subscription ended, and that are to be removed. */
   readonly #left = new Set<Group>();
-  /** The last error that settleIn() threw, which strictly() rethrows. */
-  #refusal: CronosError | undefined;
-  /** Whether the callback of a transaction is running. */
-  isInTransaction = false;
   /** The maximum credits of a subscription. A change affects only new subscriptions. */
   creditsMax: number;
 
@@ -184,98 +177,6 @@ export class Consumers {
         this.#removeAwaited(tx, [group.topic]);
       })
       .catch(() => undefined);
-  }
-
-  /**
-   * Settles a delivery, given as an object or by id; see Settler.settle(). An id stays valid until
-   * its event is settled, even if the delivery has timed out.
-   */
-  settle(delivery: Delivery | string, outcome: Outcome): Promise<number> {
-    // This call is not allowed inside a transaction's callback. execute() produces the error for
-    // that.
-    if (this.isInTransaction) return this.#options.shard.execute(() => 0);
-    const known = typeof delivery === "string" ? this.#dispatcher.open.find(delivery) : delivery;
-    if (known?.isOut === true) return this.#answered(known, outcome);
-    this.#dispatcher.cancelledWork.end(delivery);
-    const id = typeof delivery === "string" ? delivery : delivery.deliveryId;
-    return this.#settleLate(id, outcome);
-  }
-
-  /**
-   * Settles a delivery atomically with the other writes of a running operation. Throws NOT_FOUND
-   * unless the consumer still holds the event, because another consumer would repeat the work. The
-   * whole operation must then be undone.
-   */
-  settleIn(tx: Transaction, id: string, outcome: Outcome): void {
-    const delivery = this.#outOrLeased(id);
-    if (delivery !== undefined) {
-      tx.onApplied(() => {
-        this.#dispatcher.heardOf(delivery);
-        if (outcome.ok) this.#keepPace(delivery);
-      });
-    }
-    if (delivery?.isSettling === false) this.#settler.settleIn(tx, delivery, outcome);
-    else if (!this.#isWatched(id)) throw (this.#refusal = takenAway(id));
-  }
-
-  /** Runs a transaction's callback. Throws if settleIn() threw, even if the callback caught it. */
-  strictly<T>(run: () => T): T {
-    this.#refusal = undefined;
-    this.isInTransaction = true;
-    let result: T;
-    try {
-      result = run();
-    } finally {
-      this.isInTransaction = false;
-    }
-    if (this.#refusal !== undefined) throw this.#refusal;
-    return result;
-  }
-
-  /**
-   * Extends the delivery's lease to `ms` from now (by default the topic's `ackTimeoutMs`), and
-   * returns that duration. Throws NOT_FOUND if the delivery is no longer in progress.
-   */
-  extend(delivery: Delivery | string, ms?: number): number {
-    const known = typeof delivery === "string" ? this.#outOrLeased(delivery) : delivery;
-    if (known === undefined || !known.isOut || known.isSettling) {
-      this.#dispatcher.cancelledWork.extend(delivery, ms);
-      throw notFound();
-    }
-    const leaseMs = ms ?? known.ackTimeoutMs;
-    this.#dispatcher.heardOf(known);
-    this.#dispatcher.start(known);
-    this.#dispatcher.extend(known, leaseMs);
-    known.isExtended = true;
-    return leaseMs;
-  }
-
-  /** Stores a progress report. Throws NOT_FOUND if the delivery is not in progress. */
-  reportProgress(tx: Transaction, id: string, progress: string): void {
-    const delivery = this.#outOrLeased(id);
-    if (delivery === undefined || !delivery.isOut || delivery.isStored) throw notFound();
-    for (const { partition, offset } of delivery.events) {
-      const place = { partition: delivery.group.topic.partition(partition), offset };
-      this.#options.results.progressed(tx, place, progress);
-    }
-  }
-
-  /**
-   * Restores the remaining lease time of a delivery in progress after its topic moved to this
-   * shard.
-   */
-  giveTime(id: string, ms: number): void {
-    const delivery = this.#outOrLeased(id);
-    if (delivery?.startedAt !== undefined) this.#dispatcher.extend(delivery, ms);
-  }
-
-  /** Returns the topic of the delivery with this id, or undefined if the id is invalid. */
-  topicOf(id: string): Topic | undefined {
-    const { open } = this.#dispatcher;
-    const known = open.find(id);
-    if (known !== undefined) return known.group.topic;
-    const topicId = topicIdOf(open.key, id);
-    return topicId === undefined ? undefined : this.#options.catalog.byId(topicId);
   }
 
   /** Lets the member hold this many events, regardless of its measured speed. */
@@ -394,116 +295,6 @@ export class Consumers {
     }
   }
 
-  /**
-   * Returns the open or leased delivery with this id. After a restart, a consumer may refer to a
-   * leased delivery before it has subscribed again.
-   */
-  #outOrLeased(id: string): Delivery | undefined {
-    const { open } = this.#dispatcher;
-    const known = open.find(id);
-    if (known !== undefined) return known;
-    const { place, delivery } = this.#recall(id) ?? {};
-    if (place === undefined || delivery === undefined) return undefined;
-    if (delivery.member !== undefined) return undefined;
-    if (delivery.startedAt === undefined) {
-      // No consumer holds the event, so undo its removal from the queue.
-      this.#dispatcher.giveBack(delivery);
-      return undefined;
-    }
-    if (!isAttempt(delivery, place.attempt)) return undefined;
-    open.rename(delivery, id);
-    return delivery;
-  }
-
-  #answered(delivery: Delivery, outcome: Outcome): Promise<number> {
-    this.#dispatcher.heardOf(delivery);
-    if (outcome.ok) this.#keepPace(delivery);
-    return this.#settler.settle(delivery, outcome);
-  }
-
-  /** Returns whether the id belongs to a watch-only member, whose events are settled when sent. */
-  #isWatched(id: string): boolean {
-    const place = this.#dispatcher.open.placeOf(id);
-    const members = place && groupOf(this.#options, place)?.members.values();
-    return Array.from(members ?? []).some(({ isWatching }) => isWatching);
-  }
-
-  #keepPace({ member, events, sentAt, startedAt, priority }: Delivery): void {
-    if (member === undefined) return;
-    member.doneStartedAt = startedAt ?? sentAt;
-    member.donePriority = priority;
-    const now = this.#options.clock.monotonic();
-    const workMs = now - (startedAt ?? sentAt);
-    member.pace.acknowledged(events.length, { now, workMs, isFull: member.credits <= 0 });
-  }
-
-  async #settleLate(id: string, outcome: Outcome): Promise<number> {
-    const found = this.#recall(id);
-    if (found === undefined) throw notFound();
-    const { group, place, delivery } = found;
-    const { partition, attempt } = place;
-    if (outcome.ok) this.#dispatcher.heardLate(group);
-    // A batch can only be settled as a whole.
-    const batch = delivery === undefined && holderOf(this.#dispatcher.open, group, place);
-    if (batch && !group.ephemeral) throw withAnother();
-    if (!outcome.ok) return this.#refuseLate(delivery, attempt, outcome);
-    if (delivery !== undefined) {
-      const offset = await this.#settler.settle(delivery, outcome);
-      delivery.member?.subscriber.revoked?.(delivery, "Another consumer acknowledged the event");
-      return offset;
-    }
-    // The event may have become a dead letter through timeouts, although its handler succeeded.
-    const { shard, results } = this.#options;
-    const isDead = await shard.execute((tx) => {
-      if (!acknowledgeDeadLetter(tx, group, place)) return false;
-      const at = { partition: group.topic.partition(partition), offset: place.offset };
-      results.acknowledgedLate(tx, group, { ...at, result: outcome.result });
-      return true;
-    });
-    // A private subscription may respond late, after the dispatcher has settled its events for it.
-    if (!isDead && !group.ephemeral) throw notFound({ isSettled: true });
-    return group.partitions.get(partition)?.committedOffset ?? 0;
-  }
-
-  /**
-   * Resolves a delivery id to its group, its location and the delivery that has the event now. If
-   * the event is queued, it is taken out of the queue. Returns undefined if the id is no longer
-   * valid.
-   */
-  #recall(id: string) {
-    const { catalog, groups, shard } = this.#options;
-    const { open } = this.#dispatcher;
-    const place = open.placeOf(id);
-    const group = place && groupOf({ catalog, groups }, place);
-    if (place === undefined || group === undefined) return undefined;
-    const parts: RecallParts = {
-      catalog,
-      groups,
-      open,
-      views: { tip: shard.tip, durable: shard.durable },
-      unclaimed: this.#dispatcher.unclaimed.bind(this.#dispatcher),
-    };
-    return { group, place, delivery: recall(parts, group, place) };
-  }
-
-  /** Applies a late rejection, unless that attempt has already failed by timing out. */
-  async #refuseLate(
-    delivery: Delivery | undefined,
-    attempt: number,
-    outcome: Outcome,
-  ): Promise<number> {
-    if (delivery !== undefined && isAttempt(delivery, attempt)) {
-      if (delivery.member !== undefined) throw withAnother();
-      return this.#settler.settle(delivery, outcome);
-    }
-    // Unless the event is leased, the lookup took it out of the queue, so put it back.
-    if (delivery !== undefined && delivery.member === undefined) {
-      if (delivery.startedAt === undefined) this.#dispatcher.giveBack(delivery);
-    }
-    await this.#options.shard.tipDurable();
-    throw notFound({ isSettled: true });
-  }
-
   #ensureGroup(tx: Transaction, request: SubscribeRequest, name: string): Group {
     const { catalog, groups } = this.#options;
     const topic = catalog.await(tx, request.topic, request.from === "earliest" ? "forget" : "keep");
@@ -580,7 +371,10 @@ export class Consumers {
     member.join();
     member.hasAnswered = request.moved?.hasAnswered ?? false;
     if (heldIds !== undefined) {
-      comeBack(member, heldIds, { dispatcher, recall: (id) => this.#recall(id)?.delivery });
+      comeBack(member, heldIds, {
+        dispatcher,
+        recall: (id) => this.#options.responses.recover(id),
+      });
     }
     if (request.moved !== undefined) this.#dispatcher.buffer(member);
     group.lastRebalanceAt = clock.now();
@@ -628,9 +422,4 @@ export class Consumers {
     if (topic !== undefined && topic !== group.topic) throw movedAway(topic.name);
     throw new CronosError("NOT_FOUND", `Group ${group.name} was deleted`);
   }
-}
-
-/** Returns whether the attempt number from a delivery id matches the delivery's attempt. */
-function isAttempt(delivery: Delivery, attempt: number): boolean {
-  return Math.min(delivery.attempt, ATTEMPT_MAX) === attempt;
 }

@@ -21,7 +21,7 @@ test("each delivery has a different id, which identifies its event and finds the
   assert.deepEqual([open.placeOf(first)?.offset, open.placeOf(second)?.offset], [0, 1]);
   assert.equal(open.placeOf(both), undefined);
   assert.equal(open.find(both), batch.inbox.deliveries[0]);
-  await model.consumers.settle(first, { ok: true });
+  await model.responses.settle(first, { ok: true });
   assert.equal(open.find(first), undefined);
   assert.equal(open.placeOf(first)?.offset, 0);
   assert.deepEqual(Array.from(open).length, 2);

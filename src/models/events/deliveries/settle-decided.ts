@@ -6,14 +6,17 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
-import type { Consumers, ConsumersOptions } from "./consumers.ts";
+import type { DeliveryResponses, DeliveryResponsesParts } from "./delivery-responses.ts";
 import { RETURN_MS } from "./leases.ts";
 import { groupOf, holderOf, recall } from "./recall.ts";
 import type { RecallParts } from "./recall.ts";
 import type { Outcome } from "./settler.ts";
 
-interface Model extends Pick<ConsumersOptions, "catalog" | "groups" | "dispatcher" | "results"> {
-  readonly consumers: Consumers;
+interface Model extends Pick<
+  DeliveryResponsesParts,
+  "catalog" | "groups" | "dispatcher" | "results"
+> {
+  readonly responses: DeliveryResponses;
 }
 
 /**
@@ -24,7 +27,7 @@ export function settleDecided(
   { model, views }: { readonly model: Model; readonly views: RecallParts["views"] },
   { deliveryId, outcome }: { readonly deliveryId: string; readonly outcome: Outcome },
 ): void {
-  const { catalog, groups, dispatcher, consumers, results } = model;
+  const { catalog, groups, dispatcher, responses, results } = model;
   const { open } = dispatcher;
   const place = open.placeOf(deliveryId);
   const group = place && groupOf(model, place);
@@ -51,7 +54,7 @@ export function settleDecided(
     dispatcher.lease(delivery);
     dispatcher.extend(delivery, RETURN_MS);
   }
-  consumers.settleIn(tx, delivery.deliveryId, outcome);
+  responses.settleIn(tx, delivery.deliveryId, outcome);
   if (own !== undefined) return;
   const { member } = delivery;
   tx.onDurable(() => member?.subscriber.revoked?.(delivery, "Another consumer settled the event"));

@@ -28,24 +28,24 @@ const failed = { ok: false, error: "hurt" } as const;
 
 test("settle() resolves with the offset before which all events are settled", async (t) => {
   const { model, inbox } = await handedOut(t, "abc");
-  assert.equal(await model.consumers.settle(inbox.idOf(1), ok), 0);
-  assert.equal(await model.consumers.settle(inbox.idOf(0), ok), 2);
-  assert.equal(await model.consumers.settle(inbox.idOf(2), ok), 3);
+  assert.equal(await model.responses.settle(inbox.idOf(1), ok), 0);
+  assert.equal(await model.responses.settle(inbox.idOf(0), ok), 2);
+  assert.equal(await model.responses.settle(inbox.idOf(2), ok), 3);
 });
 
 test("settle() accepts a delivery once, and only while it is open", async (t) => {
   const { model, inbox } = await handedOut(t, "a");
-  const first = model.consumers.settle(inbox.idOf(0), ok);
-  await assert.rejects(model.consumers.settle(inbox.idOf(0), ok), hasCode("NOT_FOUND"));
+  const first = model.responses.settle(inbox.idOf(0), ok);
+  await assert.rejects(model.responses.settle(inbox.idOf(0), ok), hasCode("NOT_FOUND"));
   await first;
-  await assert.rejects(model.consumers.settle(inbox.idOf(0), failed), hasCode("NOT_FOUND"));
-  await assert.rejects(model.consumers.settle("unknown", ok), hasCode("NOT_FOUND"));
+  await assert.rejects(model.responses.settle(inbox.idOf(0), failed), hasCode("NOT_FOUND"));
+  await assert.rejects(model.responses.settle("unknown", ok), hasCode("NOT_FOUND"));
 });
 
 test("the outcomes of one tick are stored in one log record", async (t) => {
   const { model, inbox, log } = await handedOut(t, "abcdefgh");
   const before = log.head;
-  const settled = inbox.deliveries.map(({ deliveryId }) => model.consumers.settle(deliveryId, ok));
+  const settled = inbox.deliveries.map(({ deliveryId }) => model.responses.settle(deliveryId, ok));
   assert.deepEqual(
     await Promise.all(settled),
     Array.from(settled, () => 8),
@@ -59,7 +59,7 @@ test("a failed event is retried with a doubling backoff, and then becomes a dead
     retryBackoffMs: 100,
   });
   assert.equal(inbox.take(), "a@1 b@1");
-  assert.equal(await model.consumers.settle(inbox.idOf(0), failed), 1);
+  assert.equal(await model.responses.settle(inbox.idOf(0), failed), 1);
   for (const [nth, backoff] of [
     [2, 100],
     [3, 200],
@@ -68,7 +68,7 @@ test("a failed event is retried with a doubling backoff, and then becomes a dead
     assert.equal(inbox.take(), "");
     await pass(1);
     assert.equal(inbox.take(), `a@${nth}`);
-    await model.consumers.settle(inbox.idOf(nth), { ok: false, error: `hurt ${nth}` });
+    await model.responses.settle(inbox.idOf(nth), { ok: false, error: `hurt ${nth}` });
   }
   assert.equal(group.deadLetters, 1);
   const filter = { topic: group.topic, groupId: group.id, ids: undefined };

@@ -23,11 +23,11 @@ test("an event that was sent is not kept in memory, and can be read again", asyn
   const { inbox } = await subscribeInbox(model, { batchSize: 2 });
   const [first, second] = inbox.deliveries as [Delivery, Delivery];
   assert.deepEqual([first, second].map(payloads), [["of a", "of b"], ["of c"]]);
-  await model.consumers.settle(second.deliveryId, { ok: false, error: "no", delayMs: 10 });
+  await model.responses.settle(second.deliveryId, { ok: false, error: "no", delayMs: 10 });
   await clock.advance(10);
   await quiet();
   const retried = inbox.deliveries[2] as Delivery;
   assert.deepEqual([retried.attempt, ...payloads(retried)], [2, "of c"]);
-  await model.consumers.settle(retried.deliveryId, { ok: true });
+  await model.responses.settle(retried.deliveryId, { ok: true });
   assert.equal(retried.events[0]?.bytes.length, 0, "Its row is gone");
 });

@@ -30,7 +30,7 @@ async function opened(t: { after(run: () => Promise<void>): void }) {
   const acknowledge = async (): Promise<void> => {
     const { inbox, member } = await subscribeInbox(model, { handlers: 100 });
     for (const { deliveryId } of inbox.deliveries) {
-      await model.consumers.settle(deliveryId, { ok: true });
+      await model.responses.settle(deliveryId, { ok: true });
     }
     await model.consumers.leave(member, { kind: "closed" });
   };

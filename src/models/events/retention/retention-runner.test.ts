@@ -18,7 +18,7 @@ async function withFired(t: TestContext, settings: Partial<TopicSettings> = {}) 
     await events.publish(["a", "b", "c"].map((id) => ({ ...event, id })));
     await events.publish([{ ...event, id: "later", at: clock.now() + 10_000_000 }]);
     const { inbox } = await subscribeInbox(model, { topic, batchSize: 3 });
-    await model.consumers.settle(inbox.idOf(0), { ok: true });
+    await model.responses.settle(inbox.idOf(0), { ok: true });
   }
   const partition = (topic: string): Partition => model.catalog.get(topic).partition(0);
   const stored = (topic: string): number => {
