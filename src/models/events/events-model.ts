@@ -5,7 +5,7 @@
  *   publish ─▶ blocks + due index ─(due time)─▶ fired log ─▶ groups ─▶ deliveries ─▶ settled
  *
  * The stages are implemented in publish.ts, firing.ts, groups.ts, dispatcher.ts and settler.ts;
- * schedules in schedule-runner.ts.
+ * schedules in schedule-runner.ts; the loading and moving of topics in topic-lifecycle.ts.
  */
 import { assert } from "../../base/assert.ts";
 import { bytesField } from "../../base/protobuf.ts";
@@ -35,8 +35,7 @@ import { InWork } from "./deliveries/in-work.ts";
 import { Firing } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
 import { Groups } from "./groups/groups.ts";
-import { isSingle, putLease } from "./deliveries/lease-row.ts";
-import { Leases, RETURN_MS } from "./deliveries/leases.ts";
+import { Leases } from "./deliveries/leases.ts";
 import { LongReads } from "./topics/long-reads.ts";
 import type { EventsListener } from "./topics/listener.ts";
 import { OpenDeliveries } from "./deliveries/open-deliveries.ts";
@@ -50,21 +49,18 @@ import { OverlapCheck } from "./schedules/overlap-check.ts";
 import { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import { RetentionRunner } from "./retention/retention-runner.ts";
 import { cancelledReason, unanswered } from "./groups/unanswered.ts";
-import { deliveryKeyKey, ratesPrefix } from "./topics/rows.ts";
+import { deliveryKeyKey } from "./topics/rows.ts";
 import type { Outcome } from "./deliveries/settler.ts";
 import { Settler } from "./deliveries/settler.ts";
 import { storeRefunds } from "./deliveries/start-records.ts";
 import { restoreLostIds } from "./retention/lost-ids.ts";
 import { OldIds } from "./retention/old-ids.ts";
 import type { Partition } from "./topics/partition.ts";
-import { loadPartition } from "./topics/partition-checkpoint.ts";
 import { namespaceOf } from "./messages/topic-ref.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
-import type { Topic, TopicRow, TopicSettings } from "./topics/topic.ts";
-import { indexDeadLetters } from "./groups/dead-indexer.ts";
+import type { Topic, TopicSettings } from "./topics/topic.ts";
 import { EventHistory } from "./history/event-history.ts";
-import { deleteOtherPartitions } from "./topics/divided-rows.ts";
-import { encodePosition } from "./topics/position.ts";
+import { TopicLifecycle } from "./topic-lifecycle.ts";
 
 export interface EventsModelOptions {
   readonly shard: Shard;
@@ -114,6 +110,7 @@ export class EventsModel implements DerivedState {
   readonly reads: LongReads;
   readonly schedules: ScheduleRunner;
   readonly retention: RetentionRunner;
+  readonly lifecycle: TopicLifecycle;
   readonly list = new EventList();
   /** The listeners for new topics. They must not change any state synchronously. */
   readonly onTopicCreated = new Set<(topic: Topic) => void>();
@@ -150,7 +147,7 @@ export class EventsModel implements DerivedState {
       onRemoved: (topic) => this.#topicRemoved(topic),
       onRemoving: (tx, topic) => this.results.skipping(tx, topic),
       onPartitions: (tx, topic, partitions) => {
-        this.#adopt(topic);
+        this.lifecycle.connectFiring(topic);
         this.groups.addPartitions(tx, topic, partitions);
       },
     });
@@ -203,6 +200,13 @@ export class EventsModel implements DerivedState {
       onRemoved: (events) => listener.removed(events),
     });
     this.schedules = this.#openSchedules(options);
+    this.lifecycle = new TopicLifecycle({
+      ...this,
+      ...parts,
+      firing: this.#firing,
+      settler: this.#settler,
+      successors: this.#successors,
+    });
     shard.attach(this);
   }
 
@@ -316,19 +320,13 @@ export class EventsModel implements DerivedState {
       for (const topic of this.catalog.topics()) this.groups.bringBack(tx, topic);
     });
     this.dispatcher.open.key = this.#ensureKey();
-    for (const group of this.allGroups()) this.#startGroup(group);
+    for (const group of this.allGroups()) this.lifecycle.startGroup(group);
     settleDiedInWork({ ...this, settler: this.#settler }, left, this.#shard.tip);
     this.schedules.start();
     this.dedup.start(this.#shard.tip, this.#unreachedBytesMax);
     restoreLostIds({ ...this, shard: this.#shard }, this.#clock.now());
     this.retention.start();
-    this.#index(this.allGroups());
-  }
-
-  #index(some: Iterable<Group>): void {
-    const { catalog, groups } = this;
-    const unindexed = [...some].filter(({ isIndexed }) => !isIndexed);
-    void indexDeadLetters({ shard: this.#shard, clock: this.#clock, catalog, groups }, unindexed);
+    this.lifecycle.indexGroups(this.allGroups());
   }
 
   /** Rebuilds all in-memory state after the shard rolled back writes that were not durable. */
@@ -406,112 +404,18 @@ export class EventsModel implements DerivedState {
     for (const topic of this.catalog.topics()) yield* this.groups.of(topic).values();
   }
 
-  /**
-   * Stops all work on a topic, so that its rows no longer change and can move to another shard.
-   * Consumers get leases for their events and are asked to resubscribe. `away` is stored as
-   * Topic.away. Returns the remaining lease time in ms of each delivery in progress, by delivery
-   * id.
-   */
-  closeTopic(topic: Topic, away: number): Map<string, number> {
-    this.#settler.flush();
-    const out = [...this.dispatcher.open].filter(({ group }) => group.topic === topic);
-    const leased = new Set(out.filter(outlivesMove));
-    this.#shard.run((tx) => {
-      tx.useReserve();
-      for (const delivery of leased) putLease(tx, delivery);
-      // Store the positions of ephemeral groups, which are normally kept only in memory.
-      for (const { ephemeral, partitions } of this.groups.of(topic).values()) {
-        if (!ephemeral) continue;
-        for (const at of partitions.values()) tx.put(at.key, encodePosition(at.position()));
-      }
-      this.catalog.replace(tx, topic.ref, { ...topic.row, away });
-    });
-    for (const delivery of out) {
-      if (leased.has(delivery) || delivery.isSettling) continue;
-      this.dispatcher.revoke(delivery, "Its topic has moved to another shard");
-    }
-    for (const group of this.groups.of(topic).values()) {
-      for (const member of Array.from(group.members.values())) {
-        const held = [...member.deliveries].filter((delivery) => leased.has(delivery));
-        member.leave();
-        const heldIds = held.map(({ deliveryId }) => deliveryId);
-        member.subscriber.moved?.({ group: group.name, heldIds, hasAnswered: member.hasAnswered });
-      }
-    }
-    for (const delivery of out) this.dispatcher.drop(delivery);
-    this.#forget(topic);
-    const now = this.#clock.monotonic();
-    const inWork = [...leased].filter(({ startedAt }) => startedAt !== undefined);
-    return new Map(inWork.map(({ deliveryId, endsAt }) => [deliveryId, Math.ceil(endsAt - now)]));
-  }
-
-  /**
-   * Reopens a closed topic from its rows. `hasIds` is true if the dedup index already has its ids.
-   */
-  openTopic(ref: TopicRef, row: TopicRow, hasIds: boolean): void {
-    const topic = this.#shard.run((tx) => {
-      tx.useReserve();
-      const isOther = String(this.catalog.find(ref)?.held) !== String(row.held);
-      const opened = this.catalog.replace(tx, ref, { ...row, away: undefined });
-      if (row.held !== undefined) deleteOtherPartitions(tx, row.id, row.held);
-      this.#loadTopic(tx, opened);
-      const groups = isOther ? this.groups.of(opened).values() : [];
-      for (const group of groups) this.groups.dropIndex(tx, group);
-      return opened;
-    });
-    topic.hasArrived = true;
-    for (const partition of topic.partitions) this.#firing.arm(partition);
-    this.schedules.loadTopic(this.#shard.tip, topic.id);
-    this.dedup.opened(this.#shard.tip, topic, hasIds);
-    for (const group of this.groups.of(topic).values()) this.#startGroup(group);
-    this.#index(this.groups.of(topic).values());
-    this.retention.touch();
-    this.#alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, RETURN_MS);
-  }
-
-  /** Removes the ephemeral groups whose subscribers did not follow the topic to this shard. */
-  #removeDeserted(topic: Topic): void {
-    const removing = this.#shard.execute((tx) => {
-      if (this.catalog.byId(topic.id) !== topic) return;
-      for (const group of Array.from(this.groups.of(topic).values())) {
-        const isOld = group.createdAt < tx.now - RETURN_MS / 2;
-        if (group.ephemeral && isOld && !group.isInUse) this.groups.remove(tx, group);
-      }
-    });
-    // If this fails, the next startup removes the groups.
-    removing.catch(() => {});
-  }
-
-  #startGroup(group: Group): void {
-    const { tip } = this.#shard;
-    this.leases.load(tip, group);
-    this.dispatcher.limit(group);
-    const prefix = ratesPrefix(group.topic.id, group.id);
-    const stale = group.limiter?.restore(tip, prefix) ?? [];
-    if (stale.length > 0) this.#shard.run((tx) => stale.forEach((row) => tx.delete(row)));
-  }
-
   #load(view: ReadView): void {
     const before = new Set(this.catalog.topics());
     this.catalog.load(view);
     for (const topic of this.catalog.topics()) {
       before.delete(topic);
-      if (topic.away === undefined) this.#loadTopic(view, topic);
+      if (topic.away === undefined) this.lifecycle.loadTopic(view, topic);
       for (const partition of topic.partitions) this.#firing.arm(partition);
     }
     for (const topic of before) this.#topicRemoved(topic);
     this.consumers.reload(this.allGroups());
     this.schedules.load(view);
     this.results.batches.keeper.load(view);
-  }
-
-  #loadTopic(view: ReadView, topic: Topic): void {
-    this.#adopt(topic);
-    for (const partition of topic.partitions) loadPartition(view, partition);
-    this.#successors.load(view, topic);
-    for (const gone of this.groups.load(view, topic)) {
-      this.consumers.end(gone, `Group ${gone.name} could not be stored`);
-    }
   }
 
   /** Returns the secret key that signs delivery ids, creating it at the first startup. */
@@ -524,30 +428,13 @@ export class EventsModel implements DerivedState {
   }
 
   #created(topic: Topic): void {
-    this.#adopt(topic);
+    this.lifecycle.connectFiring(topic);
     for (const listener of this.onTopicCreated) listener(topic);
   }
 
-  #adopt(topic: Topic): void {
-    for (const partition of topic.partitions) {
-      partition.onWake = () => this.#firing.fire(partition);
-    }
-  }
-
   #topicRemoved(topic: Topic): void {
-    this.#forget(topic);
+    this.lifecycle.unloadTopic(topic);
     this.onTopicRemoved(topic);
-  }
-
-  #forget(topic: Topic): void {
-    this.schedules.forgetTopic(topic.id);
-    this.history.watchers.end(topic);
-    this.results.waiters.wakeAll();
-    for (const partition of topic.partitions) this.#alarm.cancel(partition);
-    for (const group of this.groups.of(topic).values()) {
-      for (const at of group.partitions.values()) this.#alarm.cancel(at);
-      this.consumers.end(group, `Topic ${topic.name} was deleted`);
-    }
   }
 
   #publishRuns(
@@ -597,12 +484,4 @@ export class EventsModel implements DerivedState {
     const fired = { kind: "fired", time: this.#clock.now() } as const;
     for (const span of spans) watchers.tellSpan(partition, span, fired);
   }
-}
-
-/**
- * Returns whether the delivery stays valid when its topic moves to another shard. A delivery of
- * several events does not, because only this process knows its id.
- */
-export function outlivesMove(delivery: Delivery): boolean {
-  return isSingle(delivery) && !delivery.isSettling && delivery.heldBackEvents === 0;
 }

@@ -11,7 +11,7 @@ import { keyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { outlivesMove } from "../../models/events/events-model.ts";
+import { outlivesMove } from "../../models/events/topic-lifecycle.ts";
 import type { GroupRow } from "../../models/events/groups/group.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { Block } from "../../models/events/topics/block.ts";
@@ -82,7 +82,7 @@ export interface CopyCalls {
    */
   quiet(topicId: number): boolean;
   /**
-   * Closes the topic, and returns the time left for each delivery. See EventsModel.closeTopic().
+   * Closes the topic, and returns each delivery's remaining time. See TopicLifecycle.closeTopic().
    */
   close(topicId: number): ReadonlyMap<string, number>;
   /** Makes this shard the target of a move, and begins the copy. */
@@ -180,7 +180,7 @@ export class TopicCopies {
         if (String(topic.homes) !== String(homes)) model.catalog.setHomes(tx, topic, homes);
       });
     }
-    if (topic.away === undefined) model.closeTopic(topic, links.own);
+    if (topic.away === undefined) model.lifecycle.closeTopic(topic, links.own);
     const keyless = row.keyless === true && kept.keyless === true;
     return this.#open(topic, { ...row, homes, held, keyless });
   }
@@ -188,7 +188,7 @@ export class TopicCopies {
   #open(topic: Topic, row: TopicRow): void {
     const { model, shard } = this.#parts;
     const { catalog, groups } = model;
-    model.openTopic(topic.ref, row, this.#moving === topic.id);
+    model.lifecycle.openTopic(topic.ref, row, this.#moving === topic.id);
     // Some groups may have been created by an earlier shard with this number, so skip past their
     // ids.
     const first = catalog.firstGroupId ?? Infinity;
@@ -252,7 +252,7 @@ export class TopicCopies {
     const { model, links } = this.#parts;
     const topic = this.#topic(topicId);
     this.#checkDivisible(topic);
-    return model.closeTopic(topic, links.own);
+    return model.lifecycle.closeTopic(topic, links.own);
   }
 
   async #receive(source: number, moving: MovingTopic, topic: NewTopic | undefined): Promise<void> {
@@ -272,7 +272,7 @@ export class TopicCopies {
       tx.put(deliveryKeyKey, key);
     });
     model.dispatcher.open.key = Buffer.from(key);
-    model.openTopic(ref, row, true);
+    model.lifecycle.openTopic(ref, row, true);
     model.catalog.get(ref).hasArrived = false;
   }
 

@@ -253,7 +253,7 @@ export class TopicMover {
     const row = { ...given, keyless, homes, held: undefined, away: all[0] };
     if (all.includes(META)) copies.settle(topic, keptOn(row, META), row);
     else {
-      if (topic.away === undefined) model.closeTopic(topic, META);
+      if (topic.away === undefined) model.lifecycle.closeTopic(topic, META);
       shard.run((tx) => {
         tx.useReserve();
         deleteTopicRows(tx, topicId);

@@ -193,7 +193,7 @@ test("subscribe() fails with UNAVAILABLE if its topic moves away meanwhile", asy
   const { model, publish } = await opened(t);
   await publish("a");
   const joining = subscribeInbox(model);
-  model.closeTopic(model.catalog.get("t"), 1);
+  model.lifecycle.closeTopic(model.catalog.get("t"), 1);
   await assert.rejects(joining, hasCode("UNAVAILABLE"));
 });
 

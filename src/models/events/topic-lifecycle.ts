@@ -1,0 +1,193 @@
+/**
+ * Loads and unloads the in-memory state of a topic: at startup, after a rollback, when the topic is
+ * deleted, and when it moves between shards.
+ */
+import type { Clock } from "../../ports/clock.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { Successors } from "./publish/successors.ts";
+import type { EventResults } from "./results/event-results.ts";
+import type { Alarm } from "./timing/alarm.ts";
+import type { Catalog } from "./topics/catalog.ts";
+import type { Consumers } from "./deliveries/consumers.ts";
+import type { DedupKeeper } from "./dedup/dedup-keeper.ts";
+import type { Dispatcher } from "./deliveries/dispatcher.ts";
+import type { Firing } from "./publish/firing.ts";
+import type { Delivery, Group } from "./groups/group.ts";
+import type { Groups } from "./groups/groups.ts";
+import { isSingle, putLease } from "./deliveries/lease-row.ts";
+import type { Leases } from "./deliveries/leases.ts";
+import { RETURN_MS } from "./deliveries/leases.ts";
+import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
+import type { RetentionRunner } from "./retention/retention-runner.ts";
+import { ratesPrefix } from "./topics/rows.ts";
+import type { Settler } from "./deliveries/settler.ts";
+import { loadPartition } from "./topics/partition-checkpoint.ts";
+import type { TopicRef } from "./messages/topic-ref.ts";
+import type { Topic, TopicRow } from "./topics/topic.ts";
+import { indexDeadLetters } from "./groups/dead-indexer.ts";
+import type { EventHistory } from "./history/event-history.ts";
+import { deleteOtherPartitions } from "./topics/divided-rows.ts";
+import { encodePosition } from "./topics/position.ts";
+
+interface TopicLifecycleParts {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly alarm: Alarm;
+  readonly catalog: Catalog;
+  readonly groups: Groups;
+  readonly firing: Firing;
+  readonly successors: Successors;
+  readonly dispatcher: Dispatcher;
+  readonly settler: Settler;
+  readonly leases: Leases;
+  readonly consumers: Consumers;
+  readonly schedules: ScheduleRunner;
+  readonly dedup: DedupKeeper;
+  readonly retention: RetentionRunner;
+  readonly history: EventHistory;
+  readonly results: EventResults;
+}
+
+export class TopicLifecycle {
+  readonly #parts: TopicLifecycleParts;
+
+  constructor(parts: TopicLifecycleParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Stops all work on a topic, so that its rows no longer change and can move to another shard.
+   * Consumers get leases for their events and are asked to resubscribe. `away` is stored as
+   * Topic.away. Returns the remaining lease time in ms of each delivery in progress, by delivery
+   * id.
+   */
+  closeTopic(topic: Topic, away: number): Map<string, number> {
+    const { shard, clock, catalog, groups, dispatcher, settler } = this.#parts;
+    settler.flush();
+    const out = [...dispatcher.open].filter(({ group }) => group.topic === topic);
+    const leased = new Set(out.filter(outlivesMove));
+    shard.run((tx) => {
+      tx.useReserve();
+      for (const delivery of leased) putLease(tx, delivery);
+      // Store the positions of ephemeral groups, which are normally kept only in memory.
+      for (const { ephemeral, partitions } of groups.of(topic).values()) {
+        if (!ephemeral) continue;
+        for (const at of partitions.values()) tx.put(at.key, encodePosition(at.position()));
+      }
+      catalog.replace(tx, topic.ref, { ...topic.row, away });
+    });
+    for (const delivery of out) {
+      if (leased.has(delivery) || delivery.isSettling) continue;
+      dispatcher.revoke(delivery, "Its topic has moved to another shard");
+    }
+    for (const group of groups.of(topic).values()) {
+      for (const member of Array.from(group.members.values())) {
+        const held = [...member.deliveries].filter((delivery) => leased.has(delivery));
+        member.leave();
+        const heldIds = held.map(({ deliveryId }) => deliveryId);
+        member.subscriber.moved?.({ group: group.name, heldIds, hasAnswered: member.hasAnswered });
+      }
+    }
+    for (const delivery of out) dispatcher.drop(delivery);
+    this.unloadTopic(topic);
+    const now = clock.monotonic();
+    const inWork = [...leased].filter(({ startedAt }) => startedAt !== undefined);
+    return new Map(inWork.map(({ deliveryId, endsAt }) => [deliveryId, Math.ceil(endsAt - now)]));
+  }
+
+  /**
+   * Reopens a closed topic from its rows. `hasIds` is true if the dedup index already has its ids.
+   */
+  openTopic(ref: TopicRef, row: TopicRow, hasIds: boolean): void {
+    const { shard, alarm, catalog, groups, firing, schedules, dedup, retention } = this.#parts;
+    const topic = shard.run((tx) => {
+      tx.useReserve();
+      const isOther = String(catalog.find(ref)?.held) !== String(row.held);
+      const opened = catalog.replace(tx, ref, { ...row, away: undefined });
+      if (row.held !== undefined) deleteOtherPartitions(tx, row.id, row.held);
+      this.loadTopic(tx, opened);
+      const outdated = isOther ? groups.of(opened).values() : [];
+      for (const group of outdated) groups.dropIndex(tx, group);
+      return opened;
+    });
+    topic.hasArrived = true;
+    for (const partition of topic.partitions) firing.arm(partition);
+    schedules.loadTopic(shard.tip, topic.id);
+    dedup.opened(shard.tip, topic, hasIds);
+    for (const group of groups.of(topic).values()) this.startGroup(group);
+    this.indexGroups(groups.of(topic).values());
+    retention.touch();
+    alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, RETURN_MS);
+  }
+
+  /** Removes the ephemeral groups whose subscribers did not follow the topic to this shard. */
+  #removeDeserted(topic: Topic): void {
+    const { shard, catalog, groups } = this.#parts;
+    const removing = shard.execute((tx) => {
+      if (catalog.byId(topic.id) !== topic) return;
+      for (const group of Array.from(groups.of(topic).values())) {
+        const isOld = group.createdAt < tx.now - RETURN_MS / 2;
+        if (group.ephemeral && isOld && !group.isInUse) groups.remove(tx, group);
+      }
+    });
+    // If this fails, the next startup removes the groups.
+    removing.catch(() => {});
+  }
+
+  /** Restores a loaded group's leases and limits. */
+  startGroup(group: Group): void {
+    const { shard, dispatcher, leases } = this.#parts;
+    const { tip } = shard;
+    leases.load(tip, group);
+    dispatcher.limit(group);
+    const prefix = ratesPrefix(group.topic.id, group.id);
+    const stale = group.limiter?.restore(tip, prefix) ?? [];
+    if (stale.length > 0) shard.run((tx) => stale.forEach((row) => tx.delete(row)));
+  }
+
+  /** Builds the in-memory state of a topic's partitions and groups from their rows. */
+  loadTopic(view: ReadView, topic: Topic): void {
+    const { groups, successors, consumers } = this.#parts;
+    this.connectFiring(topic);
+    for (const partition of topic.partitions) loadPartition(view, partition);
+    successors.load(view, topic);
+    for (const gone of groups.load(view, topic)) {
+      consumers.end(gone, `Group ${gone.name} could not be stored`);
+    }
+  }
+
+  /** Starts indexing the dead letters of the groups that have no complete index. */
+  indexGroups(some: Iterable<Group>): void {
+    const unindexed = [...some].filter(({ isIndexed }) => !isIndexed);
+    void indexDeadLetters(this.#parts, unindexed);
+  }
+
+  /** Makes the topic's partitions fire their due events when the alarm wakes them. */
+  connectFiring(topic: Topic): void {
+    for (const partition of topic.partitions) {
+      partition.onWake = () => this.#parts.firing.fire(partition);
+    }
+  }
+
+  /** Ends the timers, watchers and subscriptions of a topic that was deleted or closed. */
+  unloadTopic(topic: Topic): void {
+    const { alarm, groups, consumers, schedules, history, results } = this.#parts;
+    schedules.forgetTopic(topic.id);
+    history.watchers.end(topic);
+    results.waiters.wakeAll();
+    for (const partition of topic.partitions) alarm.cancel(partition);
+    for (const group of groups.of(topic).values()) {
+      for (const at of group.partitions.values()) alarm.cancel(at);
+      consumers.end(group, `Topic ${topic.name} was deleted`);
+    }
+  }
+}
+
+/**
+ * Returns whether the delivery stays valid when its topic moves to another shard. A delivery of
+ * several events does not, because only this process knows its id.
+ */
+export function outlivesMove(delivery: Delivery): boolean {
+  return isSingle(delivery) && !delivery.isSettling && delivery.heldBackEvents === 0;
+}
