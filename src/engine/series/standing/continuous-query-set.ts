@@ -10,7 +10,7 @@ import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import { InOrder } from "../../common/in-order.ts";
 import type { ContinuousPlan } from "./continuous-plan.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
-import { LagWarnings } from "../results/standing-report.ts";
+import type { LagWarnings } from "../results/standing-report.ts";
 import type { FeedWorkOptions } from "./feed-consumer.ts";
 
 export interface ContinuousRunnerOptions extends FeedWorkOptions<ContinuousContent> {
