@@ -1,7 +1,7 @@
 /**
  * Checks that the source tree follows the architecture rules in layer-rules.ts:
  *
- *  - A layer or an ordered subfolder imports only from earlier ones, and there are no import cycles.
+ *  - A layer or an ordered subfolder imports only from earlier ones, and imports form no cycles.
  *  - Time, timers, randomness, files and the process are used through their ports.
  *  - Each npm package is imported only by the layers that are listed for it.
  *  - Types are imported with `import type`, not inside the braces.

@@ -94,7 +94,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly documents: Documents;
   /** Runs the bindings that turn a topic's events into document writes. */
   readonly documentBindings: DocumentBindings;
-  /** Provides backlogs, event searches and bulk jobs for operators. */
+  /** Provides backlogs, event searches and bulk tasks for operators. */
   readonly monitors: Monitors;
   /** Posts the events of webhook groups to their URLs, once a server has started it. */
   readonly webhooks: Webhooks;

@@ -96,13 +96,13 @@ test("the timeline sums its topics; dead letters are listed, counted and retried
   );
   assert.equal((await ask("/dead-letters?error=n?")).items[0].id, "dead");
   const [{ topic, group, pattern }] = (await ask("/dead-letters/errors")).errors;
-  const job = await ask("/jobs", {
+  const task = await ask("/tasks", {
     action: "retry",
     filter: { topic, group, pattern, state: "dead" },
   });
-  assert.deepEqual([job.state, job.matched, job.filter.state], ["done", 1, "dead"]);
-  assert.deepEqual((await ask("/jobs")).jobs, [job]);
-  assert.match((await ask("/jobs/x")).error.message, /path.id "x"/);
+  assert.deepEqual([task.state, task.matched, task.filter.state], ["done", 1, "dead"]);
+  assert.deepEqual((await ask("/tasks")).tasks, [task]);
+  assert.match((await ask("/tasks/x")).error.message, /path.id "x"/);
 });
 
 test("command replies are returned as JSON", async (t) => {

@@ -184,9 +184,14 @@ const topics: readonly Operation[] = [
     events: ["listTopics", "listGroups", "getGroup", "listSchedules", "schedulerStatus"],
   },
   {
-    does: "find a job; to change one needs what starting it does (monitor.test.ts)",
+    does: "find a task; to change one needs what starting it does (monitor.test.ts)",
     needs: "@event @read, of readable topics",
     http: [
+      "GET /api/v1/tasks",
+      "GET /api/v1/tasks/{id=999999}",
+      "POST /api/v1/tasks/{id=999999}/pause",
+      "POST /api/v1/tasks/{id=999999}/resume",
+      "POST /api/v1/tasks/{id=999999}/stop",
       "GET /api/v1/jobs",
       "GET /api/v1/jobs/{id=999999}",
       "POST /api/v1/jobs/{id=999999}/pause",
@@ -195,9 +200,12 @@ const topics: readonly Operation[] = [
     ],
   },
   {
-    does: "start a job",
+    does: "start a task",
     needs: "@event @write, reads and writes the topic",
-    http: [["POST /api/v1/jobs", { action: "cancel", filter: { topic: "{topic}" }, dryRun: true }]],
+    http: [
+      ["POST /api/v1/tasks", { action: "cancel", filter: { topic: "{topic}" }, dryRun: true }],
+      ["POST /api/v1/jobs", { action: "cancel", filter: { topic: "{topic}" }, dryRun: true }],
+    ],
   },
   {
     does: "compute the times of a schedule",

@@ -313,7 +313,10 @@ const anyKeys: readonly Operation[] = [
   {
     does: "delete the keys with a prefix",
     needs: "@write, reads and writes the key",
-    http: [["POST /api/v1/jobs", { action: "delete-keys", filter: { prefix: "{prefix}none" } }]],
+    http: [
+      ["POST /api/v1/tasks", { action: "delete-keys", filter: { prefix: "{prefix}none" } }],
+      ["POST /api/v1/jobs", { action: "delete-keys", filter: { prefix: "{prefix}none" } }],
+    ],
   },
   {
     does: "list all keys of a namespace at once",

@@ -7,8 +7,8 @@ import type { Request } from "./requests.ts";
 import type { RightsServer } from "./rights-server.ts";
 import { expected, users } from "./users.ts";
 
-/** These operations need more permissions on a real job or binding than on their rows' fake ids. */
-const takeMore = /^(?:(?:pause|resume|stop)Job|deleteBinding)$/;
+/** These operations need more permissions on a real task or binding than on a fake id. */
+const takeMore = /^(?:(?:pause|resume|stop)(?:Task|Job)|deleteBinding)$/;
 /** These operations need fewer permissions with other arguments than their rows use. */
 const takeLess = /^(?:runCommand|command (?:bitfield|s?publish|namespace\|\w+))$/;
 

@@ -1,5 +1,5 @@
 /**
- * Writes and checks administrative state: histories, jobs, webhooks, past runs, limits, sessions
+ * Writes and checks administrative state: histories, tasks, webhooks, past runs, limits, sessions
  * and the audit log. The written data must never change; see contents.ts.
  */
 import assert from "node:assert/strict";
@@ -21,7 +21,9 @@ export async function writeOperator(engine: Engine): Promise<void> {
   await webhooks.put(caller, { topic, group: "shop" }, { url });
   await events.publish({ topic, id: "dead", at: 1, payload: "x" });
   await until(async () => (await monitor.deadLetters({})).items.length > 0);
-  await monitor.startJob({ action: "retry", filter: { topic }, at: FAR });
+  // The engine may be that of an earlier build, in which startTask() is called startJob().
+  const startTask: typeof monitor.startTask = Reflect.get(monitor, "startJob") ?? monitor.startTask;
+  await startTask.call(monitor, { action: "retry", filter: { topic }, at: FAR });
   await events.schedule({ topic: "leap", name: "day", cron: "0 3 29 2 *", payload: "x" });
   await events.runSchedule("leap", "day");
   await limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 7000 });
@@ -44,7 +46,7 @@ export async function checkOperator(engine: Engine): Promise<void> {
     [1],
   );
   assert.deepEqual(
-    (await monitor.jobs()).map(({ action, at }) => [action, at]),
+    (await monitor.tasks()).map(({ action, at }) => [action, at]),
     [["retry", FAR]],
   );
   const { schedules } = await monitor.runs({ from: clock.now() - DAY_MS, to: clock.now() });

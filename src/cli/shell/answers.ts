@@ -2,7 +2,7 @@
 import type { StoredScheduleBody } from "../../protocols/http/event-json.ts";
 import type { lifeFields, NoticeBody } from "../../protocols/http/monitor/monitor-json.ts";
 import type { Group } from "../../protocols/http/routes/group-routes.ts";
-import type { JobBody } from "../../protocols/http/routes/job-routes.ts";
+import type { TaskBody } from "../../protocols/http/routes/task-routes.ts";
 import type { DeadError } from "../../protocols/http/routes/monitor-routes.ts";
 import type { Topic } from "../../protocols/http/routes/topic-routes.ts";
 import type { Workflow } from "../../protocols/http/routes/workflow-routes.ts";
@@ -20,7 +20,7 @@ export type ScheduleAnswer = Pick<
   "topic" | "name" | "cron" | "timeZone" | "paused" | "nextAt" | "runs"
 > & { readonly lastRun?: { readonly outcome: string } };
 export type ErrorAnswer = Omit<ValueOf<typeof DeadError>, "example">;
-export type JobAnswer = ValueOf<typeof JobBody>;
+export type TaskResponse = ValueOf<typeof TaskBody>;
 export type WorkflowAnswer = ValueOf<typeof Workflow>;
 export type Backlog = Pick<TopicAnswer, "waiting" | "retrying" | "out" | "dead" | "oldestDueAt">;
 

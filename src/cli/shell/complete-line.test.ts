@@ -35,7 +35,7 @@ test("completeLine() offers commands, keywords and names from the server", async
     "show dat": ["databases "],
     "limits set user ": ["default "],
     "limits us": ["user "],
-    "job st": ["stop "],
+    "task st": ["stop "],
     "GET us": ["user:1 "],
     "client li": ["list "],
     "NAMESPACE USE shop.": ["shop.eu "],

@@ -34,8 +34,8 @@ const cases = [
   ["dead topic error g", { topic: "error", group: "g" }],
   ["find --limit=5 --from 2 hours ago --json", { limit: 5, from: moment.now - 72e5, json: true }],
   ["retry t rate 30/m", { topic: "t", rate: 0.5 }],
-  ["job 7", { job: 7 }],
-  ["job stop 7", { action: "stop", job: 7 }],
+  ["task 7", { task: 7 }],
+  ["task stop 7", { action: "stop", task: 7 }],
 ] as const;
 
 for (const [line, expected] of cases) {
@@ -56,7 +56,7 @@ const mistakes = [
   ["cancel t a rate 0/s", /^Invalid rate/],
   ["cancel t a --yes=no", /^Flag --yes takes no value$/],
   ["find --limt=5", /^Unknown flag --limt: did you mean --limit\?$/],
-  ["job stpo 7", /expected stop or pause or resume: did you mean stop\?$/],
+  ["task stpo 7", /expected stop or pause or resume: did you mean stop\?$/],
   [String.raw`show t "\xff"`, /expected UTF-8$/],
 ] as const;
 

@@ -9,7 +9,7 @@ import { apiPath } from "./http-link.ts";
 import type { ParameterName } from "./parameters.ts";
 import { askOverHttp } from "./redis-commands.ts";
 import type { Run } from "./session.ts";
-import { readJobs } from "./words/jobs.ts";
+import { readTasks } from "./words/tasks.ts";
 import { readGroups, readSchedules, readTopics } from "./words/lists.ts";
 import { readWorkflows } from "./words/workflows.ts";
 
@@ -37,8 +37,8 @@ export async function valuesOf(
       return (await readSchedules(run, topic)).map((each) => each.name);
     case "workflow":
       return (await readWorkflows(run)).map((each) => each.workflow);
-    case "job":
-      return (await readJobs(run)).map((each) => String(each.id));
+    case "task":
+      return (await readTasks(run)).map((each) => String(each.id));
     case "name":
       return subjectNames(run, given.text("kind"), begun);
     case "id": {

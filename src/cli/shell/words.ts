@@ -33,12 +33,12 @@ const content = ["prefix", "text"] as const;
 const range = ["from", "to", "next", "last"] as const;
 const ofEvents = [...content, "state", ...range] as const;
 const ofLetters = ["id", "error", ...content, "from", "to", "last"] as const;
-const ofJobs = ["in", "at", "rate", "limit", "count"] as const;
+const taskOptions = ["in", "at", "rate", "limit", "count"] as const;
 
 const lists = () => import("./words/lists.ts");
 const searches = () => import("./words/searches.ts");
 const changes = () => import("./words/bulk-changes.ts");
-const jobs = () => import("./words/jobs.ts");
+const tasks = () => import("./words/tasks.ts");
 const pauses = () => import("./words/pauses.ts");
 const results = () => import("./words/results.ts");
 const workflows = () => import("./words/workflows.ts");
@@ -184,7 +184,7 @@ export const words: readonly Word[] = [
     name: "retry",
     summary: "Deliver dead letters again",
     places: ["topic", "group?"],
-    clauses: [...ofLetters, "all", ...ofJobs],
+    clauses: [...ofLetters, "all", ...taskOptions],
     hasTags: true,
     isChange: true,
     example: 'retry emails mailer error "*SMTP*" at 18:00 rate 10/s',
@@ -194,7 +194,7 @@ export const words: readonly Word[] = [
     name: "purge",
     summary: "Delete dead letters",
     places: ["topic", "group?"],
-    clauses: [...ofLetters, "all", ...ofJobs],
+    clauses: [...ofLetters, "all", ...taskOptions],
     hasTags: true,
     isChange: true,
     example: "purge emails to 7d ago",
@@ -204,7 +204,7 @@ export const words: readonly Word[] = [
     name: "cancel",
     summary: "Cancel unfinished events",
     places: ["topic", "id?"],
-    clauses: [...ofEvents, "all", ...ofJobs],
+    clauses: [...ofEvents, "all", ...taskOptions],
     hasTags: true,
     isChange: true,
     example: "cancel emails prefix welcome-",
@@ -214,27 +214,27 @@ export const words: readonly Word[] = [
     name: "move",
     summary: "Change the due time of events",
     places: ["topic", "id?"],
-    clauses: [...ofEvents, "all", ...ofJobs],
+    clauses: [...ofEvents, "all", ...taskOptions],
     hasTags: true,
     isChange: true,
     example: "move emails region=eu at tomorrow 9:00",
     load: async () => (await changes()).move,
   },
   {
-    name: "jobs",
-    summary: "List jobs: retry, purge, cancel, move",
+    name: "tasks",
+    summary: "List tasks: retry, purge, cancel, move",
     places: [],
     clauses: [],
-    example: "jobs",
-    load: async () => (await jobs()).jobs,
+    example: "tasks",
+    load: async () => (await tasks()).tasks,
   },
   {
-    name: "job",
-    summary: "Show, stop, pause or resume a job",
-    places: ["action?", "job"],
+    name: "task",
+    summary: "Show, stop, pause or resume a task",
+    places: ["action?", "task"],
     clauses: [],
-    example: "job stop 7",
-    load: async () => (await jobs()).job,
+    example: "task stop 7",
+    load: async () => (await tasks()).task,
   },
   {
     name: "workflows",
@@ -311,6 +311,22 @@ export const words: readonly Word[] = [
     clauses: [],
     example: "reload",
     load: async () => (await import("./words/reload.ts")).reload,
+  },
+  {
+    name: "jobs",
+    summary: "Former name of tasks",
+    places: [],
+    clauses: [],
+    example: "jobs",
+    load: async () => (await tasks()).jobs,
+  },
+  {
+    name: "job",
+    summary: "Former name of task",
+    places: ["action?", "task"],
+    clauses: [],
+    example: "job stop 7",
+    load: async () => (await tasks()).job,
   },
 ];
 

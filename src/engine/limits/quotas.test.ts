@@ -162,9 +162,9 @@ test("a quota of pending events refuses to move due events to a later time", asy
   const move = (ids: string[], to = at) => events.rescheduleEvents({ topic: "t", ids }, to);
   await assert.rejects(move(["a", "b"]), refused);
   const monitor = engine.monitors.of("team");
-  const { id } = await monitor.startJob({ action: "move", filter: { topic: "t" }, at });
-  await until(async () => (await monitor.job(id)).state !== "running");
-  assert.match((await monitor.job(id)).error ?? "", /at most 1 pending events/);
+  const { id } = await monitor.startTask({ action: "move", filter: { topic: "t" }, at });
+  await until(async () => (await monitor.task(id)).state !== "running");
+  assert.match((await monitor.task(id)).error ?? "", /at most 1 pending events/);
   const ready = await monitor.search({ topic: "t", states: ["ready"] });
   assert.deepEqual([used(), ready.items.length], [0, 3]);
 

@@ -1,4 +1,4 @@
-/** The event filter of searches and bulk jobs, and its conversion to scans. */
+/** The event filter of searches and bulk tasks, and its conversion to scans. */
 import { invalid } from "../../base/invalid-argument.ts";
 import { keyU48Max } from "../../base/key.ts";
 import type { EventState } from "../../models/events/changes/event-state.ts";

@@ -66,22 +66,22 @@ test("keys have type, size and expiry; a prefix without keys has neighbours", as
   assert.deepEqual(await allPages(monitor, { prefix: `${long}2`, limit: 1 }), [`${long}2`]);
 });
 
-test("a job deletes the keys with a prefix at its rate, and resumes after a kill", async (t) => {
+test("a task deletes the keys with a prefix at its rate, and resumes after a kill", async (t) => {
   const db = await EngineFixture.start(t);
   const monitor = () => db.engine.monitors.of("global");
   const doomed = Array.from({ length: 30 }, (_, at) => `b:${at}`);
   await Promise.all(["a", "b", "c", ...doomed].map((key) => db.engine.keys.set(key, "x")));
   const request = { action: "delete-keys", filter: { prefix: "b:" } } as const;
-  const dry = await monitor().startJob({ ...request, dryRun: true });
+  const dry = await monitor().startTask({ ...request, dryRun: true });
   assert.deepEqual([dry.state, dry.matched, dry.sample[0]], ["done", 30, "b:0"]);
-  const { id } = await monitor().startJob({ ...request, perSecond: 10 });
+  const { id } = await monitor().startTask({ ...request, perSecond: 10 });
   for (let step = 0; step < 10; step++) await db.advance(100);
-  assert.equal((await monitor().job(id)).matched, 11);
+  assert.equal((await monitor().task(id)).matched, 11);
   await db.kill();
   for (let step = 0; step < 25; step++) await db.advance(100);
-  const { state, matched } = await monitor().job(id);
+  const { state, matched } = await monitor().task(id);
   assert.deepEqual([state, matched, await allPages(monitor(), {})], ["done", 30, ["a", "b", "c"]]);
   for (const filter of [{}, { prefix: "b", topic: "t" }]) {
-    await assert.rejects(monitor().startJob({ ...request, filter }), /Invalid filter\./);
+    await assert.rejects(monitor().startTask({ ...request, filter }), /Invalid filter\./);
   }
 });

@@ -1,6 +1,6 @@
 /**
  * Runs a random workload on a topic with two groups, kills and retention. Searches, timelines,
- * errors and jobs must agree with the state of each individual event.
+ * errors and tasks must agree with the state of each individual event.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -223,13 +223,13 @@ async function checkDeadLetters({ db, monitor }: World): Promise<void> {
   }
 }
 
-async function checkJob(world: World, known: readonly Known[]): Promise<void> {
+async function checkTask(world: World, known: readonly Known[]): Promise<void> {
   const isOpen = ({ state, color }: Known): boolean => {
     return color === "red" && state !== "acknowledged" && state !== "dead";
   };
   const request = { action: "cancel", filter: { topic, meta: { color: "red" } } } as const;
   for (const dryRun of [true, false]) {
-    const { state, matched } = await world.monitor.startJob({ ...request, dryRun });
+    const { state, matched } = await world.monitor.startTask({ ...request, dryRun });
     assert.deepEqual([state, matched], ["done", known.filter(isOpen).length]);
   }
   assert.deepEqual((await world.known()).filter(isOpen), []);
@@ -245,7 +245,7 @@ async function run(t: TestContext, seed: number): Promise<void> {
     for (let query = 0; query < 6; query++) await checkSearch(world, known);
     await checkTimeline(world, known);
     await checkDeadLetters(world);
-    if (round % 5 === 4) await checkJob(world, known);
+    if (round % 5 === 4) await checkTask(world, known);
   }
 }
 

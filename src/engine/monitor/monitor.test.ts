@@ -202,24 +202,26 @@ test("rates are recorded while something happens, and read by topic and group", 
   assert.deepEqual((await series.query("SHOW DATABASES"))[0]?.rows ?? [], []);
 });
 
-test("a viewer sees its own topics, and changes only jobs that it could start", async (t) => {
+test("a viewer sees its own topics, and changes only tasks that it could start", async (t) => {
   const db = await EngineFixture.start(t);
   for (const name of ["mine", "other"]) await db.publish("x", T0 + 9000, { topic: name });
   await db.engine.users.change("ann", ["on", "nopass", "+@read", "~mine"], names);
   const ann = db.engine.monitors.of("global", db.engine.users.find("ann"));
   const ids = [];
   for (const name of ["mine", "other"]) {
-    const job = { action: "cancel", filter: { topic: name }, at: T0 + 5000 } as const;
-    ids.push((await monitorOf(db).startJob(job)).id);
+    const task = { action: "cancel", filter: { topic: name }, at: T0 + 5000 } as const;
+    ids.push((await monitorOf(db).startTask(task)).id);
   }
   assert.deepEqual(
     (await ann.search({})).items.map((each) => each.topic),
     ["mine"],
   );
   assert.deepEqual(
-    (await ann.jobs()).map(({ id }) => id),
+    (await ann.tasks()).map(({ id }) => id),
     ids.slice(0, 1),
   );
-  await assert.rejects(ann.setJobState(ids[0] as number, "stopped"), { code: "PERMISSION_DENIED" });
-  await assert.rejects(ann.job(ids[1] as number), { code: "NOT_FOUND" });
+  await assert.rejects(ann.setTaskState(ids[0] as number, "stopped"), {
+    code: "PERMISSION_DENIED",
+  });
+  await assert.rejects(ann.task(ids[1] as number), { code: "NOT_FOUND" });
 });

@@ -1,5 +1,5 @@
 /**
- * The operator's view of events: backlogs, timelines, event histories, failures and bulk jobs.
+ * The operator's view of events: backlogs, timelines, event histories, failures and bulk tasks.
  * Every request is bounded in rows and time regardless of the number of events, and returns only
  * durable data.
  */
@@ -18,9 +18,9 @@ import type { DeadLetter, Schedule } from "../events/events-api.ts";
 import type { MonitorParts } from "./budget.ts";
 import { checkTimes } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
-import { checkJob, operationOf } from "./job.ts";
-import type { Job, JobRequest, JobRow } from "./job.ts";
-import type { Jobs } from "./jobs.ts";
+import { checkBulkTaskRequest, operationOfTaskAction } from "./bulk-task.ts";
+import type { BulkTask, BulkTaskRequest, BulkTaskRow } from "./bulk-task.ts";
+import type { BulkTaskRunner } from "./bulk-task-runner.ts";
 import { listChanges } from "./list-changes.ts";
 import type { ChangesPage, ChangesQuery } from "./list-changes.ts";
 import { listKeys } from "./list-keys.ts";
@@ -43,16 +43,16 @@ import type { DeadErrors, EventLife, TopicReads } from "./topic-reads.ts";
 import type { Viewer } from "./viewer.ts";
 
 /**
- * How long startJob() waits. Most jobs finish in this time, so the response reports them as done.
+ * How long startTask() waits. Most tasks finish in this time, so the response reports them as done.
  */
-const JOB_ANSWER_MS = 200;
+const TASK_WAIT_MS = 200;
 /** The interval assumed for recorded rates when this node is not recording them. */
 const INTERVAL_MS_USUAL = 10_000;
 
 /** The state shared by the monitors of all viewers. */
 export interface SharedMonitor extends MonitorParts, Pick<RateHistoryParts, "series"> {
   readonly reads: () => TopicReads;
-  readonly jobs: Jobs;
+  readonly tasks: BulkTaskRunner;
   readonly rates: RateHistory;
   readonly users: Users;
 }
@@ -165,10 +165,10 @@ export class Monitor {
     return this.#durable(await listChanges(this.#parts.users.changes, this.#viewer, query));
   }
 
-  async startJob(request: JobRequest): Promise<Job> {
-    const { jobs, clock } = this.#parts;
+  async startTask(request: BulkTaskRequest): Promise<BulkTask> {
+    const { tasks, clock } = this.#parts;
     const { action, filter, at } = request;
-    checkJob(request);
+    checkBulkTaskRequest(request);
     this.#requireAction(request);
     // Read permission is required too, because a filter's matches reveal the events' content.
     const topics = action === "delete-keys" ? [] : this.#topicsOf("replay", filter);
@@ -179,45 +179,47 @@ export class Monitor {
     const { namespaceId, userName } = this.#viewer;
     const topicId = filter.topic === undefined ? undefined : this.#viewer.topic(filter.topic).id;
     const allowed = { ...request, filter: this.#allowedFilter("replay", topics, filter) };
-    const id = await jobs.add({ namespaceId, topicId }, allowed, userName);
-    await jobs.rested(id, JOB_ANSWER_MS);
-    return this.job(id);
+    const id = await tasks.add({ namespaceId, topicId }, allowed, userName);
+    await tasks.waitUntilIdle(id, TASK_WAIT_MS);
+    return this.task(id);
   }
 
-  /** Lists the jobs that the viewer may see, newest first, excluding dry runs. */
-  jobs(): Promise<readonly Job[]> {
-    this.#requireJobs();
-    const shown = this.#parts.jobs.all.filter((job) => job.dryRun !== true && this.#shows(job));
-    return this.#durable(shown.toReversed().map((job) => this.#shownJob(job)));
+  /** Lists the tasks that the viewer may see, newest first, excluding dry runs. */
+  tasks(): Promise<readonly BulkTask[]> {
+    this.#requireTasks();
+    const shown = this.#parts.tasks.all.filter((task) => task.dryRun !== true && this.#shows(task));
+    return this.#durable(shown.toReversed().map((task) => this.#shownTask(task)));
   }
 
-  async job(id: number): Promise<Job> {
-    this.#requireJobs();
-    const job = this.#parts.jobs.find(id);
-    if (job !== undefined && this.#shows(job)) return this.#durable(this.#shownJob(job));
-    throw new CronosError("NOT_FOUND", `Job ${id} does not exist`, { details: { job: id } });
+  async task(id: number): Promise<BulkTask> {
+    this.#requireTasks();
+    const task = this.#parts.tasks.find(id);
+    if (task !== undefined && this.#shows(task)) return this.#durable(this.#shownTask(task));
+    // Clients of /api/v1/jobs read the id from `job`.
+    const details = { task: id, job: id };
+    throw new CronosError("NOT_FOUND", `Task ${id} does not exist`, { details });
   }
 
-  async setJobState(id: number, state: "running" | "paused" | "stopped"): Promise<Job> {
-    this.#requireAction(await this.job(id));
-    await this.#parts.jobs.setState(id, state);
-    return this.job(id);
+  async setTaskState(id: number, state: "running" | "paused" | "stopped"): Promise<BulkTask> {
+    this.#requireAction(await this.task(id));
+    await this.#parts.tasks.setState(id, state);
+    return this.task(id);
   }
 
-  #requireAction({ action, filter: { topic, prefix = "" } }: JobRequest): void {
+  #requireAction({ action, filter: { topic, prefix = "" } }: BulkTaskRequest): void {
     const viewer = this.#viewer;
-    if (action !== "delete-keys") return viewer.require(operationOf[action], topic);
+    if (action !== "delete-keys") return viewer.require(operationOfTaskAction[action], topic);
     viewer.requireAccess(deleteKeysRequest(prefix, viewer.namespace));
     viewer.requireAccess(listKeysRequest(viewer.namespace));
   }
 
   /** Throws unless the viewer may read either events or keys. */
-  #requireJobs(): void {
+  #requireTasks(): void {
     const viewer = this.#viewer;
     if (!viewer.allows(listKeysRequest(viewer.namespace))) viewer.require("replay");
   }
 
-  #shows({ namespaceId, filter: { topic, prefix = "" } }: JobRow): boolean {
+  #shows({ namespaceId, filter: { topic, prefix = "" } }: BulkTaskRow): boolean {
     const viewer = this.#viewer;
     if (namespaceId !== viewer.namespaceId) return false;
     if (topic !== undefined) return viewer.may("replay", topic);
@@ -226,13 +228,13 @@ export class Monitor {
   }
 
   /**
-   * Hides a job's search text from viewers who may not see payloads, since it reveals their
+   * Hides a task's search text from viewers who may not see payloads, since it reveals their
    * content.
    */
-  #shownJob(job: Job): Job {
-    const { topic = "", text, skipsPayloads = false } = job.filter;
-    if (text === undefined || skipsPayloads || this.#viewer.seesPayloads(topic)) return job;
-    return { ...job, filter: { ...job.filter, text: hiddenText } };
+  #shownTask(task: BulkTask): BulkTask {
+    const { topic = "", text, skipsPayloads = false } = task.filter;
+    if (text === undefined || skipsPayloads || this.#viewer.seesPayloads(topic)) return task;
+    return { ...task, filter: { ...task.filter, text: hiddenText } };
   }
 
   /** Excludes payloads from a text search if the viewer may not see them. */

@@ -3,8 +3,8 @@
  * (monitor.ts).
  */
 import type { Account, Users } from "../auth/users.ts";
-import { Jobs } from "./jobs.ts";
-import type { JobsParts } from "./jobs.ts";
+import { BulkTaskRunner } from "./bulk-task-runner.ts";
+import type { BulkTaskRunnerParts } from "./bulk-task-runner.ts";
 import { Monitor } from "./monitor.ts";
 import type { SharedMonitor } from "./monitor.ts";
 import { RateHistory } from "./rate-history.ts";
@@ -13,7 +13,7 @@ import { OwnReads } from "./topic-reads.ts";
 import type { AwayReads, TopicReads } from "./topic-reads.ts";
 import { Viewer } from "./viewer.ts";
 
-export interface MonitorsParts extends JobsParts, RateHistoryParts {
+export interface MonitorsParts extends BulkTaskRunnerParts, RateHistoryParts {
   readonly users: Users;
   /** Returns a namespace's id, or throws NOT_FOUND. */
   readonly namespaceId: (name: string) => number;
@@ -27,12 +27,12 @@ export class Monitors {
   #spread: (TopicReads & AwayReads) | undefined;
 
   constructor(parts: MonitorsParts) {
-    const jobs = new Jobs({ ...parts, awayStep: (job) => this.#spread?.step(job) });
+    const tasks = new BulkTaskRunner({ ...parts, awayStep: (task) => this.#spread?.step(task) });
     const rates = new RateHistory({ ...parts, awayPoints: (time) => this.#spread?.points(time) });
     this.own = new OwnReads(parts, rates);
-    parts.shard.attach(jobs);
+    parts.shard.attach(tasks);
     this.#parts = parts;
-    this.#shared = { ...parts, jobs, rates, reads: () => this.#spread ?? this.own };
+    this.#shared = { ...parts, tasks, rates, reads: () => this.#spread ?? this.own };
   }
 
   /** Routes all further reads through `reads`, because topics may now be on other shards. */
@@ -40,9 +40,9 @@ export class Monitors {
     this.#spread = reads;
   }
 
-  /** Starts the bulk jobs, which run only on the leader. */
+  /** Starts the bulk tasks, which run only on the leader. */
   start(): void {
-    this.#shared.jobs.start();
+    this.#shared.tasks.start();
   }
 
   /** Starts recording topic and group statistics at this interval. 0 stops the recording. */
@@ -58,6 +58,6 @@ export class Monitors {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#shared.jobs.close(), this.#shared.rates.close()]);
+    await Promise.all([this.#shared.tasks.close(), this.#shared.rates.close()]);
   }
 }

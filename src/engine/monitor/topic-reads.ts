@@ -15,10 +15,10 @@ import type { Schedule } from "../events/events-api.ts";
 import { Budget, TallyReader } from "./budget.ts";
 import { groupsOf } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
-import { storeProgress } from "./job-progress.ts";
-import { nextStep } from "./job-step.ts";
-import type { JobStep, StepParts } from "./job-step.ts";
-import type { JobRow } from "./job.ts";
+import { storeTaskProgress } from "./bulk-task-progress.ts";
+import { nextTaskStep } from "./bulk-task-step.ts";
+import type { BulkTaskStep, BulkTaskStepParts } from "./bulk-task-step.ts";
+import type { BulkTaskRow } from "./bulk-task.ts";
 import type { Figures, RateHistory } from "./rate-history.ts";
 import { listRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
 import type {
@@ -83,21 +83,21 @@ export interface TopicReads {
 /** The calls that the monitor's background work makes to other shards. */
 export interface AwayReads {
   /**
-   * Runs a job step on the topic's shard and resolves once it is durable. Returns undefined if the
+   * Runs a task step on the topic's shard and resolves once it is durable. Returns undefined if the
    * topic is local.
    */
-  step(job: JobRow): Promise<Omit<JobStep, "change">> | undefined;
+  step(task: BulkTaskRow): Promise<Omit<BulkTaskStep, "change">> | undefined;
   /** Fetches the other shards' statistics for an interval. See RateHistory. */
   points(time: number): Promise<readonly Figures[]>;
 }
 
 export class OwnReads implements TopicReads {
-  readonly #parts: StepParts;
+  readonly #parts: BulkTaskStepParts;
   readonly #rates: RateHistory;
   readonly #tallies: TallyReader;
   readonly #timelines: TimelineReader;
 
-  constructor(parts: StepParts, rates: RateHistory) {
+  constructor(parts: BulkTaskStepParts, rates: RateHistory) {
     this.#parts = parts;
     this.#rates = rates;
     this.#tallies = new TallyReader(parts);
@@ -190,15 +190,15 @@ export class OwnReads implements TopicReads {
     return topic === undefined ? () => {} : this.#parts.model.history.watchers.add(topic, watcher);
   }
 
-  /** Runs one step of a job that is stored on another shard. */
-  async step(job: JobRow): Promise<Omit<JobStep, "change">> {
+  /** Runs one step of a task that is stored on another shard. */
+  async step(task: BulkTaskRow): Promise<Omit<BulkTaskStep, "change">> {
     const { shard } = this.#parts;
     await shard.room();
-    const { row, count, change } = nextStep(this.#parts, job);
-    if (count === 0 || job.dryRun === true) return { row, count };
+    const { row, count, change } = nextTaskStep(this.#parts, task);
+    if (count === 0 || task.dryRun === true) return { row, count };
     shard.run((tx) => {
       change(tx);
-      storeProgress(tx, row);
+      storeTaskProgress(tx, row);
     });
     await shard.tipDurable();
     return { row, count };
@@ -215,7 +215,7 @@ export class OwnReads implements TopicReads {
 
 /** Maps `read` over the items, yielding to the event loop between time slices. */
 export async function readEach<Item, Result>(
-  parts: Pick<StepParts, "shard" | "clock" | "model">,
+  parts: Pick<BulkTaskStepParts, "shard" | "clock" | "model">,
   items: readonly Item[],
   read: (item: Item) => Result,
 ): Promise<Result[]> {

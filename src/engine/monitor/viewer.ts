@@ -1,6 +1,6 @@
 /**
  * Checks a monitor user's permissions in a namespace. The monitor has no ACL rules of its own: each
- * view or job requires the permissions of the equivalent EventsApi operation.
+ * view or task requires the permissions of the equivalent EventsApi operation.
  */
 import type { Group } from "../../models/events/groups/group.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";

@@ -11,7 +11,7 @@ export function listKeysRequest(namespace: string): AccessRequest {
   return requestIn(namespace, { command: "scan", categories });
 }
 
-/** Deleting by prefix also needs read access, because the job reports a count and sample keys. */
+/** Deleting by prefix also needs read access, because the task reports a count and sample keys. */
 export function deleteKeysRequest(prefix: string, namespace: string): AccessRequest {
   const begin = binary(prefix);
   return {

@@ -55,25 +55,25 @@ test("payloads are shown and searchable only with the payload permission", async
     if (!isShown) assert.throws(() => events.replayEncoded({ topic }), /\+@payloads/);
   }
   await users.change("ann", ["reset", "~*", "+@observe", "+event.cancel"], names);
-  const job = { action: "cancel", filter: { topic, text: "sec" }, dryRun: true } as const;
-  assert.equal((await monitors.of("global", users.find("ann")).startJob(job)).matched, 0);
+  const task = { action: "cancel", filter: { topic, text: "sec" }, dryRun: true } as const;
+  assert.equal((await monitors.of("global", users.find("ann")).startTask(task)).matched, 0);
 });
 
-test("a job's payload search text is shown only with the payload permission", async (t) => {
+test("a task's payload search text is shown only with the payload permission", async (t) => {
   const db = await EngineFixture.start(t);
   const { users, monitors } = db.engine;
   await db.publish("later", T0 + 60_000, { payload: "secret" });
   const request = { action: "cancel", filter: { topic, text: "secret" } } as const;
-  const { id } = await monitors.of("global").startJob(request);
+  const { id } = await monitors.of("global").startTask(request);
   for (const [rule, text] of [
     ["-@payloads", "(hidden)"],
     ["+@payloads", "secret"],
   ] as const) {
     await users.change("ann", ["reset", "~*", "+@observe", rule], names);
     const monitor = monitors.of("global", users.find("ann"));
-    const jobs = [...(await monitor.jobs()), await monitor.job(id)];
+    const tasks = [...(await monitor.tasks()), await monitor.task(id)];
     assert.deepEqual(
-      jobs.map(({ filter }) => filter.text),
+      tasks.map(({ filter }) => filter.text),
       [text, text],
     );
   }

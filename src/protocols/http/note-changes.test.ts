@@ -32,8 +32,8 @@ test("the audit log lists changes from all protocols to users who may see them",
   await admin.ask("POST /api/v1/topics/other/pause");
   await admin.query("CREATE USER bob WITH PASSWORD 'secret'");
   await admin.ask("PUT /api/v1/limits/users/bob", { connections: 2 });
-  const job = { action: "delete-keys", filter: { prefix: "a" } };
-  for (const dryRun of [true, false]) await ann.ask("POST /api/v1/jobs", { ...job, dryRun });
+  const task = { action: "delete-keys", filter: { prefix: "a" } };
+  for (const dryRun of [true, false]) await ann.ask("POST /api/v1/tasks", { ...task, dryRun });
   const all = [
     "default | set the user | ann on >… +@all -@admin ~a*",
     "ann | cancelled the event | a | x",
@@ -42,7 +42,7 @@ test("the audit log lists changes from all protocols to users who may see them",
     "default | paused the topic | other",
     "default | created the user | CREATE USER bob WITH PASSWORD [REDACTED]",
     "default | set limits | users bob, connections 2",
-    "ann | started a job | job 2, action delete-keys, prefix a",
+    "ann | started a task | task 2, action delete-keys, prefix a",
   ];
   assert.deepEqual(await listed(admin), all);
   assert.deepEqual(await listed(ann), [...all.slice(1, 4), all[7]]);
@@ -52,6 +52,6 @@ test("the audit log lists changes from all protocols to users who may see them",
   assert.deepEqual(await listed(admin, `after=${next}`), all.slice(0, 2));
   await admin.command("NAMESPACE", "CREATE", "team");
   assert.deepEqual(await listed(admin, "namespace=team"), [all[0], all[5], all[6]]);
-  await admin.ask("POST /api/v1/jobs", { action: "cancel", filter: { topic: "a", text: "pay" } });
+  await admin.ask("POST /api/v1/tasks", { action: "cancel", filter: { topic: "a", text: "pay" } });
   assert.match(String((await listed(ann)).at(-1)), /action cancel, text \(hidden\)$/);
 });

@@ -6,7 +6,7 @@ import { fieldsText } from "../../engine/operations/audit-texts.ts";
 import { hiddenText } from "../../engine/operations/payload-rights.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { defaultUser } from "../../engine/auth/users.ts";
-import type { Job } from "../../engine/monitor/job.ts";
+import type { BulkTask } from "../../engine/monitor/bulk-task.ts";
 import { homeOf } from "../../jobs/workflows/run-record.ts";
 import { isFromConsole } from "./console/page-site.ts";
 import type { HttpBackend, Route, RouteAnswer, RouteRequest } from "./route.ts";
@@ -21,7 +21,7 @@ type Words = (params: Names, body: unknown, answer: object) => AuditEntry | fals
 
 const ifDeleted = (answer: object): boolean => "deleted" in answer && answer.deleted === true;
 
-function jobEntry(verb: string, states: readonly Job["state"][] | undefined): Words {
+function taskEntry(verb: string, states: readonly BulkTask["state"][] | undefined): Words {
   return (_params, _body, answer) => {
     const {
       id,
@@ -29,13 +29,13 @@ function jobEntry(verb: string, states: readonly Job["state"][] | undefined): Wo
       dryRun,
       state,
       filter: { topic, group, ...filter },
-    } = answer as Job;
+    } = answer as BulkTask;
     if (dryRun === true || states?.includes(state) === false) return false;
     const ids = filter.id === undefined ? undefined : [filter.id];
     // Hide the search text: everyone who can see the topic can read this entry, even without
     // permission to see payloads.
-    const detail = fieldsText({ job: id, action, ...filter, text: filter.text && hiddenText });
-    return { operation: `${verb} job`, topic, group, ids, detail };
+    const detail = fieldsText({ task: id, action, ...filter, text: filter.text && hiddenText });
+    return { operation: `${verb} task`, topic, group, ids, detail };
   };
 }
 
@@ -54,10 +54,10 @@ function runEntry(verb: string): Words {
  * instead.
  */
 const entries: Readonly<Record<string, Words>> = {
-  startJob: jobEntry("started a", undefined),
-  pauseJob: jobEntry("paused the", ["paused"]),
-  resumeJob: jobEntry("resumed the", ["running"]),
-  stopJob: jobEntry("stopped the", ["stopped"]),
+  startTask: taskEntry("started a", undefined),
+  pauseTask: taskEntry("paused the", ["paused"]),
+  resumeTask: taskEntry("resumed the", ["running"]),
+  stopTask: taskEntry("stopped the", ["stopped"]),
   startWorkflowRun: runEntry("started"),
   signalWorkflowRun: runEntry("signalled"),
   cancelWorkflowRun: runEntry("cancelled"),
@@ -97,7 +97,8 @@ type Handle = (
 
 /** Wraps a route's handler so that it records an audit entry before it responds. */
 export function notingHandler(route: Route): Handle {
-  const { name, operation } = route;
+  const { operation } = route;
+  const name = route.aliasOf ?? route.name;
   if (operation?.audit === undefined && !Object.hasOwn(entries, name)) {
     return (asked, backend) => route.handle(asked, backend);
   }

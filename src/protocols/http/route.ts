@@ -68,7 +68,7 @@ export interface HttpBackend {
    */
   asker?(): QueryAsker;
   readonly encoded: ConsumersApi;
-  /** The service for backlogs, searches and bulk jobs, if the server has one. */
+  /** The service for backlogs, searches and bulk tasks, if the server has one. */
   readonly monitors?: Pick<Monitors, "of"> | undefined;
   readonly webhooks?: Pick<Webhooks, "list" | "put" | "delete"> | undefined;
   /** Returns the Redis commands, which are loaded on first use. */
@@ -196,6 +196,8 @@ export interface Route<P = unknown, Q = unknown, B = unknown> {
   readonly path: string;
   /** The OpenAPI operationId, which is unique, in camelCase, and starts with a verb. */
   readonly name: string;
+  /** The current name, if the route has been renamed and is kept for existing clients. */
+  readonly aliasOf?: string;
   /**
    * The engine operation that the route runs. Omitted if the route concerns the server or checks
    * permissions itself.

@@ -97,6 +97,12 @@ const samples: Readonly<Record<string, Sample>> = {
   getRates: {},
   searchDeadLetters: {},
   listDeadLetterErrors: {},
+  startTask: { body: { action: "cancel", filter: { topic: "orders" }, limit: 1 }, status: 201 },
+  listTasks: {},
+  getTask: { path: { id: "1" } },
+  pauseTask: { path: { id: "1" } },
+  resumeTask: { path: { id: "1" } },
+  stopTask: { path: { id: "1" } },
   startJob: { body: { action: "cancel", filter: { topic: "orders" }, limit: 1 }, status: 201 },
   listJobs: {},
   getJob: { path: { id: "1" } },
@@ -220,7 +226,7 @@ async function backend({ hasWorkflows = false } = {}) {
   const answer = { status: 200, text: "", retryAfter: undefined };
   webhooks.start({ refusalOf: () => undefined, post: async () => answer });
   ends.push(() => webhooks.close());
-  await monitors.of("global").startJob({ action: "purge", filter: { topic: "orders" } });
+  await monitors.of("global").startTask({ action: "purge", filter: { topic: "orders" } });
   const commands = async () => loneCommands(engine);
   const shard = { shard: 0, isUp: true, slots: 1, plannedSlots: 2, topics: 0, followers: ["n2"] };
   const status = async () => ({ isMoving: true, drainedNodes: [], shards: [shard] });

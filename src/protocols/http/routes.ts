@@ -26,7 +26,7 @@ import { sessionRoutes } from "./routes/session-routes.ts";
 import { subscribeRoutes } from "./routes/subscribe-routes.ts";
 import { topicRoutes } from "./routes/topic-routes.ts";
 import { commandRoutes } from "./routes/command-routes.ts";
-import { jobRoutes } from "./routes/job-routes.ts";
+import { taskRoutes } from "./routes/task-routes.ts";
 import { limitRoutes } from "./routes/limit-routes.ts";
 import { monitorRoutes } from "./routes/monitor-routes.ts";
 import { shardRoutes } from "./routes/shard-routes.ts";
@@ -58,7 +58,7 @@ export const routes: readonly Route[] = [
   ...groupRoutes,
   ...monitorRoutes,
   ...webhookRoutes,
-  ...jobRoutes,
+  ...taskRoutes,
   ...activityRoutes,
   ...commandRoutes,
   ...keyRoutes,

@@ -1,4 +1,4 @@
-/** Lists and deletes keys across all shards, for the monitor and its bulk jobs. */
+/** Lists and deletes keys across all shards, for the monitor and its bulk tasks. */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { AllKeysApi, KeysPlace } from "../../engine/keys/all-keys-api.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
-test("the monitor lists keys on all shards, and its bulk job deletes them", async (t) => {
+test("the monitor lists keys on all shards, and its bulk task deletes them", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const many = Array.from({ length: 900 }, (_, n) => `a:${n}`);
   const keys = [...many, "b", "c:1", "c:2", "d", "e"];
@@ -17,7 +17,7 @@ test("the monitor lists keys on all shards, and its bulk job deletes them", asyn
   );
   const { before, behind } = await all.until(monitor.keys({ prefix: "cc" }));
   assert.deepEqual([before, behind], ["c:2", "d"]);
-  await all.until(monitor.startJob({ action: "delete-keys", filter: { prefix: "a:" } }));
+  await all.until(monitor.startTask({ action: "delete-keys", filter: { prefix: "a:" } }));
   await all.time.advance(2_000);
   assert.equal(await all.connect(2).call("DBSIZE"), "5");
 });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 import type { SearchPage, SearchQuery } from "../../engine/monitor/search-events.ts";
 
-test("dividing a topic does not change what the monitor shows, and bulk jobs cover all its shards", async (t) => {
+test("dividing a topic does not change what the monitor shows, and bulk tasks cover all its shards", async (t) => {
   const world = await TopicShards.start(t);
   const { events } = world;
   await world.done(events.configureTopic("t", { maxAttempts: 1, partitions: 4 }));
@@ -47,9 +47,9 @@ test("dividing a topic does not change what the monitor shows, and bulk jobs cov
     ["purge", 9],
     ["cancel", 27],
   ] as const) {
-    const { id } = await world.done(monitor.startJob({ action, filter: { topic: "t" } }));
+    const { id } = await world.done(monitor.startTask({ action, filter: { topic: "t" } }));
     await world.pass(100);
-    const job = await world.done(monitor.job(id));
-    assert.deepEqual([job.state, job.matched], ["done", matched]);
+    const task = await world.done(monitor.task(id));
+    assert.deepEqual([task.state, task.matched], ["done", matched]);
   }
 });

@@ -58,22 +58,22 @@ test("the monitor's results do not depend on the topics' shards", async (t) => {
   assert.equal((await world.done(monitor.topics(["b"])))[0]?.shard, 2);
 });
 
-test("jobs work on the topics of other shards, and their rates are recorded", async (t) => {
+test("tasks work on the topics of other shards, and their rates are recorded", async (t) => {
   const world = await filled(t);
   const { monitors } = world.all.engine(0);
   await world.move("a", 1);
   monitors.recordRates(1_000);
   const monitor = monitors.of("global");
   const start = (action: "cancel" | "purge", dryRun: boolean) => {
-    return world.done(monitor.startJob({ action, filter: { topic: "a" }, dryRun }));
+    return world.done(monitor.startTask({ action, filter: { topic: "a" }, dryRun }));
   };
-  const jobs = [
+  const tasks = [
     await start("cancel", true),
     await start("cancel", false),
     await start("purge", false),
   ];
   assert.deepEqual(
-    jobs.map(({ state, matched }) => `${state} ${matched}`),
+    tasks.map(({ state, matched }) => `${state} ${matched}`),
     ["done 5", "done 5", "done 3"],
   );
   assert.equal((await start("cancel", true)).matched, 0);
@@ -87,17 +87,17 @@ test("jobs work on the topics of other shards, and their rates are recorded", as
   assert.match(JSON.stringify(await world.done(sum)), /\b7\b/);
 });
 
-test("a job counts the events of a step whose reply was lost", async (t) => {
+test("a task counts the events of a step whose reply was lost", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   await world.publish("t", 700, { in: 1e7 });
   const { own } = world.all.engine(1).monitors;
   const step = own.step.bind(own);
-  own.step = (job) => step(job).finally(() => world.all.kill(1));
+  own.step = (task) => step(task).finally(() => world.all.kill(1));
   const monitor = world.all.engine(0).monitors.of("global");
-  const { id } = await world.done(monitor.startJob({ action: "cancel", filter: { topic: "t" } }));
+  const { id } = await world.done(monitor.startTask({ action: "cancel", filter: { topic: "t" } }));
   await world.all.restart(1);
   await world.rest(2_000);
-  const { state, matched } = await monitor.job(id);
+  const { state, matched } = await monitor.task(id);
   assert.deepEqual([state, matched], ["done", 700]);
 });

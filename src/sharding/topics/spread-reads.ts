@@ -11,7 +11,7 @@ import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import { answerBytes } from "../../models/events/topics/page-size.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { pageLimit } from "../../engine/common/page.ts";
-import type { JobRow } from "../../engine/monitor/job.ts";
+import type { BulkTaskRow } from "../../engine/monitor/bulk-task.ts";
 import { placeIn, tokenOf } from "../../engine/monitor/page-token.ts";
 import { mergeSchedulePages, RUN_SCHEDULES_MAX } from "../../engine/monitor/schedule-lists.ts";
 import { isCursor, mostFrequent } from "../../engine/monitor/search-dead-letters.ts";
@@ -36,7 +36,7 @@ import {
 import { mergePages } from "./merge-pages.ts";
 import { routedWatch } from "./routed-watch.ts";
 import type { StreamParts } from "./routed-subscription.ts";
-import { stepOnShard } from "./step-on-shard.ts";
+import { runTaskStepOnShard } from "./step-on-shard.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { byShard, shardOf, shardsOf } from "./topic-place.ts";
 
@@ -199,12 +199,12 @@ export class SpreadReads implements TopicReads, AwayReads {
     return routedWatch(this.#parts, topicId, watcher);
   }
 
-  step(job: JobRow) {
+  step(task: BulkTaskRow) {
     const { routes, model } = this.#parts;
-    const find = () => model.catalog.byId(job.topicId ?? 0);
-    if (find()?.isWhole !== false && job.parts === undefined) return undefined;
+    const find = () => model.catalog.byId(task.topicId ?? 0);
+    if (find()?.isWhole !== false && task.parts === undefined) return undefined;
     return routes.at(find, (topic) => {
-      return stepOnShard(job, topic, (shard, own) => this.#read(shard, "step", own));
+      return runTaskStepOnShard(task, topic, (shard, own) => this.#read(shard, "step", own));
     });
   }
 

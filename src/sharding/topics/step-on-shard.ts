@@ -1,24 +1,24 @@
-/** Runs one step of a bulk job. A job on a divided topic processes its shards one after another. */
-import type { JobStep } from "../../engine/monitor/job-step.ts";
-import type { JobRow } from "../../engine/monitor/job.ts";
+/** Runs one step of a bulk task. A task on a divided topic processes its shards in sequence. */
+import type { BulkTaskStep } from "../../engine/monitor/bulk-task-step.ts";
+import type { BulkTaskRow } from "../../engine/monitor/bulk-task.ts";
 import { shardsOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";
 
-type Step = Omit<JobStep, "change">;
+type Step = Omit<BulkTaskStep, "change">;
 
 const atStart = { events: undefined, letters: undefined } as const;
 
-export async function stepOnShard(
-  job: JobRow,
+export async function runTaskStepOnShard(
+  task: BulkTaskRow,
   topic: TopicPlace | undefined,
-  step: (shard: number, job: JobRow) => Promise<Step>,
+  step: (shard: number, task: BulkTaskRow) => Promise<Step>,
 ): Promise<Step> {
   const homes = topic?.homes;
-  // The job starts over if partitions have moved, because its cursor is then invalid. Events that
+  // The task starts over if partitions have moved, because its cursor is then invalid. Events that
   // it has already changed no longer match.
-  const counts = job.dryRun === true ? { scanned: 0, matched: 0, sample: [] } : {};
-  const anew = { ...job, ...atStart, ...counts, parts: homes && { homes, done: 0 } };
-  const own = String(job.parts?.homes) === String(homes) ? job : anew;
+  const counts = task.dryRun === true ? { scanned: 0, matched: 0, sample: [] } : {};
+  const anew = { ...task, ...atStart, ...counts, parts: homes && { homes, done: 0 } };
+  const own = String(task.parts?.homes) === String(homes) ? task : anew;
   const shards = shardsOf(topic);
   const done = own.parts?.done ?? 0;
   const { row, count } = await step(shards[done] as number, own);

@@ -40,19 +40,35 @@ test("a delayed retry is a task that can be paused and stopped", async (t) => {
   const { bury, output, ids } = await shellFixture(t);
   await bury("mail", { a: "no" });
   const started = await output("retry mail mailer in 1h rate 10/s --yes");
-  const [, id] = /^Job (\d+)\. Stop it with: cronosdb job stop \1\n$/.exec(started) ?? [];
-  assert.match(await output("jobs"), new RegExp(`^${id}\tretry\tmail\trunning\t0\t`));
+  const [, id] = /^Task (\d+)\. Stop it with: cronosdb task stop \1\n$/.exec(started) ?? [];
+  assert.match(await output("tasks"), new RegExp(`^${id}\tretry\tmail\trunning\t0\t`));
   for (const [verb, state] of [
     ["pause", "paused"],
     ["resume", "running"],
     ["stop", "stopped"],
   ]) {
     assert.equal(
-      await output(`job ${verb} ${id}`),
-      `Job ${id} is ${state}, and has changed 0 events\n`,
+      await output(`task ${verb} ${id}`),
+      `Task ${id} is ${state}, and has changed 0 events\n`,
     );
   }
-  assert.match(await output(`job ${id} --output table`), /stopped .* group mailer/);
+  assert.match(await output(`task ${id} --output table`), /stopped .* group mailer/);
   assert.equal(await output("retry mail --yes"), "Retried 1 dead letter\n");
   assert.deepEqual(await ids("dead"), []);
+});
+
+test("the former commands jobs and job reach the same tasks, and keep their field names", async (t) => {
+  const { bury, output } = await shellFixture(t);
+  await bury("mail", { a: "no" });
+  await output("retry mail in 1h --yes");
+  await output("job pause 1");
+  for (const [former, current] of [
+    ["jobs", "tasks"],
+    ["job 1", "task 1"],
+  ]) {
+    const csv = await output(`${current} --output csv`);
+    assert.match(csv, /^task,action,topic,state,changed,started,user\n1,retry,mail,paused,/);
+    assert.equal(await output(`${former} --output csv`), csv.replace("task", "job"));
+    assert.equal(await output(`${former} --json`), await output(`${current} --json`));
+  }
 });

@@ -3,16 +3,16 @@
  * events, the user confirms that number, and a task on the server applies the change. The task
  * continues if the shell exits.
  */
-import type { JobAnswer } from "../answers.ts";
+import type { TaskResponse } from "../answers.ts";
 import type { Arguments, WordAction } from "../arguments.ts";
 import { printOutcome, textIf } from "../columns.ts";
 import { Refusal, wrongUse } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
 import { counted, countText, momentText, spanText, timeText } from "../people-text.ts";
 import { Run } from "../session.ts";
 import { polled } from "../waiting.ts";
 import { filterOf } from "./filter.ts";
 import type { Filter } from "./filter.ts";
+import { tasksPath } from "./tasks.ts";
 
 const STOP_MS_MAX = 2000;
 const IDS_SHOWN = 3;
@@ -24,10 +24,10 @@ const wording = {
   move: { noun: "event", will: "will be moved", did: "Moved" },
 } as const;
 
-type JobAction = keyof typeof wording;
+type TaskAction = keyof typeof wording;
 
-interface JobRequest {
-  readonly action: JobAction;
+interface TaskRequest {
+  readonly action: TaskAction;
   readonly filter: Filter;
   readonly at: number | undefined;
   readonly delayMs: number | undefined;
@@ -41,7 +41,7 @@ export const purge: WordAction = (run, given) => change(run, given, "purge");
 export const cancel: WordAction = (run, given) => change(run, given, "cancel");
 export const move: WordAction = (run, given) => change(run, given, "move");
 
-async function change(run: Run, given: Arguments, action: JobAction): Promise<void> {
+async function change(run: Run, given: Arguments, action: TaskAction): Promise<void> {
   let request = requestOf(given, action);
   if (given.has("count") || !run.isSure) {
     const count = await dryRun(run, request);
@@ -52,23 +52,23 @@ async function change(run: Run, given: Arguments, action: JobAction): Promise<vo
     await run.confirm(proposalOf(run, request, count));
     request = heldTo(request, count);
   }
-  const started = await run.post<JobAnswer>(apiPath`jobs`, request);
-  const stop = `${run.session.wordPrefix}job stop ${started.id}`;
+  const started = await run.post<TaskResponse>(tasksPath, request);
+  const stop = `${run.session.wordPrefix}task stop ${started.id}`;
   const isLater = action !== "move" && (request.at ?? request.delayMs) !== undefined;
   if (started.state === "running" && (isLater || request.perSecond !== undefined)) {
-    return printOutcome(run, started, `Job ${started.id}. Stop it with: ${stop}`);
+    return printOutcome(run, started, `Task ${started.id}. Stop it with: ${stop}`);
   }
-  const job = await ended(run, started).catch((error: unknown) => {
-    run.screen.note(`Job ${started.id} is still running. Stop it with: ${stop}`);
+  const task = await ended(run, started).catch((error: unknown) => {
+    run.screen.note(`Task ${started.id} is still running. Stop it with: ${stop}`);
     throw error;
   });
   const { noun, did } = wording[action];
-  const to = action === "move" ? textIf(job.at, (at) => ` to ${momentText(at, run.zone)}`) : "";
-  await printOutcome(run, job, `${did} ${counted(job.matched, noun)}${to}`);
-  checkDone(job);
+  const to = action === "move" ? textIf(task.at, (at) => ` to ${momentText(at, run.zone)}`) : "";
+  await printOutcome(run, task, `${did} ${counted(task.matched, noun)}${to}`);
+  checkDone(task);
 }
 
-function requestOf(given: Arguments, action: JobAction): JobRequest {
+function requestOf(given: Arguments, action: TaskAction): TaskRequest {
   const filter = filterOf(given);
   const at = given.number("at");
   const delayMs = given.number("in");
@@ -90,31 +90,31 @@ function requestOf(given: Arguments, action: JobAction): JobRequest {
   return { action, filter, at, delayMs, perSecond, limit };
 }
 
-async function dryRun(run: Run, request: JobRequest): Promise<JobAnswer> {
+async function dryRun(run: Run, request: TaskRequest): Promise<TaskResponse> {
   const { action, filter, limit } = request;
   // For other actions the time is the task's start time, which must not delay the dry run.
   const time = action === "move" ? { at: request.at, delayMs: request.delayMs } : {};
   const body = { action, filter, limit, ...time, dryRun: true };
-  const started = await run.post<JobAnswer>(apiPath`jobs`, body);
-  const job = await ended(run, started).catch(async (error: unknown) => {
+  const started = await run.post<TaskResponse>(tasksPath, body);
+  const task = await ended(run, started).catch(async (error: unknown) => {
     // Stop the dry run, whose count is no longer needed. If that fails too, it finishes on its own.
     const after = new Run(run.session, AbortSignal.timeout(STOP_MS_MAX));
-    await after.post(apiPath`jobs/${started.id}/stop`).catch(() => {});
+    await after.post(`${tasksPath}/${started.id}/stop`).catch(() => {});
     throw error;
   });
-  checkDone(job);
-  return job;
+  checkDone(task);
+  return task;
 }
 
 /**
  * Restricts the request to the events that the user confirmed, excluding those that arrived after
  * the count.
  */
-function heldTo(request: JobRequest, { createdAt, matched }: JobAnswer): JobRequest {
+function heldTo(request: TaskRequest, { createdAt, matched }: TaskResponse): TaskRequest {
   return { ...request, asOf: createdAt, limit: matched };
 }
 
-function proposalOf({ zone }: Run, request: JobRequest, count: JobAnswer): string {
+function proposalOf({ zone }: Run, request: TaskRequest, count: TaskResponse): string {
   const { action, delayMs, perSecond } = request;
   const { noun, will } = wording[action];
   const at = delayMs === undefined ? request.at : Date.now() + delayMs;
@@ -128,14 +128,14 @@ function proposalOf({ zone }: Run, request: JobRequest, count: JobAnswer): strin
   return `${counted(count.matched, noun)}${idsText(count)} ${will}${when}${takes}.`;
 }
 
-function idsText({ sample, matched }: JobAnswer): string {
+function idsText({ sample, matched }: TaskResponse): string {
   const ids = sample.slice(0, IDS_SHOWN);
   return ids.length === 0 ? "" : ` (${ids.join(", ")}${matched > ids.length ? ", …" : ""})`;
 }
 
-function ended(run: Run, started: JobAnswer): Promise<JobAnswer> {
+function ended(run: Run, started: TaskResponse): Promise<TaskResponse> {
   if (started.state !== "running") return Promise.resolve(started);
-  const ask = (): Promise<JobAnswer> => run.get(apiPath`jobs/${started.id}`);
+  const ask = (): Promise<TaskResponse> => run.get(`${tasksPath}/${started.id}`);
   return polled(run, ask, ({ state, matched, scanned }) => {
     return state === "running"
       ? `${countText(matched)} of ${countText(scanned)} so far`
@@ -143,9 +143,9 @@ function ended(run: Run, started: JobAnswer): Promise<JobAnswer> {
   });
 }
 
-function checkDone({ id, state, error }: JobAnswer): void {
+function checkDone({ id, state, error }: TaskResponse): void {
   if (state === "done") return;
   throw new Refusal(
-    error === undefined ? `Job ${id} is ${state}` : `Job ${id} has failed: ${error}`,
+    error === undefined ? `Task ${id} is ${state}` : `Task ${id} has failed: ${error}`,
   );
 }

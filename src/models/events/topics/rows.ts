@@ -26,7 +26,7 @@
  *   19 rate            topic id, group id, key text                         rate-window.ts
  *   20 dead time       topic id, group id, died u48, partition, offset      dead-index.ts
  *   21 note            topic id, generation u48, id text, time u48, u16     JSON (note-rows.ts)
- *   22 job             job id u32                                           JSON (job.ts)
+ *   22 task            task id u32                                          JSON (bulk-task.ts)
  *   23 webhook         topic id, group text                                 JSON (webhook.ts)
  *   24 past runs       topic id, name text, number u32                      notes (past-runs.ts)
  *   25 finish times    topic id, partition, first offset u48                finish-times.ts
@@ -40,7 +40,7 @@
  *   33 postponed key   topic id, group id, key text                         postponed-keys.ts
  *   34 outbox          number u48                                           JSON (outbox.ts)
  *   35 decided step    transaction id text, index u32                       decided-changes.ts
- *   36 job progress    topic id, job id u32                                 JSON (job-progress.ts)
+ *   36 task progress   topic id, task id u32                                JSON
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -94,7 +94,7 @@ const parkedKind = kind(18);
 const ratePrefix = kind(19);
 const deadTimePrefix = kind(20);
 export const notePrefix = kind(21);
-export const jobPrefix: Key = kind(22);
+export const bulkTaskPrefix: Key = kind(22);
 export const webhookPrefix: Key = kind(23);
 const pastRunsKind = kind(24);
 const finishTimesKind = kind(25);
@@ -108,7 +108,7 @@ const blockerKind = kind(32);
 const postponedKeyKind = kind(33);
 export const outboxPrefix: Key = kind(34);
 export const decidedStepPrefix: Key = kind(35);
-export const jobProgressPrefix: Key = kind(36);
+export const bulkTaskProgressPrefix: Key = kind(36);
 
 /** The row kinds whose keys continue with the topic id. Deleting a topic deletes these rows. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -137,7 +137,7 @@ export const perTopicPrefixes: readonly Key[] = [
   batchChildPrefix,
   blockerKind,
   postponedKeyKind,
-  jobProgressPrefix,
+  bulkTaskProgressPrefix,
 ];
 
 /** The row kinds that belong to a partition, each with the position of its number in the key. */

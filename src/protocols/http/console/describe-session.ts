@@ -35,7 +35,7 @@ export const Session = object(
     may: array(string(), {
       description:
         "The operationIds that are allowed in the namespace for at least some topic or bucket; " +
-        "payloads if those are shown; startJob:cancel and so on for the actions of jobs",
+        "payloads if those are shown; startTask:cancel and so on for the actions of tasks",
     }),
     commands: array(string(), {
       description:

@@ -17,7 +17,7 @@ import { deleteKeysRequest, listKeysRequest } from "../../../engine/operations/k
 import type { Operation } from "../../../engine/operations/operation.ts";
 import { showsPayloads } from "../../../engine/operations/payload-rights.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import { operationOf } from "../../../engine/monitor/job.ts";
+import { operationOfTaskAction } from "../../../engine/monitor/bulk-task.ts";
 import { isChanging } from "../route.ts";
 import type { Route } from "../route.ts";
 import { exampleWorkflowTopics, workflowNeeds } from "../workflows/workflow-needs.ts";
@@ -111,12 +111,12 @@ function onWorkflow(action: WorkflowAction): Need {
 const listing: Need = ({ allows, namespace }) => allows(listKeysRequest(namespace));
 const deleting: Need = ({ allows, name, namespace }) => allows(deleteKeysRequest(name, namespace));
 
-const jobs = [
-  ...Object.entries(operationOf).map(([action, operation]) => {
+const tasks = [
+  ...Object.entries(operationOfTaskAction).map(([action, operation]) => {
     const needs = [eventOperations[operation], eventOperations.replay].map(onTopic);
-    return [`startJob:${action}`, all(...needs)] as const;
+    return [`startTask:${action} startJob:${action}`, all(...needs)] as const;
   }),
-  ["startJob:delete-keys", all(listing, deleting)] as const,
+  ["startTask:delete-keys startJob:delete-keys", all(listing, deleting)] as const,
 ];
 
 /** Requires that at least one operation shows payloads to the user. */
@@ -135,12 +135,15 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["getSession createSession deleteSession getOpenApi", nothing],
   ["getHealth getLiveness getReadiness getMetrics", nothing],
   ["payloads", payloads],
-  ["listJobs getJob", any(listed(eventOperations.replay), listing)],
+  ["listTasks getTask listJobs getJob", any(listed(eventOperations.replay), listing)],
   ["listKeys", listing],
   ["listQueries", ({ isKnownToSeries }) => isKnownToSeries],
   ["putWebhook", all(onTopic(eventOperations.createGroup), consuming)],
-  ...jobs,
-  ["startJob pauseJob resumeJob stopJob", any(...jobs.map(([, need]) => need))],
+  ...tasks,
+  [
+    "startTask pauseTask resumeTask stopTask startJob pauseJob resumeJob stopJob",
+    any(...tasks.map(([, need]) => need)),
+  ],
   ["listWorkflowRuns getWorkflowRun", onWorkflow("read")],
   ["startWorkflowRun", onWorkflow("start")],
   ["signalWorkflowRun", onWorkflow("signal")],
@@ -166,7 +169,7 @@ export const routeNeeds: ReadonlyMap<string, Need> = new Map(
 );
 
 /**
- * Returns the names of the routes and sub-actions (such as startJob:cancel) that the user may call
+ * Returns the names of the routes and sub-actions (such as startTask:cancel) that the user may call
  * for at least one topic or bucket.
  */
 export function allowedOperations(asker: Asker, routes: readonly Route[]): readonly string[] {

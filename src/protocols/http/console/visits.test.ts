@@ -117,7 +117,7 @@ test("--console read-only blocks writes from web pages but not from other client
     const { readOnly, series, may, commands } = (await page.ask("GET /session")).json();
     assert.deepEqual([readOnly, series], [true, "read"]);
     assert.match(String(may), /payloads.*listTopics/);
-    assert.doesNotMatch(String(may), /publish|Job:|stop|delete(?!Session)|revoke|reload/);
+    assert.doesNotMatch(String(may), /publish|Task:|Job:|stop|delete(?!Session)|revoke|reload/);
     assert.match(String(commands), /,acl\|list,.*,get,/);
     assert.doesNotMatch(String(commands), /set,|setuser|kill|flush|publish/);
   }

@@ -2,7 +2,7 @@
 import { invalid } from "../../../base/invalid-argument.ts";
 import type { EventState } from "../../../engine/events/events-api.ts";
 import type { EventFilter } from "../../../engine/monitor/filter.ts";
-import { unfinishedStates } from "../../../engine/monitor/job.ts";
+import { unfinishedStates } from "../../../engine/monitor/bulk-task.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
 import { eventId, time, toMs } from "../event-json.ts";
 import { integer, optional, record, string } from "../schema.ts";

@@ -1,10 +1,10 @@
 /**
- * A bulk job changes many events or keys in the background, optionally at a limited rate.
+ * A bulk task changes many events or keys in the background, optionally at a limited rate.
  *
  *   running ⇄ paused
  *      └──▶ done | stopped | failed
  *
- * The job is stored as JSON, in the same transactions that do its work. So it resumes after a
+ * The task is stored as JSON, in the same transactions that do its work. So it resumes after a
  * restart or failover, and never changes an event twice.
  */
 import { invalid } from "../../base/invalid-argument.ts";
@@ -15,29 +15,31 @@ import type { ScanCursor } from "../../models/events/monitor/event-scan.ts";
 import type { EventsApi, EventState } from "../events/events-api.ts";
 import type { EventFilter } from "./filter.ts";
 
-export const jobActions = ["cancel", "move", "retry", "purge", "delete-keys"] as const;
-export type JobAction = (typeof jobActions)[number];
+export const bulkTaskActions = ["cancel", "move", "retry", "purge", "delete-keys"] as const;
+export type BulkTaskAction = (typeof bulkTaskActions)[number];
 
-export const jobStates = ["running", "paused", "done", "stopped", "failed"] as const;
-export type JobState = (typeof jobStates)[number];
+export const bulkTaskStates = ["running", "paused", "done", "stopped", "failed"] as const;
+export type BulkTaskState = (typeof bulkTaskStates)[number];
 
 export const unfinishedStates: readonly EventState[] = ["pending", "ready", "retrying", "running"];
 
 /** Maps each action on events to the operation whose permissions it requires. */
-export const operationOf: Readonly<Record<Exclude<JobAction, "delete-keys">, keyof EventsApi>> = {
+export const operationOfTaskAction: Readonly<
+  Record<Exclude<BulkTaskAction, "delete-keys">, keyof EventsApi>
+> = {
   cancel: "cancel",
   move: "reschedule",
   retry: "redriveDeadLetters",
   purge: "purgeDeadLetters",
 };
 
-export interface JobRequest {
-  readonly action: JobAction;
+export interface BulkTaskRequest {
+  readonly action: BulkTaskAction;
   /** The filter must name a topic, except for `delete-keys`, which takes only a prefix. */
   readonly filter: EventFilter;
-  /** If true, the job counts matches without changing anything. */
+  /** If true, the task counts matches without changing anything. */
   readonly dryRun?: boolean | undefined;
-  /** The new due time for `move`. For other actions, the time at which the job starts. */
+  /** The new due time for `move`. For other actions, the time at which the task starts. */
   readonly at?: number | undefined;
   readonly perSecond?: number | undefined;
   /** The maximum number of events to change. */
@@ -46,10 +48,10 @@ export interface JobRequest {
   readonly asOf?: number | undefined;
 }
 
-export interface Job extends JobRequest {
+export interface BulkTask extends BulkTaskRequest {
   readonly id: number;
-  readonly state: JobState;
-  /** The name of the user who started the job. */
+  readonly state: BulkTaskState;
+  /** The name of the user who started the task. */
   readonly user: string;
   /** The creation time, in shard time. Events published or dead-lettered later are not changed. */
   readonly createdAt: number;
@@ -59,44 +61,44 @@ export interface Job extends JobRequest {
   readonly matched: number;
   /** The ids of the first few matches. */
   readonly sample: readonly string[];
-  /** The error message, if the job has failed. */
+  /** The error message, if the task has failed. */
   readonly error?: string | undefined;
 }
 
-export interface JobRow extends Job {
+export interface BulkTaskRow extends BulkTask {
   readonly namespaceId: number;
-  /** The id of the job's topic. It is absent for a job on keys. */
+  /** The id of the task's topic. It is absent for a task on keys. */
   readonly topicId?: number | undefined;
   readonly keys?: Key | undefined;
   readonly events?: ScanCursor | undefined;
   readonly letters?: DeadCursor | undefined;
   /**
-   * For a divided topic, its partitions' shards when the job began, and how many shards are
+   * For a divided topic, its partitions' shards when the task began, and how many shards are
    * finished.
    */
   readonly parts?: { readonly homes: readonly number[]; readonly done: number } | undefined;
 }
 
-export function isOver({ state }: Job): boolean {
+export function isTaskFinished({ state }: BulkTask): boolean {
   return state !== "running" && state !== "paused";
 }
 
-export function isOfDeadLetters({ action }: JobRequest): boolean {
+export function isDeadLetterTask({ action }: BulkTaskRequest): boolean {
   return action === "retry" || action === "purge";
 }
 
 /** Throws INVALID_ARGUMENT for a filter that does not suit the action. */
-export function checkJob(request: JobRequest): void {
+export function checkBulkTaskRequest(request: BulkTaskRequest): void {
   const { action, filter, at } = request;
   if (action === "delete-keys") return checkKeysFilter(filter);
   if (filter.topic === undefined) throw invalid("filter.topic", undefined, "the name of a topic");
-  const allowed = isOfDeadLetters(request) ? ["dead"] : unfinishedStates;
+  const allowed = isDeadLetterTask(request) ? ["dead"] : unfinishedStates;
   const wrong = filter.states?.find((state) => !allowed.includes(state));
   if (wrong !== undefined) {
     throw invalid("filter.state", wrong, `${allowed.join(", ")}, for the action ${action}`);
   }
   const ofLetters = (["error", "pattern"] as const).find((name) => filter[name] !== undefined);
-  if (ofLetters !== undefined && !isOfDeadLetters(request)) {
+  if (ofLetters !== undefined && !isDeadLetterTask(request)) {
     throw invalid(`filter.${ofLetters}`, filter[ofLetters], "none, except for retry and purge");
   }
   if (action === "move" && at === undefined) throw invalid("at", at, "the new time, for move");

@@ -1,4 +1,4 @@
-/** Plans one step of a bulk job: finds the next events or keys and returns the change to apply. */
+/** Plans one step of a bulk task: finds the next events or keys and returns the change to apply. */
 import { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -20,9 +20,9 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { binary } from "../auth/binary.ts";
 import type { MonitorParts } from "./budget.ts";
 import { deadScan, eventScan, groupsOf, requireIndexed } from "./filter.ts";
-import { withProgress } from "./job-progress.ts";
-import { isOfDeadLetters, unfinishedStates } from "./job.ts";
-import type { JobRow } from "./job.ts";
+import { withStoredProgress } from "./bulk-task-progress.ts";
+import { isDeadLetterTask, unfinishedStates } from "./bulk-task.ts";
+import type { BulkTaskRow } from "./bulk-task.ts";
 import type { AllKeysApi } from "../keys/all-keys-api.ts";
 
 /**
@@ -30,63 +30,71 @@ import type { AllKeysApi } from "../keys/all-keys-api.ts";
  */
 const STEP_EVENTS = 500;
 const STEP_BYTES = 256 * 1024;
-/** The step frequency of a rate-limited job. */
+/** The step frequency of a rate-limited task. */
 const STEPS_PER_SECOND = 10;
 const SAMPLE_IDS = 10;
 const SAMPLE_KEY_BYTES = 500;
 
-export interface StepParts extends MonitorParts {
+export interface BulkTaskStepParts extends MonitorParts {
   /** Returns a namespace's key context, or undefined if the namespace was removed. */
   readonly keysOf: (namespaceId: number) => KeyContext | undefined;
   readonly namespaceName: (namespaceId: number) => string | undefined;
 }
 
-export interface JobStep {
-  /** The job after the step. */
-  readonly row: JobRow;
+export interface BulkTaskStep {
+  /** The task after the step. */
+  readonly row: BulkTaskRow;
   readonly count: number;
   /** Applies the step. It must run in the same event-loop tick in which the step was planned. */
   change(tx: Transaction): void;
 }
 
-/** Plans the job's next step. Throws NOT_FOUND if its namespace, topic or group was deleted. */
-export function nextStep(parts: StepParts, known: JobRow): JobStep {
-  const job = withProgress(parts.shard.tip, known);
-  const taken = new Taken(job);
-  return stepTo(parts, { job, taken }, stepOf(parts, { job, taken }));
+/** Plans the task's next step. Throws NOT_FOUND if its namespace, topic or group was deleted. */
+export function nextTaskStep(parts: BulkTaskStepParts, known: BulkTaskRow): BulkTaskStep {
+  const task = withStoredProgress(parts.shard.tip, known);
+  const batch = new StepBatch(task);
+  return stepTo(parts, { task, batch }, stepOf(parts, { task, batch }));
 }
 
 /** Runs one step of a key deletion across shards. The keys are already deleted when it resolves. */
-export async function spreadStep(parts: StepParts, job: JobRow, all: AllKeysApi): Promise<JobStep> {
-  const namespace = parts.namespaceName(job.namespaceId);
+export async function crossShardKeysStep(
+  parts: BulkTaskStepParts,
+  task: BulkTaskRow,
+  all: AllKeysApi,
+): Promise<BulkTaskStep> {
+  const namespace = parts.namespaceName(task.namespaceId);
   if (namespace === undefined) throw namespaceRemoved();
-  const taken = new Taken(job);
+  const batch = new StepBatch(task);
   const found: Key[] = [];
-  const place = { namespace, prefix: binary(job.filter.prefix ?? "") };
-  const take = taker(taken, found);
-  const { scanned, next } = await all.slice(place, { from: job.keys ?? "", take });
-  if (job.dryRun !== true && found.length > 0) await all.delete(namespace, found);
+  const place = { namespace, prefix: binary(task.filter.prefix ?? "") };
+  const take = taker(batch, found);
+  const { scanned, next } = await all.slice(place, { from: task.keys ?? "", take });
+  if (task.dryRun !== true && found.length > 0) await all.delete(namespace, found);
   const stepped = { scanned, isOver: next === undefined, cursor: { keys: next }, change: () => {} };
-  return stepTo(parts, { job, taken }, stepped);
+  return stepTo(parts, { task, batch }, stepped);
 }
 
-function stepTo(parts: StepParts, { job, taken }: Stepping, stepped: Stepped): JobStep {
+function stepTo(
+  parts: BulkTaskStepParts,
+  { task, batch }: Stepping,
+  stepped: Stepped,
+): BulkTaskStep {
   const { scanned, isOver, cursor, change } = stepped;
-  const matched = job.matched + taken.count;
-  const isDone = isOver || matched >= (job.limit ?? Infinity);
-  const row: JobRow = {
-    ...job,
+  const matched = task.matched + batch.count;
+  const isDone = isOver || matched >= (task.limit ?? Infinity);
+  const row: BulkTaskRow = {
+    ...task,
     ...cursor,
     ...(isDone && { state: "done", endedAt: parts.clock.now() }),
-    scanned: job.scanned + scanned,
+    scanned: task.scanned + scanned,
     matched,
-    sample: taken.sample,
+    sample: batch.sample,
   };
-  return { row, count: taken.count, change };
+  return { row, count: batch.count, change };
 }
 
 /** Counts the items of a step and refuses more once the step is full. */
-class Taken {
+class StepBatch {
   count = 0;
   readonly sample: string[];
   readonly #countMax: number;
@@ -95,7 +103,7 @@ class Taken {
   readonly #holders = new Set<object>();
   #bytes = 0;
 
-  constructor({ dryRun, perSecond = Infinity, limit = Infinity, matched, sample }: JobRow) {
+  constructor({ dryRun, perSecond = Infinity, limit = Infinity, matched, sample }: BulkTaskRow) {
     const paced = Math.min(STEP_EVENTS, Math.ceil(perSecond / STEPS_PER_SECOND));
     this.#countMax = Math.min(limit - matched, dryRun === true ? Infinity : paced);
     this.#bytesMax = dryRun === true ? Infinity : STEP_BYTES;
@@ -122,34 +130,34 @@ class Taken {
 }
 
 interface Stepping {
-  readonly job: JobRow;
-  readonly taken: Taken;
+  readonly task: BulkTaskRow;
+  readonly batch: StepBatch;
 }
 
-interface Stepped extends Pick<JobStep, "change"> {
+interface Stepped extends Pick<BulkTaskStep, "change"> {
   readonly scanned: number;
   readonly isOver: boolean;
-  readonly cursor: Pick<JobRow, "events" | "letters" | "keys">;
+  readonly cursor: Pick<BulkTaskRow, "events" | "letters" | "keys">;
 }
 
-function stepOf(parts: StepParts, stepping: Stepping): Stepped {
-  const { job } = stepping;
-  if (job.topicId === undefined) return keysStep(parts, stepping);
-  const topic = parts.model.catalog.byId(job.topicId);
+function stepOf(parts: BulkTaskStepParts, stepping: Stepping): Stepped {
+  const { task } = stepping;
+  if (task.topicId === undefined) return keysStep(parts, stepping);
+  const topic = parts.model.catalog.byId(task.topicId);
   if (topic === undefined) {
-    throw new CronosError("NOT_FOUND", `Topic ${job.filter.topic} was deleted`);
+    throw new CronosError("NOT_FOUND", `Topic ${task.filter.topic} was deleted`);
   }
   if (topic.away !== undefined) throw movedAway(topic.name);
-  return (isOfDeadLetters(job) ? lettersStep : eventsStep)(parts, topic, stepping);
+  return (isDeadLetterTask(task) ? lettersStep : eventsStep)(parts, topic, stepping);
 }
 
-function keysStep({ shard, keysOf }: StepParts, { job, taken }: Stepping): Stepped {
-  const keys = keysOf(job.namespaceId);
+function keysStep({ shard, keysOf }: BulkTaskStepParts, { task, batch }: Stepping): Stepped {
+  const keys = keysOf(task.namespaceId);
   if (keys === undefined) throw namespaceRemoved();
   const found: Key[] = [];
-  const take = taker(taken, found);
-  const scan = { ...keys, prefix: binary(job.filter.prefix ?? "") };
-  const { scanned, next } = scanKeySlice(shard.tip, scan, { from: job.keys ?? "", take });
+  const take = taker(batch, found);
+  const scan = { ...keys, prefix: binary(task.filter.prefix ?? "") };
+  const { scanned, next } = scanKeySlice(shard.tip, scan, { from: task.keys ?? "", take });
   const change = (tx: Transaction): void => {
     tx.useReserve();
     for (const key of found) deleteKey(tx, keys, key);
@@ -157,36 +165,36 @@ function keysStep({ shard, keysOf }: StepParts, { job, taken }: Stepping): Stepp
   return { scanned, isOver: next === undefined, cursor: { keys: next }, change };
 }
 
-function taker(taken: Taken, found: Key[]): (listed: ListedKey) => Taking {
-  return ({ key }) => (taken.addKey(key) && found.push(key) > 0 ? "taken" : "stop");
+function taker(batch: StepBatch, found: Key[]): (listed: ListedKey) => Taking {
+  return ({ key }) => (batch.addKey(key) && found.push(key) > 0 ? "taken" : "stop");
 }
 
 function namespaceRemoved(): CronosError {
-  return new CronosError("NOT_FOUND", "The job's namespace was removed");
+  return new CronosError("NOT_FOUND", "The task's namespace was removed");
 }
 
-/** Returns the job's cutoff time. Events published or dead-lettered after it are not changed. */
-function newestOf({ createdAt, asOf = Infinity }: JobRow): number {
+/** Returns the task's cutoff time. Events published or dead-lettered after it are not changed. */
+function cutoffOf({ createdAt, asOf = Infinity }: BulkTaskRow): number {
   return Math.min(createdAt, asOf);
 }
 
 function eventsStep(
   { shard, model }: MonitorParts,
   topic: Topic,
-  { job, taken }: Stepping,
+  { task, batch }: Stepping,
 ): Stepped {
-  const { action, filter, at = 0, events: cursor = [0] } = job;
-  const newest = newestOf(job);
+  const { action, filter, at = 0, events: cursor = [0] } = task;
+  const newest = cutoffOf(task);
   const states = filter.states ?? unfinishedStates;
   const scan = eventScan(model, topic, { ...filter, states, order: "life" });
   if (scan === undefined) throw new CronosError("NOT_FOUND", `Group ${filter.group} was deleted`);
   const places: Place[] = [];
   const take = ({ event }: Found): boolean => {
     const { bytes, start, end } = event;
-    // The scan may encounter an event again after this job has rescheduled it.
+    // The scan may encounter an event again after this task has rescheduled it.
     const isThere = action === "move" && scheduleTime(bytes, start, end) === at;
     if (isThere || event.createdAt > newest) return true;
-    if (!taken.add(bytes.subarray(start, end), bytes)) return false;
+    if (!batch.add(bytes.subarray(start, end), bytes)) return false;
     places.push(event);
     return true;
   };
@@ -207,16 +215,16 @@ function eventsStep(
   return { scanned, isOver: next === undefined, cursor: { events: next }, change };
 }
 
-function lettersStep(parts: MonitorParts, topic: Topic, { job, taken }: Stepping): Stepped {
+function lettersStep(parts: MonitorParts, topic: Topic, { task, batch }: Stepping): Stepped {
   const { shard, model, clock } = parts;
-  const { action, filter, letters: cursor } = job;
+  const { action, filter, letters: cursor } = task;
   const groups = groupsOf(model, [topic], filter);
   requireIndexed(groups);
-  const to = Math.min(filter.to ?? Infinity, newestOf(job) + 1);
+  const to = Math.min(filter.to ?? Infinity, cutoffOf(task) + 1);
   const letters: FoundLetter[] = [];
   const take = (letter: FoundLetter): boolean => {
     const { event } = letter.failed;
-    return taken.add(event, event) && letters.push(letter) > 0;
+    return batch.add(event, event) && letters.push(letter) > 0;
   };
   const slice = scanDeadSlice(shard.tip, deadScan(groups, { ...filter, to }, false), {
     cursor,

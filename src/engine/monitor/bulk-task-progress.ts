@@ -1,27 +1,27 @@
 /**
- * Stores a bulk job's progress on the topic's shard; the job's own row is on the meta shard.
+ * Stores a bulk task's progress on the topic's shard; the task's own row is on the meta shard.
  * Progress is written in the transaction that changes the events, so a lost response loses no
  * counts.
  */
 import { keyU32 } from "../../base/key.ts";
 import {
-  jobProgressPrefix,
+  bulkTaskProgressPrefix,
   jsonValue,
   prefixEnd,
   readJson,
 } from "../../models/events/topics/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { JobRow } from "./job.ts";
+import type { BulkTaskRow } from "./bulk-task.ts";
 
 /** The maximum number of progress rows per topic. A row is only needed if a response was lost. */
 const ROWS_MAX = 128;
 
-type Progress = Pick<JobRow, "scanned" | "matched" | "sample" | "createdAt">;
+type Progress = Pick<BulkTaskRow, "scanned" | "matched" | "sample" | "createdAt">;
 
-export function storeProgress(tx: Transaction, job: JobRow): void {
-  const { topicId = 0, id, scanned, matched, sample, createdAt } = job;
-  const prefix = jobProgressPrefix + keyU32(topicId);
+export function storeTaskProgress(tx: Transaction, task: BulkTaskRow): void {
+  const { topicId = 0, id, scanned, matched, sample, createdAt } = task;
+  const prefix = bulkTaskProgressPrefix + keyU32(topicId);
   const value = jsonValue({ scanned, matched, sample, createdAt } satisfies Progress);
   if (tx.get(prefix + keyU32(id)) === undefined) {
     const rows = [...tx.range(prefix, prefixEnd(prefix))];
@@ -32,12 +32,12 @@ export function storeProgress(tx: Transaction, job: JobRow): void {
 }
 
 /**
- * Returns the job with the locally stored counts, if they are newer. The cursor need not advance,
+ * Returns the task with the locally stored counts, if they are newer. The cursor need not advance,
  * because changed events no longer match.
  */
-export function withProgress(view: ReadView, job: JobRow): JobRow {
-  const row = view.get(jobProgressPrefix + keyU32(job.topicId ?? 0) + keyU32(job.id));
+export function withStoredProgress(view: ReadView, task: BulkTaskRow): BulkTaskRow {
+  const row = view.get(bulkTaskProgressPrefix + keyU32(task.topicId ?? 0) + keyU32(task.id));
   const stored = row && readJson<Progress>(row);
-  const isAhead = stored?.createdAt === job.createdAt && stored.matched > job.matched;
-  return isAhead ? { ...job, ...stored } : job;
+  const isAhead = stored?.createdAt === task.createdAt && stored.matched > task.matched;
+  return isAhead ? { ...task, ...stored } : task;
 }

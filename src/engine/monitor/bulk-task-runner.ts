@@ -1,46 +1,46 @@
-/** Stores and runs a database's bulk jobs (job.ts). Dry runs are kept only in memory. */
+/** Stores and runs a database's bulk tasks (bulk-task.ts). Dry runs are kept only in memory. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyU32 } from "../../base/key.ts";
-import { jobPrefix, jsonValue, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
+import { bulkTaskPrefix, jsonValue, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { within } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { isOver } from "./job.ts";
-import type { JobRequest, JobRow, JobState } from "./job.ts";
-import { nextStep, spreadStep } from "./job-step.ts";
-import type { StepParts } from "./job-step.ts";
+import { isTaskFinished } from "./bulk-task.ts";
+import type { BulkTaskRequest, BulkTaskRow, BulkTaskState } from "./bulk-task.ts";
+import { nextTaskStep, crossShardKeysStep } from "./bulk-task-step.ts";
+import type { BulkTaskStepParts } from "./bulk-task-step.ts";
 import type { AwayReads } from "./topic-reads.ts";
 
-/** These limits apply separately to real jobs and to dry runs. */
-const OPEN_JOBS_MAX = 32;
-const ENDED_JOBS_MAX = 100;
+/** These limits apply separately to real tasks and to dry runs. */
+const OPEN_TASKS_MAX = 32;
+const ENDED_TASKS_MAX = 100;
 /** The retry delay while the database is not accepting writes. */
 const RETRY_MS = 1000;
 
-export interface JobsParts extends StepParts {
+export interface BulkTaskRunnerParts extends BulkTaskStepParts {
   readonly metrics: EngineMetrics;
-  /** Runs a step on the shard that has the job's topic. See AwayReads. */
+  /** Runs a step on the shard that has the task's topic. See AwayReads. */
   readonly awayStep?: AwayReads["step"];
 }
 
-export class Jobs {
-  readonly #parts: JobsParts;
-  /** All jobs by id, oldest first. */
-  #rows = new Map<number, JobRow>();
-  /** A promise per active job, which resolves when the job ends, pauses or starts waiting. */
+export class BulkTaskRunner {
+  readonly #parts: BulkTaskRunnerParts;
+  /** All tasks by id, oldest first. */
+  #rows = new Map<number, BulkTaskRow>();
+  /** A promise per active task, which resolves when the task ends, pauses or starts waiting. */
   readonly #working = new Map<number, Promise<void>>();
   readonly #timers = new Map<number, Timer>();
   #lastId = 0;
   #isStarted = false;
 
-  constructor(parts: JobsParts) {
+  constructor(parts: BulkTaskRunnerParts) {
     this.#parts = parts;
     this.rebuild(parts.shard.tip);
   }
 
-  /** Resumes the jobs that were running. */
+  /** Resumes the tasks that were running. */
   start(): void {
     this.#isStarted = true;
     for (const id of this.#rows.keys()) this.#wake(id);
@@ -53,9 +53,12 @@ export class Jobs {
   }
 
   rebuild(view: ReadView): void {
-    const stored = Array.from(view.range(jobPrefix, prefixEnd(jobPrefix)), ([, value]) => {
-      return readJson<JobRow>(value);
-    });
+    const stored = Array.from(
+      view.range(bulkTaskPrefix, prefixEnd(bulkTaskPrefix)),
+      ([, value]) => {
+        return readJson<BulkTaskRow>(value);
+      },
+    );
     const dryRuns = this.all.filter(({ dryRun }) => dryRun === true);
     const rows = [...stored, ...dryRuns].sort((a, b) => a.id - b.id);
     this.#rows = new Map(rows.map((row) => [row.id, row]));
@@ -63,68 +66,68 @@ export class Jobs {
     for (const { id } of rows) this.#wakeAt(id, 0);
   }
 
-  get all(): readonly JobRow[] {
+  get all(): readonly BulkTaskRow[] {
     return [...this.#rows.values()];
   }
 
-  find(id: number): JobRow | undefined {
+  find(id: number): BulkTaskRow | undefined {
     return this.#rows.get(id);
   }
 
-  /** Creates a job and resolves to its id once it is stored. */
+  /** Creates a task and resolves to its id once it is stored. */
   async add(
-    place: Pick<JobRow, "namespaceId" | "topicId">,
-    request: JobRequest,
+    place: Pick<BulkTaskRow, "namespaceId" | "topicId">,
+    request: BulkTaskRequest,
     user: string,
   ): Promise<number> {
     const { shard } = this.#parts;
     const alike = this.all.filter(({ dryRun }) => (dryRun === true) === (request.dryRun === true));
-    if (alike.filter((job) => !isOver(job)).length >= OPEN_JOBS_MAX) {
-      const text = `Job cannot start: ${OPEN_JOBS_MAX} are running or paused, stop one first`;
+    if (alike.filter((task) => !isTaskFinished(task)).length >= OPEN_TASKS_MAX) {
+      const text = `Task cannot start: ${OPEN_TASKS_MAX} are running or paused, stop one first`;
       throw new CronosError("OVERLOADED", text);
     }
     const id = ++this.#lastId;
     const begun = { state: "running", scanned: 0, matched: 0, sample: [] } as const;
     const row = { ...request, ...begun, id, user, createdAt: shard.now, ...place };
-    const old = alike.filter(isOver).slice(0, -ENDED_JOBS_MAX);
+    const old = alike.filter(isTaskFinished).slice(0, -ENDED_TASKS_MAX);
     await this.#save(row, (tx) => {
-      for (const each of old) tx.delete(jobPrefix + keyU32(each.id));
+      for (const each of old) tx.delete(bulkTaskPrefix + keyU32(each.id));
     });
     for (const each of old) this.#rows.delete(each.id);
     this.#wake(id);
     return id;
   }
 
-  /** Pauses, resumes or stops a job. A finished job is left unchanged. */
+  /** Pauses, resumes or stops a task. A finished task is left unchanged. */
   async setState(
     id: number,
-    state: Extract<JobState, "running" | "paused" | "stopped">,
+    state: Extract<BulkTaskState, "running" | "paused" | "stopped">,
   ): Promise<void> {
     await this.#parts.shard.room();
     const row = this.#rows.get(id);
-    if (row === undefined || isOver(row) || row.state === state) return;
+    if (row === undefined || isTaskFinished(row) || row.state === state) return;
     const endedAt = state === "stopped" ? this.#parts.clock.now() : undefined;
     await this.#save({ ...row, state, endedAt });
     this.#wake(id);
   }
 
-  /** Resolves when the job ends, pauses or starts waiting, or after `ms` at the latest. */
-  async rested(id: number, ms: number): Promise<void> {
+  /** Resolves when the task ends, pauses or starts waiting, or after `ms` at the latest. */
+  async waitUntilIdle(id: number, ms: number): Promise<void> {
     await within(this.#parts.clock, ms, Promise.resolve(this.#working.get(id)));
   }
 
   /**
-   * Writes the job's row and runs `also` in one synchronous transaction. Resolves when it is
+   * Writes the task's row and runs `also` in one synchronous transaction. Resolves when it is
    * durable.
    */
-  #save(row: JobRow, also?: (tx: Transaction) => void): Promise<void> {
+  #save(row: BulkTaskRow, also?: (tx: Transaction) => void): Promise<void> {
     const { shard } = this.#parts;
     if (row.dryRun !== true) {
       shard.run((tx) => {
         const value = jsonValue(row);
         also?.(tx);
-        tx.put(jobPrefix + keyU32(row.id), value);
-        // Jobs must be able to run on a full disk, because they are used to free space.
+        tx.put(bulkTaskPrefix + keyU32(row.id), value);
+        // Tasks must be able to run on a full disk, because they are used to free space.
         tx.useReserve(value.length + 16);
       });
     }
@@ -157,18 +160,18 @@ export class Jobs {
     return this.#isStarted && this.#rows.get(id)?.state === "running";
   }
 
-  /** Runs steps until the job has to wait, and resolves to the time at which it should continue. */
+  /** Runs steps until the task has to wait, and resolves to the time at which it continues. */
   async #work(id: number): Promise<number> {
     const { shard, clock, model } = this.#parts;
     try {
       for (;;) {
         await shard.room();
-        const job = this.#rows.get(id);
-        if (job === undefined || !this.#isRunning(id)) return 0;
-        const { action, dryRun = false, at = 0, perSecond } = job;
+        const task = this.#rows.get(id);
+        if (task === undefined || !this.#isRunning(id)) return 0;
+        const { action, dryRun = false, at = 0, perSecond } = task;
         const now = clock.now();
         if (action !== "move" && !dryRun && at > now) return at;
-        const count = await this.#step(job);
+        const count = await this.#step(task);
         if (count > 0 && !dryRun && perSecond !== undefined) {
           return Math.ceil(now + (count * 1000) / perSecond);
         }
@@ -180,30 +183,30 @@ export class Jobs {
     }
   }
 
-  async #step(job: JobRow): Promise<number> {
+  async #step(task: BulkTaskRow): Promise<number> {
     const parts = this.#parts;
-    const all = job.topicId === undefined ? parts.allKeys?.() : undefined;
-    const away = all === undefined ? parts.awayStep?.(job) : spreadStep(parts, job, all);
-    const step = away === undefined ? nextStep(parts, job) : { change() {}, ...(await away) };
+    const all = task.topicId === undefined ? parts.allKeys?.() : undefined;
+    const away = all === undefined ? parts.awayStep?.(task) : crossShardKeysStep(parts, task, all);
+    const step = away === undefined ? nextTaskStep(parts, task) : { change() {}, ...(await away) };
     const { count, change } = step;
-    const now = this.#rows.get(job.id);
+    const now = this.#rows.get(task.id);
     if (now === undefined) return count;
-    // The job may have been paused or stopped during the step.
+    // The task may have been paused or stopped during the step.
     const { state, endedAt } = now.state === "running" ? step.row : now;
-    const row = now === job ? step.row : { ...step.row, state, endedAt };
+    const row = now === task ? step.row : { ...step.row, state, endedAt };
     // A step without matches is not stored, because repeating it after a restart is harmless.
-    if (count === 0 && !isOver(row)) this.#rows.set(row.id, row);
+    if (count === 0 && !isTaskFinished(row)) this.#rows.set(row.id, row);
     else await this.#save(row, change);
-    const isCancelling = job.action === "cancel" && job.dryRun !== true;
+    const isCancelling = task.action === "cancel" && task.dryRun !== true;
     if (isCancelling && count > 0) this.#parts.metrics.count("eventsCancelled", count);
     return count;
   }
 
   async #failed(id: number, error: CronosError): Promise<void> {
     const row = this.#rows.get(id);
-    if (row === undefined || isOver(row) || !this.#isStarted) return;
+    if (row === undefined || isTaskFinished(row) || !this.#isStarted) return;
     const isPassing = error.kind === "retry" || this.#parts.shard.cause !== undefined;
-    // Quota errors fail the job. A whole step may never fit, and the job would wait without
+    // Quota errors fail the task. A whole step may never fit, and the task would wait without
     // explanation.
     if (isPassing && error.code !== "NOT_FOUND" && error.code !== "LIMIT_EXCEEDED") return;
     const endedAt = this.#parts.clock.now();

@@ -1,0 +1,158 @@
+/**
+ * The routes for bulk tasks, which cancel, reschedule, retry or purge many events, or delete many
+ * keys, optionally at a limited rate.
+ *
+ * Releases up to 0.2.0 called tasks "jobs", so every route is also served under that name.
+ */
+import { bulkTaskActions, bulkTaskStates } from "../../../engine/monitor/bulk-task.ts";
+import type { BulkTask } from "../../../engine/monitor/bulk-task.ts";
+import { dueFields, dueTime, topicName } from "../event-json.ts";
+import {
+  contentFields,
+  errorFields,
+  filterOf,
+  stateField,
+  timeFields,
+} from "../monitor/filter-fields.ts";
+import { monitorOf } from "../monitor/monitor-of.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
+import type { Route } from "../route.ts";
+import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
+import { groupName } from "./group-routes.ts";
+import { invalid } from "../../../base/invalid-argument.ts";
+
+const params = object({ id: string({ description: "Number of the task", maxLength: 10 }) });
+
+/** The word for a task in paths, operation ids and schema titles. */
+type Noun = "Task" | "Job";
+
+function requestFields(noun: Noun) {
+  const filter = object(
+    {
+      topic: optional(topicName),
+      group: optional(groupName),
+      state: stateField,
+      ...timeFields("due, or for dead letters failed,"),
+      ...contentFields,
+      ...errorFields,
+    },
+    {
+      title: `${noun}Filter`,
+      description: "As in the searches, with a topic; for keys only a prefix",
+    },
+  );
+  return {
+    action: oneOf(bulkTaskActions, {
+      description:
+        "cancel and move apply to unfinished events, retry and purge to dead letters, " +
+        "delete-keys to the keys with a prefix",
+    }),
+    filter,
+    dryRun: optional(boolean({ description: "Only counts them" })),
+    perSecond: optional(number({ description: "Default: as fast as possible", minimum: 0.001 })),
+    limit: optional(integer({ description: "Maximum number of events to change", minimum: 1 })),
+    asOf: optional(
+      integer({ description: "The createdAt of a dry run: later events are skipped", minimum: 0 }),
+    ),
+  };
+}
+
+function taskSchema(noun: Noun) {
+  return object(
+    {
+      id: integer(),
+      ...requestFields(noun),
+      at: optional(integer()),
+      state: oneOf(bulkTaskStates),
+      user: string({ description: "Who started it" }),
+      createdAt: integer({
+        description: "Events published or dead-lettered later are not changed",
+      }),
+      endedAt: optional(integer()),
+      scanned: integer({ description: "Events examined" }),
+      matched: integer({ description: "Events changed, or that a dry run would change" }),
+      sample: array(string(), { description: "Ids or keys of the first ten" }),
+      error: optional(string({ description: "Why it has failed" })),
+    },
+    { title: noun },
+  );
+}
+
+export const TaskBody = taskSchema("Task");
+
+function routesNamed(noun: Noun): readonly Route[] {
+  const plural = `${noun.toLowerCase()}s`;
+  const path = `/api/v1/${plural}`;
+  const Task = taskSchema(noun);
+  const stateRoute = (verb: string, state: "running" | "paused" | "stopped", summary: string) =>
+    route({
+      method: "POST",
+      path: `${path}/{id}/${verb}`,
+      summary,
+      params,
+      responses: { 200: json("The task; a finished task is unchanged", Task) },
+      async handle({ params: { id } }, backend) {
+        return ok(taskJson(await monitorOf(backend).setTaskState(numberOf(id), state)));
+      },
+    });
+  return routeGroup(`${noun}s`, {
+    [`start${noun}`]: route({
+      method: "POST",
+      path,
+      summary: "Start a task; the response comes when it is done, or after 200 ms",
+      body: object({
+        ...requestFields(noun),
+        ...dueFields("for move the new time, otherwise when the task starts"),
+      }),
+      responses: { 201: json("The task", Task) },
+      async handle({ body: { at, delayMs, filter, ...rest } }, backend) {
+        const time = dueTime({ at, delayMs }, { now: backend.clock.now(), field: "body" });
+        const request = { ...rest, filter: filterOf(filter, "body.filter"), at: time };
+        return { status: 201, body: taskJson(await monitorOf(backend).startTask(request)) };
+      },
+    }),
+    [`list${noun}s`]: route({
+      method: "GET",
+      path,
+      summary: "Unfinished tasks and the last 100 finished ones, newest first",
+      responses: { 200: json("The tasks, without dry runs", object({ [plural]: array(Task) })) },
+      async handle(_request, backend) {
+        return ok({ [plural]: (await monitorOf(backend).tasks()).map(taskJson) });
+      },
+    }),
+    [`get${noun}`]: route({
+      method: "GET",
+      path: `${path}/{id}`,
+      summary: "The progress of a task",
+      params,
+      responses: { 200: json("The task", Task) },
+      async handle({ params: { id } }, backend) {
+        return ok(taskJson(await monitorOf(backend).task(numberOf(id))));
+      },
+    }),
+    [`pause${noun}`]: stateRoute("pause", "paused", "Pause a task"),
+    [`resume${noun}`]: stateRoute("resume", "running", "Resume a paused task"),
+    [`stop${noun}`]: stateRoute("stop", "stopped", "Stop a task; its changes so far remain"),
+  });
+}
+
+function asFormerName(former: Route): Route {
+  const summary = `Former name of ${former.path.replace("jobs", "tasks")}`;
+  return { ...former, summary, aliasOf: former.name.replace("Job", "Task") };
+}
+
+export const taskRoutes = [...routesNamed("Task"), ...routesNamed("Job").map(asFormerName)];
+
+function numberOf(id: string): number {
+  if (/^\d+$/.test(id)) return Number(id);
+  throw invalid("path.id", id, "the number of a task");
+}
+
+function taskJson(task: BulkTask): object {
+  const { id, action, dryRun, at, perSecond, limit, state, user, createdAt, endedAt } = task;
+  const { states, skipsPayloads: _, ...rest } = task.filter;
+  const filter = { ...rest, state: states?.join(",") };
+  const { scanned, matched, sample, error } = task;
+  const asked = { action, filter, dryRun, at, perSecond, limit, asOf: task.asOf };
+  return { id, ...asked, state, user, createdAt, endedAt, scanned, matched, sample, error };
+}
