@@ -1,5 +1,6 @@
 /** Lists the screens with their route names, menu sections and required permissions. */
 import type { FunctionComponent } from "preact";
+import { taskOperations } from "../api/tasks.ts";
 import { DeadLetters } from "../pages/dead-letters/dead-letters.tsx";
 import { Documents } from "../pages/documents/documents.tsx";
 import { EventPage } from "../pages/events/event.tsx";
@@ -57,7 +58,11 @@ export const screens: ReadonlyMap<string, Screen> = new Map([
   ["documents", screen("Data", ["b", "Documents", Documents], () => may("listBuckets"))],
   [
     "activity",
-    screen("Server", ["a", "Activity", Activity], () => may("listJobs") || may("listChanges")),
+    screen(
+      "Server",
+      ["a", "Activity", Activity],
+      () => may(taskOperations.list) || may("listChanges"),
+    ),
   ],
   ["queries", screen("Server", ["q", "Queries", Queries], () => may("listQueries"))],
   [

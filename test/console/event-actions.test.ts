@@ -107,7 +107,7 @@ describe("console actions on events", { skip }, () => {
     await visitor.sees("No dead letters");
   });
 
-  test("a bulk change counts the matching events, asks for confirmation and runs as a job", async () => {
+  test("a bulk change counts the matching events, asks for confirmation and runs as a task", async () => {
     const { visitor } = own;
     await publish("bulk", 400, FAR);
     const selectAll = async (filter: string): Promise<void> => {
@@ -224,8 +224,8 @@ describe("console actions on events", { skip }, () => {
     await visitor.press("Deliver again…");
     await visitor.complete("Deliver 8 events", { Start: "in 2 h", "Per second": "3" });
     await visitor.sees(/0 of 8 events of fail, starting .*, 3 per second/);
-    for (const button of ["Pause job", "Resume job", "Stop job"]) await visitor.press(button);
-    await visitor.sees("The job is stopped");
+    for (const button of ["Pause task", "Resume task", "Stop task"]) await visitor.press(button);
+    await visitor.sees("The task is stopped");
     assert.equal(await dead(), 10);
     await visitor.press("Deliver again…");
     await visitor.complete("Deliver 8 events");

@@ -2,6 +2,7 @@
 import { call } from "../../api/call.ts";
 import type { Answer } from "../../api/call.ts";
 import type { DeadLetterError } from "../../api/schemas.ts";
+import { taskPermission } from "../../api/tasks.ts";
 import { Button, Select } from "../../parts/button.tsx";
 import { open } from "../../parts/dialog.tsx";
 import { Code, Empty, Head, Loaded, Section } from "../../parts/layout.tsx";
@@ -20,7 +21,7 @@ import { DownloadButton } from "../events/download.tsx";
 import { payloadColumn } from "../events/event-list.tsx";
 import { listed } from "../events/neighbours.ts";
 import { useRates } from "../overview/figures.tsx";
-import { OpenJobs } from "../server/jobs.tsx";
+import { ActiveTasks } from "../server/tasks.tsx";
 import { Purge, Retry, STILL_MS } from "./retry.tsx";
 
 type Letter = Answer<"searchDeadLetters">["items"][number];
@@ -46,7 +47,7 @@ export function DeadLetters() {
           onChange={(name) => replace(link("dead-letters", { topic: name }))}
         />
       </Head>
-      <OpenJobs topic={topic} actions={["retry", "purge"]} />
+      <ActiveTasks topic={topic} actions={["retry", "purge"]} />
       <DeadErrors topic={topic} />
     </>
   );
@@ -139,12 +140,12 @@ function Letters({ error }: { readonly error: DeadLetterError }) {
         name={`${topic}-dead-letters`}
         load={(after) => call("searchDeadLetters", { ...filter, after, limit: 1000 })}
       />
-      {may("startJob:purge") && (
+      {may(taskPermission("purge")) && (
         <Button kind="danger" onClick={() => open(<Purge error={error} />)}>
           Purge…
         </Button>
       )}
-      {may("startJob:retry") && (
+      {may(taskPermission("retry")) && (
         <Button
           kind="primary"
           shortcut={["r", "deliver again"]}

@@ -10,7 +10,7 @@ import { now } from "../../state/clock.ts";
 import { act } from "../../state/notices.ts";
 import { useAnswer } from "../../state/poll.ts";
 import { distance } from "../../text/times.ts";
-import { JobDialog } from "../server/job-dialog.tsx";
+import { TaskDialog } from "../server/task-dialog.tsx";
 
 /** An error that occurred within this period is considered ongoing. */
 export const STILL_MS = 120_000;
@@ -33,11 +33,11 @@ export function Retry({ error: { topic, group, pattern, lastAt } }: Props) {
   };
   const more = (form: Form) => ({ at: typedTime(form("at")) });
   return (
-    <JobDialog
+    <TaskDialog
       title={`Deliver again to ${group}`}
       verb="Deliver"
       noun="event"
-      job={{ action: "retry", filter }}
+      task={{ action: "retry", filter }}
       more={more}
     >
       {now() - lastAt < STILL_MS && (
@@ -52,20 +52,20 @@ export function Retry({ error: { topic, group, pattern, lastAt } }: Props) {
         </p>
       )}
       <TimeField label="Start" name="at" initial="now" isRequired />
-    </JobDialog>
+    </TaskDialog>
   );
 }
 
 export function Purge({ error: { topic, group, pattern } }: Props) {
   return (
-    <JobDialog
+    <TaskDialog
       title={`Purge dead letters of ${group}`}
       verb="Purge"
       noun="dead letter"
-      job={{ action: "purge", filter: { topic, group, pattern } }}
+      task={{ action: "purge", filter: { topic, group, pattern } }}
       isDanger
     >
       <p>Purged events count as done and cannot be delivered again.</p>
-    </JobDialog>
+    </TaskDialog>
   );
 }

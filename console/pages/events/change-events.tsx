@@ -3,18 +3,18 @@
  * events selected by a filter are changed by a task on the server.
  */
 import { call } from "../../api/call.ts";
-import type { JobFilter } from "../../api/schemas.ts";
+import type { TaskFilter } from "../../api/tasks.ts";
 import { Button } from "../../parts/button.tsx";
 import { Dialog, open } from "../../parts/dialog.tsx";
 import type { Form } from "../../parts/dialog.tsx";
 import { TimeField, typedTime } from "../../parts/fields.tsx";
 import { may } from "../../state/session.ts";
 import { count, plural } from "../../text/figures.ts";
-import { JobDialog } from "../server/job-dialog.tsx";
+import { TaskDialog } from "../server/task-dialog.tsx";
 
 export type Chosen = { readonly topic: string } & (
   | { readonly ids: readonly string[] }
-  | { readonly filter: Omit<JobFilter, "topic"> }
+  | { readonly filter: Omit<TaskFilter, "topic"> }
 );
 
 export function ChangeButtons({ chosen }: { readonly chosen: Chosen }) {
@@ -51,15 +51,15 @@ function Move({ chosen, at }: { readonly chosen: Chosen; readonly at: string }) 
   if ("filter" in chosen) {
     const filter = { ...chosen.filter, topic: chosen.topic };
     return (
-      <JobDialog
+      <TaskDialog
         title="Move all matching events"
         verb="Move"
         noun="event"
-        job={{ action: "move", filter }}
+        task={{ action: "move", filter }}
         more={timeOf}
       >
         {field}
-      </JobDialog>
+      </TaskDialog>
     );
   }
   const { topic, ids } = chosen;
@@ -87,15 +87,15 @@ function Cancel({ chosen }: { readonly chosen: Chosen }) {
   if ("filter" in chosen) {
     const filter = { ...chosen.filter, topic: chosen.topic };
     return (
-      <JobDialog
+      <TaskDialog
         title="Cancel all matching events"
         verb="Cancel"
         noun="event"
-        job={{ action: "cancel", filter }}
+        task={{ action: "cancel", filter }}
         isDanger
       >
         {warning}
-      </JobDialog>
+      </TaskDialog>
     );
   }
   const { topic, ids } = chosen;

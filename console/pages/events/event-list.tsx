@@ -5,6 +5,7 @@ import { useEffect, useMemo } from "preact/hooks";
 import { call } from "../../api/call.ts";
 import type { Given } from "../../api/call.ts";
 import type { FoundEvent } from "../../api/schemas.ts";
+import { taskOperations } from "../../api/tasks.ts";
 import { Button } from "../../parts/button.tsx";
 import { Filter } from "../../parts/fields.tsx";
 import { PagedTable } from "../../parts/paged-table.tsx";
@@ -69,7 +70,7 @@ export function EventList({ topic, state, id, empty }: Props) {
       {canChange && selection.value.size > 0 && (
         <div class="selection">
           <b>{isAll.value ? "All that match" : `${count(selection.value.size)} selected`}</b>
-          {!isAll.value && next !== undefined && may("startJob") && (
+          {!isAll.value && next !== undefined && may(taskOperations.start) && (
             <Button kind="link" onClick={() => (isAll.value = true)}>
               Select all that match
             </Button>

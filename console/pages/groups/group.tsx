@@ -16,7 +16,7 @@ import { count, duration } from "../../text/figures.ts";
 import { parseDuration } from "../../text/typed-times.ts";
 import { useRates } from "../overview/figures.tsx";
 import { Changes } from "../server/changes.tsx";
-import { OpenJobs } from "../server/jobs.tsx";
+import { ActiveTasks } from "../server/tasks.tsx";
 import { BlockedKeys } from "./blocked-keys.tsx";
 import { blocksKeys, reason } from "./diagnosis.ts";
 import { GroupActions } from "./group-actions.tsx";
@@ -68,7 +68,7 @@ function Details({ group }: Props) {
   const members = group.members ?? [];
   return (
     <>
-      <OpenJobs topic={group.topic} />
+      <ActiveTasks topic={group.topic} />
       <dl class="figures">
         {groupColumns.map(({ title, cell }) => (
           <div>

@@ -1,6 +1,7 @@
 /** The key browser, which lists the keys under a prefix like a directory. */
 import { call } from "../../api/call.ts";
 import type { Answer } from "../../api/call.ts";
+import { taskPermission } from "../../api/tasks.ts";
 import { Button } from "../../parts/button.tsx";
 import { open } from "../../parts/dialog.tsx";
 import { Filter } from "../../parts/fields.tsx";
@@ -14,8 +15,8 @@ import { useAnswer } from "../../state/poll.ts";
 import { may, mayRun } from "../../state/session.ts";
 import { escaped } from "../../text/bytes.ts";
 import { plural, size } from "../../text/figures.ts";
-import { JobDialog } from "../server/job-dialog.tsx";
-import { OpenJobs } from "../server/jobs.tsx";
+import { TaskDialog } from "../server/task-dialog.tsx";
+import { ActiveTasks } from "../server/tasks.tsx";
 import { collectionTypes } from "./collection-types.ts";
 import { KeyDetails, SetKey } from "./key-details.tsx";
 
@@ -83,18 +84,18 @@ export function Keys() {
     param("key") ??
     pages.state.value.items.find(({ item }) => prefix !== "" && item?.key === prefix)?.name;
   const remove = (
-    <JobDialog
+    <TaskDialog
       title={`Delete all keys that begin with ${prefix}`}
       verb="Delete"
       noun="key"
-      job={{ action: "delete-keys", filter: { prefix } }}
+      task={{ action: "delete-keys", filter: { prefix } }}
       isDanger
     />
   );
   return (
     <>
       <Head title="Keys">
-        {prefix !== "" && may("startJob:delete-keys") && (
+        {prefix !== "" && may(taskPermission("delete-keys")) && (
           <Button kind="danger" onClick={() => open(remove)}>
             Delete by prefix…
           </Button>
@@ -108,7 +109,7 @@ export function Keys() {
           </Button>
         )}
       </Head>
-      <OpenJobs actions={["delete-keys"]} />
+      <ActiveTasks actions={["delete-keys"]} />
       <div class="columns">
         <div>
           <Filter label="Keys that begin with" name="prefix" resets={{ key: undefined }} />

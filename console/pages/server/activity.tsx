@@ -1,6 +1,7 @@
 /** The activity page, which shows bulk tasks and the audit log. */
 import { call } from "../../api/call.ts";
-import type { Job } from "../../api/schemas.ts";
+import { taskOperations } from "../../api/tasks.ts";
+import type { Task } from "../../api/tasks.ts";
 import { Head, Section } from "../../parts/layout.tsx";
 import { PagedTable } from "../../parts/paged-table.tsx";
 import { Table } from "../../parts/table.tsx";
@@ -12,14 +13,14 @@ import { useAnswer } from "../../state/poll.ts";
 import { may } from "../../state/session.ts";
 import { changeColumns } from "./changes.tsx";
 import type { Change } from "./changes.tsx";
-import { isOpen, jobText, OpenJobs } from "./jobs.tsx";
+import { isTaskActive, describeTask, ActiveTasks } from "./tasks.tsx";
 
-const JOBS_SHOWN = 10;
+const TASKS_SHOWN = 10;
 
-const jobColumns: readonly Column<Job>[] = [
+const taskColumns: readonly Column<Task>[] = [
   { title: "Ended", cell: ({ endedAt }) => <Time at={endedAt} /> },
   { title: "User", cell: ({ user }) => user || "default" },
-  { title: "Action", kind: "wide", cell: jobText },
+  { title: "Action", kind: "wide", cell: describeTask },
   {
     title: "State",
     cell: ({ state }) => <span class={state === "failed" ? "bad" : undefined}>{state}</span>,
@@ -27,18 +28,18 @@ const jobColumns: readonly Column<Job>[] = [
 ];
 
 export function Activity() {
-  const jobs = useAnswer("listJobs", {}, 3000).value?.jobs ?? [];
-  const ended = jobs
-    .filter((job) => !isOpen(job))
+  const tasks = useAnswer(taskOperations.list, {}, 3000).value?.jobs ?? [];
+  const ended = tasks
+    .filter((task) => !isTaskActive(task))
     .sort((a, b) => b.id - a.id)
-    .slice(0, JOBS_SHOWN);
+    .slice(0, TASKS_SHOWN);
   return (
     <>
       <Head title="Activity" />
-      <OpenJobs />
+      <ActiveTasks />
       {ended.length > 0 && (
-        <Section title="Recent jobs">
-          <Table label="Jobs" columns={jobColumns} rows={ended} />
+        <Section title="Recent tasks">
+          <Table label="Tasks" columns={taskColumns} rows={ended} />
         </Section>
       )}
       {may("listChanges") && <AllChanges />}

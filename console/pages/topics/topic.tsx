@@ -20,7 +20,7 @@ import { PublishButton } from "../events/publish.tsx";
 import { chosenSpan } from "../events/time-range.tsx";
 import { GroupTable } from "../groups/groups.tsx";
 import { ScheduleList } from "../schedules/schedules.tsx";
-import { OpenJobs } from "../server/jobs.tsx";
+import { ActiveTasks } from "../server/tasks.tsx";
 import { LiveFeed } from "./live-feed.tsx";
 import { Settings } from "./settings.tsx";
 
@@ -96,7 +96,7 @@ function TopicTabs({ topic }: { readonly topic: Topic }) {
           };
         })}
       />
-      <OpenJobs topic={name} />
+      <ActiveTasks topic={name} />
       {content()}
     </>
   );

@@ -7,15 +7,16 @@ import { useEffect } from "preact/hooks";
 import { call } from "../../api/call.ts";
 import type { Given } from "../../api/call.ts";
 import { ApiError, toApiError } from "../../api/request.ts";
-import type { Job } from "../../api/schemas.ts";
+import { taskOperations } from "../../api/tasks.ts";
+import type { Task } from "../../api/tasks.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import type { Form } from "../../parts/dialog.tsx";
 import { Field, typedNumber } from "../../parts/fields.tsx";
 import { Problem } from "../../parts/layout.tsx";
 import { count, duration, plural } from "../../text/figures.ts";
-import { jobText } from "./jobs.tsx";
+import { describeTask } from "./tasks.tsx";
 
-type JobRequest = Given<"startJob">["body"];
+type TaskRequest = Given<typeof taskOperations.start>["body"];
 
 const COUNTING_MS = 400;
 
@@ -24,29 +25,29 @@ interface Props {
   /** `verb` and `noun` form the button label: "Cancel" and "event" give "Cancel 12 events". */
   readonly verb: string;
   readonly noun: string;
-  readonly job: JobRequest;
+  readonly task: TaskRequest;
   /** Returns additional request fields from the form inputs in `children`. */
-  readonly more?: (form: Form) => Partial<JobRequest>;
+  readonly more?: (form: Form) => Partial<TaskRequest>;
   readonly isDanger?: boolean;
   readonly children?: ComponentChildren;
 }
 
-export function JobDialog({ title, verb, noun, job, more, isDanger = false, children }: Props) {
-  const { preview, error } = usePreview(job);
+export function TaskDialog({ title, verb, noun, task, more, isDanger = false, children }: Props) {
+  const { preview, error } = usePreview(task);
   const pace = useSignal("");
   const { state, matched = 0, scanned = 0, sample = [] } = preview ?? {};
   const start = async (form: Form): Promise<string> => {
     // Limit the task to the previewed matches, since the user has not confirmed any newer ones.
     const body = {
-      ...job,
+      ...task,
       ...more?.(form),
       asOf: preview?.createdAt,
       limit: matched,
       perSecond: typedNumber("Per second", pace.value),
     };
-    const started = await call("startJob", { body });
+    const started = await call(taskOperations.start, { body });
     if (started.error !== undefined) throw new ApiError("", started.error);
-    return jobText(started);
+    return describeTask(started);
   };
   const hint =
     Number(pace.value) > 0
@@ -85,20 +86,22 @@ export function JobDialog({ title, verb, noun, job, more, isDanger = false, chil
   );
 }
 
-function usePreview(job: JobRequest): {
-  readonly preview: Job | undefined;
+function usePreview(task: TaskRequest): {
+  readonly preview: Task | undefined;
   readonly error: ApiError | undefined;
 } {
-  const preview = useSignal<Job>();
+  const preview = useSignal<Task>();
   const error = useSignal<ApiError>();
   useEffect(() => {
     let isWanted = true;
     const follow = async (): Promise<void> => {
-      const at = job.action === "move" ? { delayMs: 0 } : {};
-      preview.value = await call("startJob", { body: { ...job, ...at, dryRun: true } });
+      const at = task.action === "move" ? { delayMs: 0 } : {};
+      preview.value = await call(taskOperations.start, { body: { ...task, ...at, dryRun: true } });
       while (preview.value.state === "running") {
         await new Promise((resolve) => setTimeout(resolve, COUNTING_MS));
-        preview.value = await call(isWanted ? "getJob" : "stopJob", { id: `${preview.value.id}` });
+        preview.value = await call(isWanted ? taskOperations.get : taskOperations.stop, {
+          id: `${preview.value.id}`,
+        });
       }
       if (preview.value.error !== undefined) throw new ApiError("", preview.value.error);
     };

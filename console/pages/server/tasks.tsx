@@ -1,7 +1,8 @@
 /** Shows and controls the bulk tasks that run on the server. */
 import { useEffect, useRef } from "preact/hooks";
 import { call } from "../../api/call.ts";
-import type { Job } from "../../api/schemas.ts";
+import { taskOperations, taskPermission } from "../../api/tasks.ts";
+import type { Task } from "../../api/tasks.ts";
 import { Button } from "../../parts/button.tsx";
 import { Time } from "../../parts/time.tsx";
 import { now } from "../../state/clock.ts";
@@ -19,16 +20,16 @@ const words = {
   "delete-keys": ["Deleting", "Deleted", "key"],
 } as const;
 
-export function isOpen({ state }: Job): boolean {
+export function isTaskActive({ state }: Task): boolean {
   return state === "running" || state === "paused";
 }
 
-export function jobText(job: Job): string {
-  const { action, filter, matched, limit, perSecond, at = 0, error } = job;
+export function describeTask(task: Task): string {
+  const { action, filter, matched, limit, perSecond, at = 0, error } = task;
   const [doing, done, noun] = words[action];
   const where =
     action === "delete-keys" ? `that begin with ${filter.prefix}` : `of ${filter.topic}`;
-  if (!isOpen(job))
+  if (!isTaskActive(task))
     return `${done} ${plural(matched, noun)} ${where}${error === undefined ? "" : `: ${error}`}`;
   const share =
     limit === undefined ? plural(matched, noun) : `${count(matched)} of ${plural(limit, noun)}`;
@@ -39,61 +40,63 @@ export function jobText(job: Job): string {
 
 interface Props {
   readonly topic?: string | undefined;
-  readonly actions?: readonly Job["action"][];
+  readonly actions?: readonly Task["action"][];
 }
 
 /** Shows the running and paused tasks, optionally filtered by topic and action. */
-export function OpenJobs({ topic, actions }: Props) {
-  const all = useAnswer("listJobs", {}, 3000).value?.jobs ?? [];
-  const jobs = all.filter(
-    (job) =>
-      isOpen(job) &&
-      (topic === undefined || job.filter.topic === topic) &&
-      (actions?.includes(job.action) ?? true),
+export function ActiveTasks({ topic, actions }: Props) {
+  const all = useAnswer(taskOperations.list, {}, 3000).value?.jobs ?? [];
+  const tasks = all.filter(
+    (task) =>
+      isTaskActive(task) &&
+      (topic === undefined || task.filter.topic === topic) &&
+      (actions?.includes(task.action) ?? true),
   );
-  const before = useRef(jobs.length);
+  const before = useRef(tasks.length);
   useEffect(() => {
-    if (jobs.length < before.current) changed();
-    before.current = jobs.length;
-  }, [jobs.length]);
+    if (tasks.length < before.current) changed();
+    before.current = tasks.length;
+  }, [tasks.length]);
   return (
     <>
-      {jobs.map((job) => (
-        <div class="job" key={job.id}>
+      {tasks.map((task) => (
+        <div class="task" key={task.id}>
           <b>
-            {job.state === "paused"
+            {task.state === "paused"
               ? "Paused"
-              : job.action !== "move" && (job.at ?? 0) > now()
+              : task.action !== "move" && (task.at ?? 0) > now()
                 ? "Planned"
                 : "Running"}
           </b>
           <span>
-            {jobText(job)}.{" "}
+            {describeTask(task)}.{" "}
             <span class="dim">
-              Started by user {job.user || "default"}, <Time at={job.createdAt} />
+              Started by user {task.user || "default"}, <Time at={task.createdAt} />
             </span>
           </span>
-          {may(`startJob:${job.action}`) && <Controls job={job} />}
+          {may(taskPermission(task.action)) && <Controls task={task} />}
         </div>
       ))}
     </>
   );
 }
 
-function Controls({ job }: { readonly job: Job }) {
-  const id = `${job.id}`;
+function Controls({ task }: { readonly task: Task }) {
+  const id = `${task.id}`;
   return (
     <div class="actions">
-      {job.state === "paused" ? (
-        <Button onClick={() => act(call("resumeJob", { id }), "The job is resumed")}>
-          Resume job
+      {task.state === "paused" ? (
+        <Button onClick={() => act(call(taskOperations.resume, { id }), "The task is resumed")}>
+          Resume task
         </Button>
       ) : (
-        <Button onClick={() => act(call("pauseJob", { id }), "The job is paused")}>
-          Pause job
+        <Button onClick={() => act(call(taskOperations.pause, { id }), "The task is paused")}>
+          Pause task
         </Button>
       )}
-      <Button onClick={() => act(call("stopJob", { id }), "The job is stopped")}>Stop job</Button>
+      <Button onClick={() => act(call(taskOperations.stop, { id }), "The task is stopped")}>
+        Stop task
+      </Button>
     </div>
   );
 }
