@@ -7,7 +7,7 @@
  *   dist/lib/lease-thread.cjs  a thread of the program
  *   dist/lib/index.js          the library
  *   dist/lib/*.js              its parts, some of which are loaded only when they are needed
- *   dist/lib/LICENSES.txt      of the packages that are inside
+ *   dist/lib/LICENSES.txt      the licenses of the bundled packages
  *
  * lmdb stays a package of its own: it is native.
  */
@@ -17,28 +17,28 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import type { BuildOptions, Plugin } from "esbuild";
 import { recordBundled } from "./bundled-packages.ts";
-import { fastSpreads } from "./fast-spreads.ts";
 import { consoleFolderModule, libraryServer } from "./library-server.ts";
 import { withoutNeedlessImports } from "./needless-imports.ts";
+import { optimizeSources } from "./optimize-sources.ts";
 
 const launcher = "dist/src/cli/main.js";
 const program = "dist/lib/cronosdb.cjs";
 const leaseThread = "dist/lib/lease-thread.cjs";
 const consoleFolder = "dist/lib/console-folder.cjs";
 export const bundleFiles = [launcher, program, leaseThread, consoleFolder, "dist/lib/index.js"];
-/** Everything in it that this build did not write is removed. */
+/** Every file in this folder that this build did not write is removed. */
 const libraryFolder = "dist/lib";
 
 /**
- * Modules of Node that packages require(): there is no require() in a module, and one created from
- * import.meta breaks when the library is bundled into CommonJS.
+ * Resolves the built-in modules that packages require(). An ES module has no require(), and one
+ * created from import.meta breaks when the library is bundled into CommonJS.
  */
 const nodeModules: Plugin = {
   name: "modules of Node",
   setup({ onResolve, onLoad }) {
     onResolve({ filter: /^[a-z]/ }, ({ kind, path }) => {
-      const isIt = kind === "require-call" && isBuiltin(path);
-      return isIt ? { path, namespace: "node" } : undefined;
+      const isRequiredBuiltin = kind === "require-call" && isBuiltin(path);
+      return isRequiredBuiltin ? { path, namespace: "node" } : undefined;
     });
     onLoad({ filter: /^/, namespace: "node" }, ({ path }) => {
       return { contents: `module.exports = process.getBuiltinModule(${JSON.stringify(path)});` };
@@ -72,6 +72,7 @@ export async function bundle(root: string): Promise<void> {
     metafile: true,
     logLevel: "warning",
   } satisfies BuildOptions;
+  const optimizer = optimizeSources(root);
   const results = await Promise.all([
     build({
       ...common,
@@ -80,7 +81,7 @@ export async function bundle(root: string): Promise<void> {
       chunkNames: "[name]-[hash]",
       splitting: true,
       format: "esm",
-      plugins: [nodeModules, libraryServer, searchPackages, fastSpreads(root)],
+      plugins: [nodeModules, libraryServer, searchPackages, optimizer],
     }),
     build({
       ...common,
@@ -89,7 +90,7 @@ export async function bundle(root: string): Promise<void> {
       format: "cjs",
       // A script from the code cache cannot call import().
       supported: { "dynamic-import": false },
-      plugins: [searchPackages, fastSpreads(root)],
+      plugins: [searchPackages, optimizer],
     }),
     build({ ...common, entryPoints: ["src/cli/main.ts"], outfile: launcher, format: "esm" }),
     build({ ...common, entryPoints: ["src/server/lease-thread.ts"], outfile: leaseThread }),

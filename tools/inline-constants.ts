@@ -1,55 +1,69 @@
 /**
- * Replaces a module's integer constants with their values, within that module.
+ * Finds a module's integer constants, so that the bundler can replace them with their values.
  *
  * The bundler turns each top-level `const` into a `var`. V8 then loads it and checks its type at
  * every use, which costs up to a tenth of the time of a GET.
  */
-import { runInThisContext } from "node:vm";
-import { transform } from "esbuild";
+import type { Node, Program } from "oxc-parser";
+import type { SourceEdit } from "./edit-source.ts";
 
-const declaration = /^(export )?const (\w+) = ([-\w *+<()]+);$/gm;
-const name = /\b[A-Za-z_]\w*/g;
-
-/** The module as JavaScript with a source map; undefined if it has no such constants. */
-export async function withConstantsInlined(
-  source: string,
-  sourcefile: string,
-): Promise<string | undefined> {
-  const values = new Map<string, string>();
-  let rest = source;
-  for (const {
-    0: line,
-    1: exported,
-    2: constant = "",
-    3: expression = "",
-    index,
-  } of source.matchAll(declaration)) {
-    const value = integerOf(expression, values);
-    const isInTemplate = source.slice(0, index).split("`").length % 2 === 0;
-    if (value === undefined || isInTemplate) continue;
-    values.set(constant, String(value));
-    // Without its declaration the name is a global one, which esbuild can replace.
-    const own = `${constant}_`;
-    const kept = exported ? `const ${own} = ${value}; export { ${own} as ${constant} };` : "";
-    const at = index + rest.length - source.length;
-    rest = rest.slice(0, at) + kept + rest.slice(at + line.length);
-  }
-  if (values.size === 0) return undefined;
-  const { code } = await transform(rest, {
-    loader: "ts",
-    define: Object.fromEntries(values),
-    sourcefile,
-    sourcemap: "inline",
-    sourcesContent: false,
-    tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
-  });
-  return code;
+export interface IntegerConstants {
+  readonly values: ReadonlyMap<string, number>;
+  /**
+   * Edits that remove the declarations and keep the exports. The names are then global, so
+   * esbuild's `define` option replaces them, except where an inner declaration shadows them.
+   */
+  readonly edits: readonly SourceEdit[];
 }
 
-/** The value of arithmetic on literals and known constants. */
-function integerOf(expression: string, known: ReadonlyMap<string, string>): number | undefined {
-  if (expression.match(name)?.some((each) => !known.has(each)) === true) return undefined;
-  const arithmetic = expression.replaceAll(name, (each) => `(${known.get(each)})`);
-  const value: unknown = runInThisContext(arithmetic);
-  return Number.isSafeInteger(value) && !Object.is(value, -0) ? (value as number) : undefined;
+const operators: Readonly<Record<string, (left: number, right: number) => number>> = {
+  "+": (left, right) => left + right,
+  "-": (left, right) => left - right,
+  "*": (left, right) => left * right,
+  "**": (left, right) => left ** right,
+  "<<": (left, right) => left << right,
+};
+
+export function findIntegerConstants(program: Program): IntegerConstants {
+  const values = new Map<string, number>();
+  const edits: SourceEdit[] = [];
+  const listed = namesInExportLists(program);
+  for (const statement of program.body) {
+    const isExported = statement.type === "ExportNamedDeclaration";
+    const declaration = isExported ? statement.declaration : statement;
+    if (declaration?.type !== "VariableDeclaration" || declaration.kind !== "const") continue;
+    const [declarator, ...others] = declaration.declarations;
+    if (declarator?.id.type !== "Identifier" || others.length > 0) continue;
+    const { name } = declarator.id;
+    const value = evaluate(declarator.init, values);
+    if (value === undefined || listed.has(name)) continue;
+    if (!Number.isSafeInteger(value) || Object.is(value, -0)) continue;
+    values.set(name, value);
+    const text = isExported ? `const ${name}_ = ${value}; export { ${name}_ as ${name} };` : "";
+    edits.push({ start: statement.start, end: statement.end, text });
+  }
+  return { values, edits };
+}
+
+/** Returns the names in `export { … }` statements, which need their declarations. */
+function namesInExportLists({ body }: Program): Set<string> {
+  const specifiers = body.flatMap((statement) => {
+    return statement.type === "ExportNamedDeclaration" ? statement.specifiers : [];
+  });
+  return new Set(specifiers.flatMap(({ local }) => ("name" in local ? local.name : [])));
+}
+
+/** Evaluates arithmetic on number literals and known constants. Anything else gives undefined. */
+function evaluate(node: Node | null, known: ReadonlyMap<string, number>): number | undefined {
+  if (node?.type === "Literal") return typeof node.value === "number" ? node.value : undefined;
+  if (node?.type === "Identifier") return known.get(node.name);
+  if (node?.type === "UnaryExpression" && node.operator === "-") {
+    const value = evaluate(node.argument, known);
+    return value === undefined ? undefined : -value;
+  }
+  if (node?.type !== "BinaryExpression") return undefined;
+  const left = evaluate(node.left, known);
+  const right = evaluate(node.right, known);
+  if (left === undefined || right === undefined) return undefined;
+  return operators[node.operator]?.(left, right);
 }

@@ -1,7 +1,10 @@
 /** Adapts the server's code to the library's bundle, where `open(path, { listen })` loads it. */
 import { readFile } from "node:fs/promises";
 import type { Plugin } from "esbuild";
-import { withEmptySpreads } from "./fast-spreads.ts";
+import { Visitor } from "oxc-parser";
+import { applyEdits, parseModule } from "./edit-source.ts";
+import type { SourceEdit } from "./edit-source.ts";
+import { optimizeModule } from "./optimize-sources.ts";
 
 /**
  * Replaces src/server/console-folder.ts, because import.meta breaks applications that are bundled
@@ -20,22 +23,25 @@ export const libraryServer: Plugin = {
     });
     const filter = /src[\\/]server[\\/](listeners|listen-mongo|server-backups)\.ts$/;
     onLoad({ filter }, async ({ path }) => {
-      const source = withEmptySpreads(await readFile(path, "utf8"));
-      return { contents: withStaticImports(source), loader: "ts" };
+      return optimizeModule(path, withStaticImports(path, await readFile(path, "utf8")));
     });
   },
 };
 
 /**
- * Each import() divides the code that it shares with the engine into further files, which every
- * open() would have to load. Lines keep their numbers, for the source maps.
+ * Replaces dynamic imports of our own modules with static ones. For each import(), the bundler would
+ * split the code shared with the engine into more files, and every open() would have to load them.
  */
-function withStaticImports(source: string): string {
+function withStaticImports(path: string, text: string): string {
   const imports: string[] = [];
-  const body = source.replaceAll(/\bimport\(("\.[^"]+")\)/g, (_call, path: string) => {
-    const name = `imported${imports.length}`;
-    imports.push(`import * as ${name} from ${path};`);
-    return `Promise.resolve(${name})`;
-  });
-  return body + imports.join("\n");
+  const edits: SourceEdit[] = [];
+  new Visitor({
+    ImportExpression({ start, end, source }) {
+      if (source.type !== "Literal" || !String(source.value).startsWith(".")) return;
+      const name = `imported${imports.length}`;
+      imports.push(`import * as ${name} from ${source.raw};`);
+      edits.push({ start, end, text: `Promise.resolve(${name})` });
+    },
+  }).visit(parseModule(path, text));
+  return applyEdits(text, edits) + imports.join("\n");
 }
