@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import type { Collection } from "mongodb";
+import type { Collection, Hint } from "mongodb";
 import { MongoDatabase } from "../support/mongo-database.ts";
 import { withMongod } from "../support/mongod.ts";
 import { RandomQueries } from "../support/random-queries.ts";
@@ -10,7 +10,10 @@ import type { RandomQuery } from "../support/random-queries.ts";
 import { requireServer } from "../support/real-server.ts";
 import { replayable, seeds } from "../support/torture.ts";
 
-async function costOf(collection: Collection, { filter, ...options }: RandomQuery) {
+async function costOf(
+  collection: Collection,
+  { filter, ...options }: RandomQuery & { hint?: Hint },
+) {
   const { executionStats } = await collection.find(filter, options).explain("executionStats");
   const { nReturned: returned, totalDocsExamined: examined } = executionStats;
   return { returned, examined } as Record<"returned" | "examined", number>;
@@ -28,6 +31,13 @@ async function compare(seed: number, ours: Collection, theirs: Collection): Prom
     const query = random.query();
     const [own, other] = await Promise.all([costOf(ours, query), costOf(theirs, query)]);
     const shown = inspect({ own, other, query, indexes }, { depth: null, breakLength: Infinity });
+    if (other.returned < own.returned && JSON.stringify(query).includes("$expr")) {
+      // For an $expr with $lte in an $or, mongod 8 may use a sparse index and miss the documents
+      // without the field. Its collection scan has the right result, but no comparable cost.
+      const scan = await costOf(theirs, { ...query, hint: { $natural: 1 } });
+      assert.equal(own.returned, scan.returned, shown);
+      continue;
+    }
     assert.equal(own.returned, other.returned, shown);
     // Treat zero as one, because the planner only tries other indexes after a non-matching
     // document.

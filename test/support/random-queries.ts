@@ -2,7 +2,7 @@
 import type { Document, IndexDescription } from "mongodb";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 
-/** Each field, and how many values it has. Some documents lack `rare`; `tags` is an array. */
+/** The number of distinct values of each field. Some documents lack `rare`; `tags` is an array. */
 const cardinalities = { flag: 2, kind: 10, owner: 100, rank: 1_000, name: 500, rare: 50, tags: 40 };
 type Field = keyof typeof cardinalities;
 const fields = Object.keys(cardinalities) as Field[];
@@ -16,7 +16,6 @@ export interface RandomQuery {
 
 export class RandomQueries {
   readonly #random: SeededRandom;
-  readonly #sparseFields = new Set<string>();
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
@@ -39,7 +38,6 @@ export class RandomQueries {
       const key = Object.fromEntries(own.map((field) => [field, this.#pick([1, 1, -1] as const)]));
       const options = this.#pick<Document>([{}, {}, {}, {}, { sparse: true }, this.#partial()]);
       byKey.set(own.join(), { key, ...options });
-      if (options["sparse"] === true) for (const field of own) this.#sparseFields.add(field);
     }
     return [...byKey.values()];
   }
@@ -52,13 +50,13 @@ export class RandomQueries {
     if (parts.length === 0 || this.#chance(0.4)) {
       const branch = (): Document => {
         const own = this.#some(unused, this.#pick([1, 1, 2]));
-        return { $and: own.map((field) => this.#condition(field, true)) };
+        return { $and: own.map((field) => this.#condition(field)) };
       };
       parts.push({ $or: this.#several(1, 3, branch) });
     }
     const filter = { $and: parts };
     if (this.#chance(0.6)) return { filter };
-    // Without a sort, it is chance how soon a limit is reached. The _id makes the order complete.
+    // Without a sort, the work to reach a limit is a matter of luck. The _id breaks ties.
     const sorted = [...this.#some(scalars, this.#pick([0, 1, 1, 2])), "_id"];
     const sort = Object.fromEntries(sorted.map((field) => [field, this.#pick([1, -1])]));
     const limit = this.#pick([0, 1, 10, 50]);
@@ -70,7 +68,7 @@ export class RandomQueries {
     return { partialFilterExpression: this.#pick([{ flag: 1 }, { rare: { $exists: true } }]) };
   }
 
-  #condition(field: Field | "_id", isInOr = false): Document {
+  #condition(field: Field | "_id"): Document {
     const value = (): string | number => this.#value(field === "_id" ? "rank" : field);
     const [low, high] = [value(), value()].sort((a, b) => (a < b ? -1 : 1));
     const common = [
@@ -89,9 +87,9 @@ export class RandomQueries {
       tags: [{ $all: [value(), value()] }, { $size: 0 }],
     };
     if (field !== "tags" && this.#chance(0.1)) {
-      // In an $or, mongod 8 uses a sparse index for $lte, and loses documents without the field.
-      const range = isInOr && this.#sparseFields.has(field) ? "$gte" : "$lte";
-      return { $expr: { [this.#pick(["$eq", "$eq", "$gt", range])]: [`$${field}`, value()] } };
+      return {
+        $expr: { [this.#pick(["$eq", "$eq", "$gt", "$gte", "$lte"])]: [`$${field}`, value()] },
+      };
     }
     return { [field]: this.#pick([...common, ...(own[field] ?? [])]) };
   }
